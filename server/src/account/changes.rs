@@ -92,7 +92,7 @@ impl Change {
             Change::Remove => "account removed",
             Change::Enable(true) => "account enabled",
             Change::Enable(false) => "account disabled",
-            Change::Update(StatusUpdate::DisabledBySource(true)) => {
+            Change::Update(StatusUpdate::DisabledBySource(true) | StatusUpdate::Suspend) => {
                 "account disabled by its source"
             }
             Change::Update(StatusUpdate::DisabledBySource(false)) => {
@@ -111,7 +111,8 @@ impl Change {
             Change::Enable(true) | Change::Update(StatusUpdate::DisabledBySource(false)) => {
                 "enabled"
             }
-            Change::Enable(false) | Change::Update(StatusUpdate::DisabledBySource(true)) => {
+            Change::Enable(false)
+            | Change::Update(StatusUpdate::DisabledBySource(true) | StatusUpdate::Suspend) => {
                 "disabled"
             }
             Change::Update(_) => return None,
@@ -124,7 +125,9 @@ impl Change {
             Change::Password(_) => Some(Kick::CredentialsChanged),
             Change::Remove
             | Change::Enable(false)
-            | Change::Update(StatusUpdate::DisabledBySource(true)) => Some(Kick::AccountGone),
+            | Change::Update(StatusUpdate::DisabledBySource(true) | StatusUpdate::Suspend) => {
+                Some(Kick::AccountGone)
+            }
             Change::Add(_) | Change::Create(_) | Change::Enable(true) | Change::Update(_) => None,
         }
     }

@@ -1,5 +1,6 @@
 //! Creates the accounts of people from a host's account source when they are first needed: at a login, or for a stanza.
 
+pub mod binding;
 mod provider;
 mod recheck;
 
@@ -19,6 +20,10 @@ use crate::config::ConfigWatch;
 use crate::config::sources::SourceKind;
 use crate::sources::{AccountSources, Fault, Found, HostSource, Person, Sender, Steps};
 use crate::stream::{NoAccount, SourceAccounts};
+
+/// Tells an administrator what to do about [`binding::Binding::Mismatch`].
+pub const MISMATCH: &str = "the account belongs to an earlier user of this name in the source; \
+                            run `eider user rebind` if both are the same person, or else `eider user remove`";
 
 /// The accounts of the hosts that have a source. Any member of a cluster can use it for any account.
 pub struct SourcedAccounts {
@@ -126,7 +131,7 @@ impl SourcedAccounts {
     ) -> Result<Option<bool>, Fault> {
         let (name, steps) = (account.localpart().unwrap_or_default(), Steps::default());
         let found = match source.look_up(name, &steps).await? {
-            Found::Exists(person) => match self.create(source, account, &person, None).await {
+            Found::Exists(person) => match self.create(source, account, &person).await {
                 Ok(()) => return Ok(Some(true)),
                 Err(error) => {
                     tracing::warn!(%account, %error, "cannot create an account that its source knows");
@@ -136,7 +141,7 @@ impl SourcedAccounts {
                     Some(false)
                 }
             },
-            Found::Disabled | Found::Absent => Some(false),
+            Found::Disabled(_) | Found::Absent => Some(false),
             Found::CannotTell => None,
         };
         source.unknown.add(name, Instant::now());
@@ -149,13 +154,12 @@ impl SourcedAccounts {
         source: &HostSource,
         account: &BareJid,
         person: &Person,
-        subject: Option<&str>,
     ) -> Result<(), Error> {
         let new = NewAccount {
             password: None,
             origin: AccountOrigin {
                 source: stored_kind(source.kind),
-                subject: subject.map(str::to_owned),
+                subject: binding::subject(source.kind, person),
                 ..AccountOrigin::default()
             },
             display_name: person.display_name.clone(),
@@ -184,25 +188,23 @@ impl SourcedAccounts {
         Ok(self.changes.storage.account_login(host, name).await?)
     }
 
-    async fn admit(
-        &self,
-        account: &BareJid,
-        person: &Person,
-        subject: Option<&str>,
-    ) -> Result<LoginRecord, Error> {
+    async fn admit(&self, account: &BareJid, person: &Person) -> Result<LoginRecord, Error> {
         let missing = || Error::Missing(account.to_string());
         let source = self.sources.of(account.domain()).ok_or_else(missing)?;
         let mut login = self.read(account).await?;
         if login.is_none() {
-            self.create(&source, account, person, subject).await?;
+            self.create(&source, account, person).await?;
             login = self.read(account).await?;
         }
         let login = login.ok_or_else(missing)?;
-        let mut updates = welcome(&login.status, stored_kind(source.kind));
-        // First, because it fails if the account is somebody else's.
-        if let Some(subject) = subject.filter(|own| login.status.subject.as_deref() != Some(*own)) {
-            updates.insert(0, StatusUpdate::Subject(subject.to_owned()));
+        let is_own = self
+            .claim(login.id, &login.status, source.kind, person)
+            .await;
+        if !is_own.map_err(|fault| Error::Failed(fault.0))? {
+            tracing::warn!(%account, "login refused: {MISMATCH}");
+            return Err(Error::Exists(account.to_string()));
         }
+        let updates = welcome(&login.status, stored_kind(source.kind));
         if updates.is_empty() {
             return Ok(login);
         }
@@ -222,15 +224,14 @@ impl SourceAccounts for SourcedAccounts {
         &'a self,
         account: &'a BareJid,
         person: &'a Person,
-        subject: Option<&'a str>,
     ) -> BoxFuture<'a, Result<LoginRecord, NoAccount>> {
         Box::pin(async move {
-            let admitted = self.admit(account, person, subject).await;
+            let admitted = self.admit(account, person).await;
             admitted.map_err(|error| match error {
                 Error::HostFull => NoAccount::Forbidden(error.to_string()),
-                Error::Exists(_) => {
-                    NoAccount::Forbidden("the account belongs to somebody else".into())
-                }
+                Error::Exists(_) => NoAccount::Forbidden(
+                    "the account belongs to somebody else; ask an administrator".into(),
+                ),
                 _ => NoAccount::Unavailable(error.to_string()),
             })
         })

@@ -1,8 +1,9 @@
-//! `eider user test`: shows each step of one lookup in a host's account source.
+//! `eider user test` and `eider user rebind`, the commands for a host's account source.
 
 use super::password::PasswordSource;
 use super::request::ask;
 use super::{Global, output};
+use crate::admin::operations::rebind::UserRebind;
 use crate::admin::operations::sources::{UserTest, UserTested};
 use crate::admin::protocol::{Failure, FailureKind};
 
@@ -26,7 +27,7 @@ pub async fn test(
     let tested: UserTested = match ask(global, test.clone()).await {
         Err(failure) if failure.kind == FailureKind::NotRunning && !global.remote.is_set() => {
             let config = global.load()?;
-            test.run_with(&config).await?
+            test.run_with(&config, None).await?
         }
         answer => answer?,
     };
@@ -40,4 +41,42 @@ pub async fn test(
         true => Ok(()),
         false => Err(Failure::new(FailureKind::Failed, tested.conclusion)),
     }
+}
+
+/// Rebinds an account, or those of a host.
+///
+/// # Errors
+/// If the source fails, or does not have the account's name.
+pub async fn rebind(
+    global: &Global,
+    target: String,
+    include_disabled: bool,
+) -> Result<(), Failure> {
+    let include_disabled = include_disabled.then_some(true);
+    let counts = ask(
+        global,
+        UserRebind {
+            target,
+            include_disabled,
+        },
+    )
+    .await?;
+    if global.json {
+        output::json(&counts);
+        return Ok(());
+    }
+    output::line(format_args!("accounts rebound: {}", counts.rebound));
+    for (count, what) in [
+        (counts.unchanged, "already up to date"),
+        (counts.absent, "not in the source"),
+        (
+            counts.disabled,
+            "disabled, and skipped without --include-disabled",
+        ),
+    ] {
+        if count > 0 {
+            output::line(format_args!("{what}: {count}"));
+        }
+    }
+    Ok(())
 }

@@ -90,6 +90,17 @@ pub enum User {
         /// The account, for example anna@example.org
         account: String,
     },
+    /// Give an account, with its data, to the person who has its name in the account source now
+    ///
+    /// Use this if a user's entry was created again, or the whole directory was rebuilt. With OpenID Connect, the account goes to
+    /// the next person who signs in with its name.
+    Rebind {
+        /// An account such as anna@example.org, or a host for its enabled accounts and its groups
+        target: String,
+        /// For a host: also rebind disabled accounts, which may be those of people who have left
+        #[arg(long)]
+        include_disabled: bool,
+    },
     /// List the new accounts that have contacted the most strangers in the last 24 hours
     Strangers {
         /// The host, for example example.org
@@ -166,6 +177,10 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
             )
             .await
         }
+        User::Rebind {
+            target,
+            include_disabled,
+        } => super::source::rebind(global, target, include_disabled).await,
         User::Strangers { host } => strangers::run(global, host).await,
         User::Test {
             account,

@@ -49,7 +49,7 @@ const SCOPES: &[(&str, &str, &str)] = &[
     (
         "member",
         "hosts.source",
-        "concurrent_queries unknown_names_per_minute",
+        "concurrent_queries unknown_names_per_minute wrong_passwords_per_hour",
     ),
     ("member", "hosts.source.command", "processes"),
     ("item", "hosts.rooms", "history ban_list_entries"),

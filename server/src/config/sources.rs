@@ -40,6 +40,10 @@ section! {
         /// Maximum queries per minute and server for recipients that have no account yet and that the source does not know.
         /// Beyond it, stanzas for such recipients get a temporary error.
         pub unknown_names_per_minute: u32 = 120,
+        /// Maximum wrong passwords in a row for one user that each server sends to a directory, program or web service within an
+        /// hour. Additional logins are refused, with the time to wait. Set it below the source's lockout threshold. 0 means no
+        /// limit.
+        pub wrong_passwords_per_hour: u32 = 0,
         /// The time within which somebody who is disabled in the source, or removed from it, is logged out. 0 turns this
         /// check off.
         pub recheck_seconds: u32 = 900,
@@ -188,5 +192,7 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
         found.range(&key("concurrent_queries"), queries, 1..=1_000);
         let unknown = source.unknown_names_per_minute;
         found.range(&key("unknown_names_per_minute"), unknown, 1..=100_000);
+        let wrong = source.wrong_passwords_per_hour;
+        found.range(&key("wrong_passwords_per_hour"), wrong, 0..=1_000);
     }
 }

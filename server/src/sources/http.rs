@@ -10,7 +10,7 @@ use bytes::Bytes;
 use http_body_util::Full;
 use serde::Deserialize;
 
-use super::{Checked, Fault, Found, Person, Source, Steps, authorities};
+use super::{Checked, Fault, Found, Person, Source, Steps, authorities, permanent_id};
 use crate::config::Host;
 use crate::config::sources::HttpSettings;
 use crate::https::Https;
@@ -27,6 +27,7 @@ struct Lookup {
     exists: bool,
     disabled: Option<bool>,
     display_name: Option<String>,
+    permanent_id: Option<serde_json::Value>,
 }
 
 impl Http {
@@ -66,7 +67,11 @@ impl Source for Http {
         steps.note(|| format!("the response is {status}"));
         match status {
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Ok(Checked::Wrong),
-            _ if status.is_success() => Ok(Checked::Right(Person::default())),
+            // Only a lookup has the permanent id. If it fails, accounts that are not bound to one can still log in.
+            _ if status.is_success() => Ok(Checked::Right(match self.look_up(name, steps).await {
+                Ok(Found::Exists(person) | Found::Disabled(person)) => person,
+                _ => Person::default(),
+            })),
             _ => Err(Fault(format!("{} responded with {status}", shown(url)))),
         }
     }
@@ -96,10 +101,14 @@ impl Source for Http {
                 "{url} did not respond with JSON such as {{\"exists\": true}}"
             )));
         };
+        let person = Person {
+            id: permanent_id(lookup.permanent_id)?,
+            ..Person::named(lookup.display_name.as_deref())
+        };
         Ok(match (lookup.exists, lookup.disabled) {
             (false, _) => Found::Absent,
-            (true, Some(true)) => Found::Disabled,
-            (true, _) => Found::Exists(Person::named(lookup.display_name.as_deref())),
+            (true, Some(true)) => Found::Disabled(person),
+            (true, _) => Found::Exists(person),
         })
     }
 }

@@ -11,6 +11,7 @@ mod registry;
 mod sql;
 mod steps;
 mod unknown_names;
+mod wrong_passwords;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -18,6 +19,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use eider_xmpp::sasl::{ScramHash, ScramKeys};
 use rustls::RootCertStore;
+use serde_json::Value;
 
 use crate::config::Host;
 use crate::config::sources::SourceKind;
@@ -26,9 +28,12 @@ use crate::{https, random, text};
 pub use registry::{AccountSources, HostSource};
 pub use steps::Steps;
 pub use unknown_names::Sender;
+pub use wrong_passwords::Unchecked;
 
 /// The most characters that are kept of a full name.
 const DISPLAY_NAME_CHARS: usize = 200;
+/// The longest permanent id.
+const ID_BYTES: usize = 255;
 
 /// Why a source gave no certain answer. The text goes to the log and to administrators, so it must not contain a secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -45,6 +50,10 @@ impl Fault {
 /// What a source knows about somebody who may log in.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Person {
+    /// The permanent id in the source, which somebody who gets the same name later does not have.
+    pub id: Option<String>,
+    /// Changes when the password is set or a lockout is lifted, as far as the source shows that.
+    pub password_version: String,
     /// The full name, if the source has one.
     pub display_name: Option<String>,
     /// The person's SCRAM keys, at most one set for each hash.
@@ -59,8 +68,21 @@ impl Person {
         let name = String::from_iter(shown.take(DISPLAY_NAME_CHARS));
         Person {
             display_name: (!name.is_empty()).then_some(name),
-            keys: Vec::new(),
+            ..Person::default()
         }
+    }
+}
+
+/// Reads the `permanent_id` from a query or a web service.
+fn permanent_id(value: Option<Value>) -> Result<Option<String>, Fault> {
+    let is_id = |id: &str| (1..=ID_BYTES).contains(&id.len()) && id.chars().all(text::is_printable);
+    match value {
+        None | Some(Value::Null) => Ok(None),
+        Some(Value::Number(id)) => Ok(Some(id.to_string())),
+        Some(Value::String(id)) if is_id(&id) => Ok(Some(id)),
+        Some(_) => Err(Fault(format!(
+            "permanent_id must be a number, or a text of 1 to {ID_BYTES} bytes"
+        ))),
     }
 }
 
@@ -83,7 +105,7 @@ pub enum Found {
     /// The person exists and may log in.
     Exists(Person),
     /// The person exists, but may not log in.
-    Disabled,
+    Disabled(Person),
     /// Nobody has this name.
     Absent,
     /// This source, as it is configured, does not answer such questions. That is not a fault.
@@ -93,6 +115,8 @@ pub enum Found {
 /// A group in a source.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SourceGroup {
+    /// The permanent id in the source.
+    pub id: Option<String>,
     /// The group's name.
     pub name: String,
     /// The user names of its members.

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use eider_xmpp::sasl::ScramHash;
 use futures_util::future::join_all;
@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::unknown_names::UnknownNames;
+use super::wrong_passwords::WrongPasswords;
 use super::{Checked, Fault, Found, Source, SourceGroup, Steps};
 use crate::config::sources::{SourceKind, SourceSettings};
 use crate::config::{ConfigWatch, Host};
@@ -78,8 +79,7 @@ impl AccountSources {
     pub fn measure(&self, metrics: &Metrics) {
         for one in self.open.lock().values() {
             let host = one.host.as_str();
-            let is_failing =
-                one.is_failing.load(Ordering::Relaxed) || one.is_doubted.load(Ordering::Relaxed);
+            let is_failing = one.is_failing.load(Ordering::Relaxed) || one.doubt().is_some();
             metrics
                 .source_failing
                 .set(&[host], f64::from(u8::from(is_failing)));
@@ -101,13 +101,14 @@ pub struct HostSource {
     pub settings: SourceSettings,
     /// The names that stanzas were sent to in vain.
     pub unknown: UnknownNames,
+    pub(super) wrong: WrongPasswords,
     source: Result<Arc<dyn Source>, Fault>,
     places: Semaphore,
     /// Whether the last query ended in a fault.
     is_failing: AtomicBool,
     /// Whether that was a timeout.
     is_slow: AtomicBool,
-    is_doubted: AtomicBool,
+    doubt: Mutex<Option<(Instant, Fault)>>,
     answered: AtomicU64,
     failed: AtomicU64,
 }
@@ -125,7 +126,8 @@ impl HostSource {
             places: Semaphore::new(host.source.concurrent_queries as usize),
             is_failing: AtomicBool::new(source.is_err()),
             is_slow: AtomicBool::new(false),
-            is_doubted: AtomicBool::new(false),
+            doubt: Mutex::default(),
+            wrong: WrongPasswords::new(),
             answered: AtomicU64::new(0),
             failed: AtomicU64::new(0),
             source,
@@ -189,8 +191,15 @@ impl HostSource {
     }
 
     /// Reports the source as failing although it answers, because its answers are implausible.
-    pub fn set_doubted(&self, is_doubted: bool) {
-        self.is_doubted.store(is_doubted, Ordering::Relaxed);
+    pub fn set_doubt(&self, reason: Option<Fault>) {
+        *self.doubt.lock() = reason.map(|reason| (Instant::now(), reason));
+    }
+
+    /// Why the source's answers are implausible. That expires, because another member may have become the keeper.
+    pub fn doubt(&self) -> Option<Fault> {
+        let (at, reason) = self.doubt.lock().clone()?;
+        let seconds = u64::from(self.settings.recheck_seconds.max(60));
+        (at.elapsed().as_secs() < seconds).then_some(reason)
     }
 
     async fn probe(self: Arc<Self>) {

@@ -107,7 +107,7 @@ impl Negotiation<'_> {
             (Ok((verifier, key)), Some(owner)) => {
                 let login = match owner {
                     KeyOwner::Account(login) => *login,
-                    KeyOwner::Person(person) => self.check(&account).vouched(&person, None).await?,
+                    KeyOwner::Person(person) => self.check(&account).vouched(&person).await?,
                 };
                 let device = device_password::with_key(&login, hash, &key);
                 let mut proven =

@@ -4,15 +4,17 @@ use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
 
-use eider_storage::{Credentials, LoginRecord};
+use eider_storage::{Credentials, DisabledBy, LoginRecord};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::sasl::{Failure, Mechanism, Password, ScramHash, ScramKeys};
 
 use super::StreamParts;
 use super::attempts::{StreamAttempts, made_with};
 use super::connection::{Connection, NegotiationEnd};
+use super::device_password::is_generated;
 use super::sasl::{Failed, Refusal};
 use crate::access::{Attempt, AttemptLimits, Mark, Subject};
+use crate::config::sources::SourceKind;
 use crate::config::{Action, Config};
 use crate::metrics::LoginOutcome;
 
@@ -71,9 +73,12 @@ impl LoginCheck<'_> {
         if let Some(login) = login.take_if(|_| device.is_some()) {
             return Ok((login, device));
         }
-        // A source is asked `again` too, because its password may have been changed to this one.
-        if let Some(source) = &source
-            && let Some(login) = self.ask_source(source, password.as_received()).await?
+        // A revoked device password would count towards the source's lockout.
+        let is_for_device = password.forms().any(is_generated);
+        if let Some(source) = source.as_ref().filter(|_| !is_for_device)
+            && let Some(login) = self
+                .ask_source(source, password.as_received(), again.is_some())
+                .await?
         {
             return Ok((login, None));
         }
@@ -135,13 +140,7 @@ impl LoginCheck<'_> {
             told.map_err(|wait| throttled(wait, account))?;
         }
         if let Some(login) = login.filter(|login| login.disabled) {
-            let text = match login.status.disabled_by {
-                Some(eider_storage::DisabledBy::Approval) => {
-                    "the account awaits an administrator's approval"
-                }
-                _ => "the account is disabled",
-            };
-            return Err(refused(Failure::AccountDisabled, text));
+            return Err(refused(Failure::AccountDisabled, &self.why_disabled(login)));
         }
         let subject = Subject {
             account: (mechanism != Mechanism::Anonymous).then(|| account.as_str()),
@@ -153,6 +152,21 @@ impl LoginCheck<'_> {
             return Err(refused(Failure::NotAuthorized, text));
         }
         Ok(())
+    }
+
+    fn why_disabled(&self, login: &LoginRecord) -> String {
+        let host = self.account.domain();
+        let kind = self.config.host(host).and_then(|host| host.source.kind);
+        match login.status.disabled_by {
+            Some(DisabledBy::Approval) => {
+                "the account awaits an administrator's approval".to_owned()
+            }
+            Some(DisabledBy::Source) if kind == Some(SourceKind::Oidc) => format!(
+                "the account is disabled; sign in again at https://{}/account",
+                self.config.web_authority(host)
+            ),
+            _ => "the account is disabled".to_owned(),
+        }
     }
 
     /// Continues the current attempt if it is for this account, or starts a new one.
@@ -236,7 +250,7 @@ impl LoginCheck<'_> {
 }
 
 /// The refusal after too many attempts. It does not reveal whether the password was right.
-fn throttled(wait: Duration, account: &BareJid) -> Refusal {
+pub(super) fn throttled(wait: Duration, account: &BareJid) -> Refusal {
     let seconds = wait.as_secs() + 1;
     let mut refusal = Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Throttled);
     refusal.wait_seconds = seconds;

@@ -31,8 +31,12 @@ fn generate() -> String {
     groups.join("-")
 }
 
-fn is_generated(text: &str) -> bool {
+/// Whether a text has the form of a device password.
+pub(super) fn is_generated(text: &str) -> bool {
     text.split('-').map(str::len).eq([GROUP; GROUP])
+        && text
+            .bytes()
+            .all(|byte| byte == b'-' || ALPHABET.contains(&byte))
 }
 
 /// Whether the account has the device password with this id.

@@ -77,10 +77,11 @@ impl LoginCheck<'_> {
             }
         }
         let person = Person {
+            id: Some(vouched.subject.clone()),
             display_name: vouched.display_name.clone(),
             ..Person::default()
         };
-        let login = self.vouched(&person, subject).await?;
+        let login = self.vouched(&person).await?;
         if own.is_none() {
             let recorded = grants.record(login.id, &vouched.evidence).await;
             recorded.map_err(|fault| self.outage(&fault))?;

@@ -8,14 +8,14 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::sasl::{Failure, Mechanism, ScramHash, ScramKeys};
 use futures_util::future::BoxFuture;
 
-use super::check::LoginCheck;
+use super::check::{LoginCheck, throttled};
 use super::connection::{NegotiationEnd, stream_error};
 use super::negotiation::Negotiation;
 use super::sasl::Refusal;
 use crate::config::Host;
 use crate::config::sources::{OfferScram, SourceKind};
 use crate::metrics::LoginOutcome;
-use crate::sources::{AccountSources, Checked, Fault, Found, HostSource, Person, Steps};
+use crate::sources::{AccountSources, Checked, Fault, Found, HostSource, Person, Steps, Unchecked};
 
 /// Keeps the accounts of people whom a source knows.
 pub trait SourceAccounts: Send + Sync {
@@ -23,12 +23,11 @@ pub trait SourceAccounts: Send + Sync {
     fn sources(&self) -> &AccountSources;
 
     /// Returns the account of somebody who has just proved to be this person. It is created, or enabled if its source had
-    /// disabled it. `subject` is the person's permanent id in the source, if there is one.
+    /// disabled it.
     fn vouched<'a>(
         &'a self,
         account: &'a BareJid,
         person: &'a Person,
-        subject: Option<&'a str>,
     ) -> BoxFuture<'a, Result<LoginRecord, NoAccount>>;
 }
 
@@ -68,11 +67,17 @@ impl LoginCheck<'_> {
         &mut self,
         source: &HostSource,
         password: &str,
+        is_repeat: bool,
     ) -> Result<Option<LoginRecord>, Refusal> {
-        let steps = Steps::default();
-        let checked = source.check(self.name(), password, &steps).await;
-        let (failure, text) = match checked.map_err(|fault| self.outage(&fault))? {
-            Checked::Right(person) => return self.vouched(&person, None).await.map(Some),
+        // A single server needs no hint, because it knows every password that it has sent.
+        let is_repeat = is_repeat && self.config.cluster.is_on();
+        let checked = source.check_login(self.name(), password, is_repeat).await;
+        let checked = checked.map_err(|unchecked| match unchecked {
+            Unchecked::Fault(fault) => self.outage(&fault),
+            Unchecked::Wait(wait) => throttled(wait, self.account),
+        })?;
+        let (failure, text) = match checked {
+            Checked::Right(person) => return self.vouched(&person).await.map(Some),
             Checked::Wrong => return Ok(None),
             Checked::Expired => (Failure::CredentialsExpired, "the password has expired"),
             Checked::Disabled => (Failure::AccountDisabled, "the account is disabled"),
@@ -104,14 +109,10 @@ impl LoginCheck<'_> {
     }
 
     /// [`SourceAccounts::vouched`], unless the limits or the access rules refuse the login anyway.
-    pub async fn vouched(
-        &mut self,
-        person: &Person,
-        subject: Option<&str>,
-    ) -> Result<LoginRecord, Refusal> {
+    pub async fn vouched(&mut self, person: &Person) -> Result<LoginRecord, Refusal> {
         self.allow(Mechanism::Plain, None)?;
         let (accounts, account) = (&self.parts.accounts, self.account);
-        let found = accounts.vouched(account, person, subject).await;
+        let found = accounts.vouched(account, person).await;
         found.map_err(|error| match error {
             NoAccount::Forbidden(text) => {
                 let refusal = Refusal::new(Failure::AccountDisabled, LoginOutcome::Forbidden);

@@ -191,6 +191,10 @@ pub enum StatusUpdate {
     Trust(Trust),
     ContactPolicy(ContactPolicy),
     LastLogin(Timestamp),
+    /// Replaces or clears the subject.
+    Rebind(Option<String>),
+    /// Stored like `DisabledBySource(true)`, but the server keeps the account's devices, because the source may be mistaken.
+    Suspend,
 }
 
 /// The value that a [`StatusUpdate`] writes.
@@ -216,7 +220,7 @@ impl StatusUpdate {
             };
         }
         match self {
-            Self::DisabledBySource(true) => {
+            Self::DisabledBySource(true) | Self::Suspend => {
                 (set!("disabled", " AND disabled = 0"), Number(Some(2)))
             }
             Self::DisabledBySource(false) => {
@@ -227,6 +231,7 @@ impl StatusUpdate {
                 set!("subject", " AND coalesce(subject, $1) = $1"),
                 Text(Some(subject.clone())),
             ),
+            Self::Rebind(subject) => (set!("subject", ""), Text(subject.clone())),
             Self::Trust(trust) => (set!("new_since", ""), Number(trust.encode())),
             Self::ContactPolicy(policy) => (set!("contact_policy", ""), Text(policy.encode())),
             Self::LastLogin(at) => (set!("last_login", ""), Number(Some(at.0))),

@@ -10,6 +10,8 @@ pub struct SharedGroup {
     pub name: String,
     /// Whether the host's account source decides on its members.
     pub from_directory: bool,
+    /// The permanent id of its entry in the directory.
+    pub entry_id: Option<String>,
     /// The address and the key of its room.
     pub room: Option<(String, AccountId)>,
     /// Localparts, in order.
@@ -77,7 +79,7 @@ pub trait Groups {
 macro_rules! select_groups {
     ($groups:literal) => {
         concat!(
-            "SELECT g.name, g.from_directory, g.room, g.room_id, m.localpart, coalesce(a.changed - a.applied, 0) FROM (",
+            "SELECT g.name, g.from_directory, g.room, g.room_id, m.localpart, coalesce(a.changed - a.applied, 0), g.entry_id FROM (",
             $groups,
             ") g LEFT JOIN group_member m ON m.host = g.host AND m.name = g.name AND m.account IS NOT NULL
              LEFT JOIN group_account a ON a.account = m.account ORDER BY g.name, m.localpart"
@@ -99,7 +101,7 @@ pub(crate) const REMOVE: [&str; 3] = [
     "DELETE FROM group_member WHERE host = $1 AND name = $2",
     "DELETE FROM shared_group WHERE host = $1 AND name = $2",
 ];
-pub(crate) const INSERT: &str = "INSERT INTO shared_group (host, name, from_directory, room, room_id) VALUES ($1, $2, $3, $4, $5)";
+pub(crate) const INSERT: &str = "INSERT INTO shared_group (host, name, from_directory, room, room_id, entry_id) VALUES ($1, $2, $3, $4, $5, $6)";
 pub(crate) const WITH_REMOVED: &str =
     "SELECT DISTINCT host, name FROM group_member WHERE account IS NULL LIMIT $1";
 pub(crate) const DUE: &str = "SELECT g.account, a.localpart || '@' || a.host FROM group_account g JOIN account a ON a.id = g.account
@@ -116,6 +118,7 @@ pub(crate) struct MemberRow {
     pub room_id: Option<i64>,
     pub member: Option<String>,
     pub changes_due: i64,
+    pub entry_id: Option<String>,
 }
 
 /// Joins the adjacent rows of each group.
@@ -126,6 +129,7 @@ pub(crate) fn collect(rows: Vec<MemberRow>) -> Vec<SharedGroup> {
             groups.push(SharedGroup {
                 name: row.name,
                 from_directory: row.from_directory,
+                entry_id: row.entry_id,
                 room: row.room.zip(row.room_id.map(AccountId)),
                 ..SharedGroup::default()
             });

@@ -87,6 +87,7 @@ const ADDED: &[(&str, &str, &str)] = &[
     ("pubsub_subscription", "since", "0"),
     ("pubsub_subscription", "ends_at", "NULL"),
     ("roster", "shared", "NULL"),
+    ("shared_group", "entry_id", "NULL"),
 ];
 
 /// A table's columns, as in a SELECT from what may be an older version's table with these alone. `bytes` is the engine's type

@@ -6,8 +6,10 @@ use eider_tests::load::scram::Hash;
 use serde_json::json;
 
 use super::{config, grows, with_bearer};
+use crate::commands::{logged, run};
 use crate::device_passwords::{by_token, create, ends, outcome, revoke, scram, with_token};
 use crate::pages::{Page, get, log_in};
+use crate::waiting::until;
 
 /// Begins a sign-in. Returns the path to which the provider sends the browser back, and the browser's `Cookie` header.
 async fn begin(
@@ -87,7 +89,7 @@ async fn life_cycle(servers: [&Server; 3], provider: &OidcProvider) -> Result<()
     assert_eq!(scram(b, Hash::Sha256, &password).await?, "account-disabled");
     assert_eq!(
         outcome(&by_token(c, &token, "").await?.1),
-        "credentials-expired"
+        "account-disabled"
     );
     let unexpired = provider.command("forge", json!({ "iat": 1_000 }))?;
     assert!(
@@ -131,4 +133,56 @@ async fn on_three_members() -> Result<()> {
     let provider = OidcProvider::start()?;
     let cluster = Cluster::start(3, &config(&provider))?;
     life_cycle([0, 1, 2].map(|at| &*cluster.members[at]), &provider).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_passing_refusal_needs_no_new_sign_in() -> Result<()> {
+    let provider = OidcProvider::start()?;
+    let server = Server::start(Kind::Eider, &config(&provider))?;
+    let page = sign_in([&server; 3], &provider, "anna").await?;
+    let password = create(&server, page.ticket()?, "Phone").await?;
+    let (mut client, token) = with_token(&server, &password).await?;
+    provider.command("disable", json!("anna"))?;
+    ends(&mut client).await?;
+    let refusal = by_token(&server, &token, "").await?.1.to_string();
+    assert!(
+        refusal.contains("https://localhost:5443/account"),
+        "{refusal}"
+    );
+    provider.command("enable", json!("anna"))?;
+    let disabled = "user list --disabled-by source --names";
+    until("anna is back", async || {
+        Ok(run(&server, disabled, "").await?.is_empty())
+    })
+    .await?;
+    assert_eq!(outcome(&by_token(&server, &token, "").await?.1), "success");
+
+    run(&server, "user rebind anna@localhost", "").await?;
+    sign_in([&server; 3], &provider, "anna#2")
+        .await?
+        .expect(200, &["Phone"]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_refusal_of_everybody_is_taken_for_an_outage() -> Result<()> {
+    let provider = OidcProvider::start()?;
+    let unchecked = config(&provider).replace("recheck_seconds = 1", "recheck_seconds = 0");
+    let server = Server::start(Kind::Eider, &unchecked)?;
+    for name in ["anna", "bert", "carl", "dora", "emil"] {
+        sign_in([&server; 3], &provider, name)
+            .await?
+            .expect(200, &[name]);
+        provider.command("disable", json!(name))?;
+    }
+    server.change_config(&config(&provider))?;
+    run(&server, "reload", "").await?;
+    logged(&server, "refuses the refresh tokens of all users", 1).await?;
+    assert_eq!(
+        run(&server, "user list --disabled-by source --names", "").await?,
+        ""
+    );
+    let findings = server.told(&["check", "--no-dns"])?;
+    assert!(findings.iter().any(|one| one["id"] == "source-failing"));
+    Ok(())
 }

@@ -16,6 +16,14 @@ async fn account_page(server: &Server, form: &str) -> Result<String> {
     says(server, &[], &request, "").await
 }
 
+/// The entry keeps its permanent id.
+fn rename(slapd: &Slapd, from: &str, to: &str) -> Result<()> {
+    let dn = Slapd::dn(from);
+    slapd.change(&format!(
+        "dn: {dn}\nchangetype: modrdn\nnewrdn: uid={to}\ndeleteoldrdn: 1\n"
+    ))
+}
+
 pub async fn scenario(slapd: &Slapd, [first, second, third]: [&Server; 3]) -> Result<()> {
     let (mut phone, token) = with_token(first).await?;
     phone.cut();
@@ -39,7 +47,7 @@ pub async fn scenario(slapd: &Slapd, [first, second, third]: [&Server; 3]) -> Re
 
     slapd.disable("anna", true)?;
     slapd.disable("bert", true)?;
-    slapd.change(&format!("dn: {}\nchangetype: delete\n", Slapd::dn("zoe")))?;
+    rename(slapd, "zoe", "away")?;
     for client in [&mut anna, &mut bert, &mut zoe] {
         assert_eq!(ended(client).await?, "not-authorized");
     }
@@ -57,7 +65,7 @@ pub async fn scenario(slapd: &Slapd, [first, second, third]: [&Server; 3]) -> Re
     slapd.disable("anna", false)?;
     gets(&mut online(third, "anna").await?, "anna").await?;
     assert_eq!(token_login(first, &token).await?, "failure");
-    slapd.add_user("zoe", PASSWORD)?;
+    rename(slapd, "away", "zoe")?;
     until("zoe is enabled without a login", async || {
         Ok(!is_disabled(first, "zoe").await?)
     })

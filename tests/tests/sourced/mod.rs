@@ -2,8 +2,10 @@
 
 mod admins;
 mod first_contact;
+mod lockout;
 mod logout;
 mod outage;
+mod reused_names;
 mod switching;
 
 use anyhow::{Context, Result, bail};
@@ -146,5 +148,6 @@ async fn accounts_are_created_and_logged_out_on_three_members() -> Result<()> {
     let members = [0, 1, 2].map(|number| &*cluster.members[number]);
     first_contact::scenario(members).await?;
     logout::scenario(&slapd, members).await?;
+    reused_names::scenario(&slapd, members).await?;
     outage::scenario(&mut slapd, members).await
 }

@@ -1,12 +1,14 @@
 //! The periodic check of an account whose source is an OpenID Connect provider.
 
-use eider_storage::{AccountSource, AccountSummary};
+use eider_storage::{AccountSource, AccountSummary, StatusUpdate};
 use eider_xmpp::jid::Jid;
 
 use super::SourcedAccounts;
+use super::binding::own_subject;
+use super::recheck::Answer;
 use crate::cluster::peers::messages;
 use crate::sources::oidc::{Oidc, Standing};
-use crate::sources::{Fault, Found, HostSource, Person};
+use crate::sources::{Fault, HostSource};
 use crate::stream::Kick;
 
 impl SourcedAccounts {
@@ -16,17 +18,29 @@ impl SourcedAccounts {
         source: &HostSource,
         oidc: &Oidc,
         account: &AccountSummary,
-    ) -> Result<Found, Fault> {
+    ) -> Result<Answer, Fault> {
+        // The host has changed to a provider. Its current users may claim their accounts, but those of former users stay bound.
+        let status = &account.status;
+        if !account.disabled
+            && status.subject.is_some()
+            && own_subject(status, source.kind).is_none()
+        {
+            let (storage, unbind) = (&self.changes.storage, StatusUpdate::Rebind(None));
+            let updated = storage.account_update(account.id, &unbind, &[]).await;
+            updated.map_err(Fault::new)?;
+        }
         let grants = self.grants.get();
         let grants = grants.ok_or_else(|| Fault::new("the server is still starting"))?;
         let checked = grants.check(oidc, account.id).await;
         let standing = checked.inspect_err(|fault| source.record(Some(fault)))?;
         match standing {
-            Standing::Confirmed => return Ok(Found::Exists(Person::default())),
-            Standing::Refused => return Ok(Found::Disabled),
-            Standing::Undecided => return Ok(Found::CannotTell),
+            Standing::Renewed => return Ok(Answer::Allowed),
+            Standing::Unexpired => return Ok(Answer::Unexpired),
+            Standing::Refused => return Ok(Answer::Refused),
+            Standing::Revoked => return Ok(Answer::Revoked),
+            Standing::Undecided => return Ok(Answer::CannotTell),
             Standing::Lapsed | Standing::Unknown if account.disabled => {
-                return Ok(Found::CannotTell);
+                return Ok(Answer::CannotTell);
             }
             Standing::Lapsed | Standing::Unknown => {}
         }
@@ -35,12 +49,12 @@ impl SourcedAccounts {
         if login.map_err(Fault::new)?.is_some_and(|login| {
             !login.device_passwords.is_empty() || login.status.source != AccountSource::Oidc
         }) {
-            return Ok(Found::Disabled);
+            return Ok(Answer::Unverifiable);
         }
         if standing == Standing::Lapsed {
             self.reset_sessions(account).await;
         }
-        Ok(Found::CannotTell)
+        Ok(Answer::CannotTell)
     }
 
     /// Makes an account's clients log in again, with a new access token. If its home does not answer, the next round does.

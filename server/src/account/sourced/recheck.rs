@@ -12,8 +12,9 @@ use futures_util::future::join_all;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::{SourcedAccounts, stored_kind, welcome};
+use super::{MISMATCH, SourcedAccounts, stored_kind, welcome};
 use crate::account::changes::Change;
+use crate::cluster::peers::FeatureLevel;
 use crate::config::Config;
 use crate::config::sources::SourceSettings;
 use crate::sources::{Fault, Found, HostSource, Source, Steps};
@@ -25,12 +26,35 @@ const IMPLAUSIBLE: u32 = 5;
 /// The longest wait after a round that has failed.
 const RETRY: Duration = Duration::from_secs(30);
 
+const KNOWS_NOBODY: &str = "the source knows none of the accounts, so none is disabled; check its settings, \
+                            or run `eider user rebind` for the host if the source was rebuilt";
+const REFUSES_ALL: &str = "the provider refuses the refresh tokens of all users, who are disabled if that lasts for an hour";
+
+/// What a source says about an account.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Answer {
+    Allowed,
+    Disabled,
+    Absent,
+    /// Somebody else has the name now.
+    Mismatch,
+    CannotTell,
+    /// The provider was not asked, because the user's access token is still valid.
+    Unexpired,
+    /// The provider has begun to refuse the user's refresh token.
+    Refused,
+    /// The provider has refused it for a long time.
+    Revoked,
+    /// The user has credentials, but no token with which the provider could be asked.
+    Unverifiable,
+}
+
 /// What a pass through a host's accounts has found so far.
 #[derive(Default)]
 struct Pass {
-    /// Whether absent names are disabled. That starts with the first name that the source knows.
+    /// Whether answers that a broken source gives too disable accounts. That starts with the first person whom it recognises.
     is_believed: bool,
-    /// Enabled accounts that were absent before that.
+    /// Enabled accounts that got such an answer before that.
     spared: u32,
 }
 
@@ -79,14 +103,20 @@ impl SourcedAccounts {
         let mut pass = Pass::default();
         self.pass(source, &mut pass).await?;
         // A few accounts may all have left, but a wrong base or filter looks the same.
+        let is_provider = source.oidc().is_some();
         let is_doubted = !pass.is_believed
             && pass.spared > 0
-            && (pass.spared >= IMPLAUSIBLE || !passes_test(source).await);
-        source.set_doubted(is_doubted);
-        if is_doubted {
-            return Err(Fault::new(
-                "the source knows none of the accounts, so none is disabled; check its settings",
-            ));
+            && (pass.spared >= IMPLAUSIBLE || !(is_provider || passes_test(source).await));
+        let doubt = is_doubted.then(|| {
+            Fault::new(if is_provider {
+                REFUSES_ALL
+            } else {
+                KNOWS_NOBODY
+            })
+        });
+        source.set_doubt(doubt.clone());
+        if let Some(doubt) = doubt {
+            return Err(doubt);
         }
         if pass.spared > 0 {
             pass.is_believed = true;
@@ -118,10 +148,10 @@ impl SourcedAccounts {
             for (account, answer) in page.iter().zip(answers) {
                 match answer {
                     None => self.update(account, local_updates(source, account)).await,
-                    Some(Ok(found)) => {
+                    Some(Ok(answer)) => {
                         has_answer = true;
                         faults.clear();
-                        let updates = pass.updates(source, account, &found);
+                        let updates = pass.updates(source, account, answer);
                         self.update(account, updates).await;
                     }
                     Some(Err(fault)) => faults.push(fault),
@@ -133,8 +163,34 @@ impl SourcedAccounts {
         }
     }
 
+    async fn look_up(
+        &self,
+        source: &HostSource,
+        account: &AccountSummary,
+    ) -> Result<Answer, Fault> {
+        let steps = Steps::default();
+        let (person, answer) = match source.look_up(&account.localpart, &steps).await? {
+            Found::Exists(person) => (person, Answer::Allowed),
+            Found::Disabled(person) => (person, Answer::Disabled),
+            Found::Absent => return Ok(Answer::Absent),
+            Found::CannotTell => return Ok(Answer::CannotTell),
+        };
+        // A source need not show the id of a disabled user.
+        if answer == Answer::Disabled && person.id.is_none() {
+            return Ok(answer);
+        }
+        let is_own = self
+            .claim(account.id, &account.status, source.kind, &person)
+            .await?;
+        Ok(if is_own { answer } else { Answer::Mismatch })
+    }
+
     async fn update(&self, account: &AccountSummary, updates: Vec<StatusUpdate>) {
-        for update in updates {
+        let peers = &self.changes.sessions.peers;
+        for mut update in updates {
+            if update == StatusUpdate::Suspend && !peers.all_support(FeatureLevel::V0_2) {
+                update = StatusUpdate::DisabledBySource(true);
+            }
             let Ok(jid) = BareJid::new(Some(&account.localpart), &account.host) else {
                 return;
             };
@@ -168,7 +224,7 @@ async fn ask(
     accounts: &SourcedAccounts,
     source: &HostSource,
     account: &AccountSummary,
-) -> Option<Result<Found, Fault>> {
+) -> Option<Result<Answer, Fault>> {
     let may_change = matches!(account.status.disabled_by, None | Some(DisabledBy::Source));
     if !may_change || is_local(source, account) {
         return None;
@@ -176,8 +232,7 @@ async fn ask(
     if let Some(oidc) = source.oidc() {
         return Some(accounts.ask_provider(source, oidc, account).await);
     }
-    let steps = Steps::default();
-    Some(source.look_up(&account.localpart, &steps).await)
+    Some(accounts.look_up(source, account).await)
 }
 
 /// Gives an account back to this server if it has been added to `local_accounts`.
@@ -193,17 +248,27 @@ impl Pass {
         &mut self,
         source: &HostSource,
         account: &AccountSummary,
-        found: &Found,
+        answer: Answer,
     ) -> Vec<StatusUpdate> {
-        self.is_believed |= matches!(found, Found::Exists(_) | Found::Disabled);
-        match found {
-            Found::Exists(_) => welcome(&account.status, stored_kind(source.kind)),
-            Found::CannotTell => Vec::new(),
+        self.is_believed |= matches!(answer, Answer::Allowed | Answer::Disabled);
+        match answer {
+            Answer::Allowed | Answer::Unexpired => {
+                welcome(&account.status, stored_kind(source.kind))
+            }
+            Answer::CannotTell => Vec::new(),
             _ if account.disabled => Vec::new(),
-            _ if self.is_believed => vec![StatusUpdate::DisabledBySource(true)],
-            _ => {
+            Answer::Absent | Answer::Mismatch | Answer::Refused if !self.is_believed => {
                 self.spared += 1;
                 Vec::new()
+            }
+            Answer::Mismatch => {
+                let account = format!("{}@{}", account.localpart, account.host);
+                tracing::warn!(account, "{MISMATCH}");
+                vec![StatusUpdate::Suspend]
+            }
+            Answer::Refused | Answer::Revoked => vec![StatusUpdate::Suspend],
+            Answer::Disabled | Answer::Absent | Answer::Unverifiable => {
+                vec![StatusUpdate::DisabledBySource(true)]
             }
         }
     }

@@ -59,6 +59,7 @@ const TEXTS: &[(&str, &str, &str)] = &[
     ("user-release", "Release a removed name", "The name was released."),
     ("user-passwd", "Set password", "The password was changed."),
     ("user-remove", "Remove account", "The account was removed."),
+    ("user-rebind", "Rebind to account source", ""),
     ("user-test", "Test account source", ""),
     ("user-set", "Change trust and contact policy", "The account was changed."),
     ("welcome-set", "Set welcome message", "The welcome message was changed."),
@@ -85,6 +86,7 @@ const WARNINGS: &[(&str, &str)] = &[
     ("token-remove", "Programs that use this token, or one that it has created, lose their access."),
     ("upload-delete", "Links to this file stop working. This cannot be undone."),
     ("user-disable", "Its sessions are closed, and it cannot log in until you enable it."),
+    ("user-rebind", "Whoever has the name in the account source now can read the account's messages."),
     ("user-erase", "Its contacts, messages and files are deleted. Not even a backup can undo this."),
     ("user-remove", "Its contacts, messages and files are deleted. This cannot be undone."),
 ];

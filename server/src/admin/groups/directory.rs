@@ -17,6 +17,14 @@ use crate::sources::{HostSource, SourceGroup, Steps};
 /// The longest time between two reads. A shorter `recheck_seconds` applies too.
 const INTERVAL_MAX: Duration = Duration::from_secs(300);
 
+const REPLACED: &str = "its room belongs to an earlier group of this name; run `eider group set` with --no-room, \
+                        or `eider user rebind` for the host if the directory was rebuilt";
+
+/// Whether the members of a new entry would get the room, and so the history, of an earlier group of that name.
+fn would_inherit_room(entry: &SourceGroup, known: &SharedGroup) -> bool {
+    known.room.is_some() && known.entry_id.is_some() && known.entry_id != entry.id
+}
+
 fn unchanged(why: impl std::fmt::Display) -> Failure {
     let what = format!("the groups were left unchanged: {why}");
     Failure::new(FailureKind::Failed, what).hint("eider check")
@@ -93,9 +101,10 @@ impl SharedGroups {
         }
         let (mut warnings, mut by_name) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
         for group in found {
-            by_name.entry(group.name).or_default().push(group.members);
+            by_name.entry(group.name.clone()).or_default().push(group);
         }
         for (name, lists) in &by_name {
+            let known = stored.iter().find(|group| group.name == *name);
             let why = match lists.as_slice() {
                 _ if !is_name(name) => {
                     "its name is too long, or contains @ or a control character".to_owned()
@@ -103,9 +112,11 @@ impl SharedGroups {
                 _ if managed.iter().any(|group| group.name == *name) => {
                     "an administrator's group has the same name".to_owned()
                 }
-                [members] if members.len() <= MEMBERS_MAX => {
-                    let known = stored.iter().find(|group| group.name == *name);
-                    self.copy_group(&source, name, members, known).await?;
+                [entry] if known.is_some_and(|known| would_inherit_room(entry, known)) => {
+                    REPLACED.to_owned()
+                }
+                [entry] if entry.members.len() <= MEMBERS_MAX => {
+                    self.copy_group(&source, entry, known).await?;
                     continue;
                 }
                 [_] => format!("it has more than {MEMBERS_MAX} members"),
@@ -134,12 +145,12 @@ impl SharedGroups {
     async fn copy_group(
         &self,
         source: &HostSource,
-        name: &str,
-        names: &[String],
+        entry: &SourceGroup,
         known: Option<&SharedGroup>,
     ) -> Result<(), Failure> {
         let (host, mut members) = (source.host.as_str(), BTreeSet::new());
-        for member in names {
+        let name = entry.name.as_str();
+        for member in &entry.members {
             let Ok(account) = BareJid::new(Some(member), host) else {
                 continue;
             };
@@ -149,18 +160,22 @@ impl SharedGroups {
             }
             let is_known = known.is_some_and(|known| known.members.contains(&member));
             if is_known
-                || self.sourced.ensure(&account).await.map_err(|fault| {
-                    let what = format!(
-                        "the group {name:?} and those after it were left unchanged: {fault}"
-                    );
-                    Failure::new(FailureKind::Failed, what)
-                })?
+                || self
+                    .sourced
+                    .ensure_current(source, &account)
+                    .await
+                    .map_err(|fault| {
+                        let what = format!(
+                            "the group {name:?} and those after it were left unchanged: {fault}"
+                        );
+                        Failure::new(FailureKind::Failed, what)
+                    })?
             {
                 members.insert(member);
             }
         }
         let members = Vec::from_iter(members);
-        if known.is_some_and(|known| known.members == members) {
+        if known.is_some_and(|known| known.members == members && known.entry_id == entry.id) {
             return Ok(());
         }
         let _editing = EDITING.lock().await;
@@ -171,6 +186,7 @@ impl SharedGroups {
         let group = SharedGroup {
             name: name.to_owned(),
             from_directory: true,
+            entry_id: entry.id.clone(),
             room,
             members,
             pending: 0,

@@ -56,6 +56,7 @@ pub mod messages;
 pub mod metrics;
 pub mod notices;
 pub mod pubsub;
+pub mod rebind;
 pub mod reports;
 mod request;
 pub mod retraction;
@@ -119,6 +120,7 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
         server::OPERATIONS,
         sessions::OPERATIONS,
         sources::OPERATIONS,
+        rebind::OPERATIONS,
         strangers::OPERATIONS,
         tokens::OPERATIONS,
         transfers::OPERATIONS,

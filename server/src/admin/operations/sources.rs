@@ -3,11 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eider_storage::AccountStatus;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::{Context, Declaration, Entry, Operation};
+use crate::account::sourced::MISMATCH;
+use crate::account::sourced::binding::Binding;
 use crate::admin::accounts;
 use crate::admin::protocol::{Failure, FailureKind, Password};
 use crate::config::Config;
@@ -55,7 +58,7 @@ pub struct SourceTested {
 }
 
 /// A source with its own connections, so that a test shows how they are made.
-fn open(config: &Config, host: &str) -> Result<HostSource, Failure> {
+pub(super) fn open(config: &Config, host: &str) -> Result<HostSource, Failure> {
     config.host(host).and_then(HostSource::open).ok_or_else(|| {
         let what = format!("{host} has no account source");
         let hint = "after you add a [hosts.source] section, run `eider reload`";
@@ -68,14 +71,29 @@ async fn conclude(
     source: &HostSource,
     name: &str,
     password: Option<&str>,
+    status: Option<&AccountStatus>,
     steps: &Steps,
 ) -> Result<(bool, &'static str), Fault> {
     steps.note(|| format!("look up {name} in the {} source", source.kind));
     let found = source.look_up(name, steps).await?;
+    if let Found::Exists(person) = &found {
+        steps.note(|| match &person.id {
+            Some(id) => format!("the permanent id is {id}"),
+            None => {
+                "the source shows no permanent id, so the account belongs to whoever has the name"
+                    .to_owned()
+            }
+        });
+        if let Some(status) = status
+            && Binding::of(status, source.kind, person)? == Binding::Mismatch
+        {
+            return Ok((false, MISMATCH));
+        }
+    }
     let Some(password) = password else {
         return Ok(match found {
             Found::Exists(_) => (true, "the user exists"),
-            Found::Disabled => (false, "the user is disabled in the source"),
+            Found::Disabled(_) => (false, "the user is disabled in the source"),
             Found::Absent => (false, "the source has no such user"),
             Found::CannotTell => (
                 false,
@@ -85,12 +103,12 @@ async fn conclude(
     };
     steps.note(|| "check the password".to_owned());
     Ok(match (source.check(name, password, steps).await?, found) {
-        (Checked::Right(_), Found::Absent | Found::Disabled) => (
+        (Checked::Right(_), Found::Absent | Found::Disabled(_)) => (
             false,
             "the source accepts the password, but its lookup finds no active user, who would be logged out again",
         ),
         (Checked::Right(_), _) => (true, "the password is right"),
-        (Checked::Disabled, _) | (_, Found::Disabled) => {
+        (Checked::Disabled, _) | (_, Found::Disabled(_)) => {
             (false, "the user is disabled in the source")
         }
         (Checked::Expired, _) => (
@@ -106,11 +124,15 @@ async fn conclude(
 }
 
 impl UserTest {
-    /// Runs the test in this process.
+    /// Runs the test in this process. `status` is that of the existing account, if it is known.
     ///
     /// # Errors
     /// If no source decides about the account.
-    pub async fn run_with(self, config: &Config) -> Result<UserTested, Failure> {
+    pub async fn run_with(
+        self,
+        config: &Config,
+        status: Option<&AccountStatus>,
+    ) -> Result<UserTested, Failure> {
         let account = accounts::named(&self.account, config)?;
         let (source, name) = (open(config, &account.host)?, account.localpart.as_str());
         if source.settings.local_accounts.contains(&account.localpart) {
@@ -118,11 +140,11 @@ impl UserTest {
             return Err(Failure::new(FailureKind::Usage, what));
         }
         let (password, steps) = (self.password.map(|password| password.0), Steps::recording());
-        let (passed, conclusion) = match conclude(&source, name, password.as_deref(), &steps).await
-        {
-            Ok((passed, conclusion)) => (passed, conclusion.to_owned()),
-            Err(fault) => (false, format!("the source failed: {fault}")),
-        };
+        let (passed, conclusion) =
+            match conclude(&source, name, password.as_deref(), status, &steps).await {
+                Ok((passed, conclusion)) => (passed, conclusion.to_owned()),
+                Err(fault) => (false, format!("the source failed: {fault}")),
+            };
         Ok(UserTested {
             steps: steps.into_lines(),
             passed,
@@ -164,7 +186,13 @@ impl Operation for UserTest {
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        self.run_with(&context.config).await
+        let account = context.account(&self.account)?;
+        let stored = context
+            .storage()
+            .account_show(&account.host, &account.localpart)
+            .await?;
+        let status = stored.map(|stored| stored.status);
+        self.run_with(&context.config, status.as_ref()).await
     }
 }
 
@@ -182,6 +210,10 @@ impl Operation for SourceTest {
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        self.run_with(&context.config).await
+        let running = context.live()?.groups.sourced.sources.of(&self.host);
+        let doubt = running.and_then(|source| source.doubt());
+        let mut tested = self.run_with(&context.config).await?;
+        tested.problem = tested.problem.or(doubt.map(|doubt| doubt.0));
+        Ok(tested)
     }
 }

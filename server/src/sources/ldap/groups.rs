@@ -5,8 +5,8 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use eider_xmpp::jid::prepare_localpart;
 use ldap3::{Ldap, Scope, SearchEntry};
 
-use super::Directory;
 use super::search::{Search, values};
+use super::{Directory, identity};
 use crate::sources::{Fault, SourceGroup, Steps};
 
 /// Entries that may be groups within groups.
@@ -16,6 +16,7 @@ const RANGES_MAX: usize = 100;
 
 /// A group's direct members.
 struct Group {
+    id: Option<String>,
     name: Option<String>,
     /// Users or groups, as [`comparable`] DNs.
     dns: Vec<String>,
@@ -71,7 +72,11 @@ pub(super) async fn all(
             }
         }
         let members = Vec::from_iter(members);
-        groups.push(SourceGroup { name, members });
+        groups.push(SourceGroup {
+            id: group.id.clone(),
+            name,
+            members,
+        });
     }
     groups.sort_by(|one, other| (&one.name, &one.members).cmp(&(&other.name, &other.members)));
     Ok(groups)
@@ -87,11 +92,12 @@ async fn read(
 ) -> Result<HashMap<String, Group>, Fault> {
     let name = directory.settings.group_name_attribute.as_str();
     let attributes = [name, "member", "uniqueMember", "memberUid"];
+    let attributes = attributes.into_iter().chain(identity::ID_ATTRIBUTES);
     let search = Search {
         base,
         scope: Scope::Subtree,
         filter,
-        attributes: attributes.map(str::to_owned).to_vec(),
+        attributes: attributes.map(str::to_owned).collect(),
     };
     let mut groups = HashMap::new();
     for entry in search.run(ldap, steps).await? {
@@ -101,6 +107,7 @@ async fn read(
         let uids = values(&entry, "memberUid").iter();
         let uids = uids.filter_map(|uid| prepare_localpart(uid).ok().map(String::from));
         let group = Group {
+            id: identity::id(&entry),
             name: values(&entry, name).iter().min().cloned(),
             dns: dns.iter().map(|dn| comparable(dn)).collect(),
             uids: uids.collect(),

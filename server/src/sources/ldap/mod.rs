@@ -1,6 +1,7 @@
 //! Accounts from an LDAP directory: a service account searches for the user's entry, and the password is checked by a bind.
 
 mod groups;
+mod identity;
 mod search;
 mod servers;
 mod status;
@@ -48,6 +49,8 @@ impl Directory {
     ) -> Result<Vec<SearchEntry>, Fault> {
         let settings = &self.settings;
         let mut attributes = status::ATTRIBUTES.map(str::to_owned).to_vec();
+        attributes.extend(identity::ID_ATTRIBUTES.map(str::to_owned));
+        attributes.extend(identity::PASSWORD_ATTRIBUTES.map(str::to_owned));
         attributes.push(settings.name_attribute.clone());
         attributes.push(settings.display_name_attribute.clone());
         let search = Search {
@@ -117,7 +120,11 @@ impl Directory {
                 steps.note(|| format!("the entry is disabled by {attribute}"));
             }
             let display_name = values(&entry, &self.settings.display_name_attribute).first();
-            let person = Person::named(display_name.map(String::as_str));
+            let person = Person {
+                id: identity::id(&entry),
+                password_version: identity::password_version(&entry),
+                ..Person::named(display_name.map(String::as_str))
+            };
             (entry.dn, disabled_by.is_some(), person)
         }))
     }
@@ -142,7 +149,7 @@ impl Directory {
     async fn look_up_on(&self, mut ldap: Ldap, name: &str, steps: &Steps) -> Result<Found, Fault> {
         Ok(match self.find(&mut ldap, name, steps).await? {
             None => Found::Absent,
-            Some((_, true, _)) => Found::Disabled,
+            Some((_, true, person)) => Found::Disabled(person),
             Some((_, false, person)) => Found::Exists(person),
         })
     }

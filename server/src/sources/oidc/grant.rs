@@ -16,6 +16,10 @@ use crate::tls::Seal;
 const ATTEMPTS: usize = 8;
 /// A refresh is over after this time, which is longer than its three requests and their timeouts.
 const CLAIM_SECONDS: i64 = 4 * 60;
+/// For this long, a refusal may be an outage: Keycloak refuses all tokens while the directory behind it is down.
+const DOUBT_SECONDS: i64 = 3_600;
+/// A refused token is tried again for this long.
+const RETRY_SECONDS: i64 = 7 * 86_400;
 
 /// What is stored of an account's standing at the provider. Times are in Unix seconds.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -26,17 +30,39 @@ struct Grant {
     claimed_until: i64,
     /// The latest expiry of an access token that a client has logged in with.
     bearer_until: i64,
-    /// When the provider refused the refresh token; 0 if it has vouched for the person since.
+    /// When the provider first refused the refresh token; 0 if it has vouched for the person since.
     refused_at: i64,
+}
+
+impl Grant {
+    /// Records that the provider has refused the refresh token.
+    fn refused(&mut self, now: i64) -> Standing {
+        if self.refused_at == 0 {
+            self.refused_at = now;
+        }
+        let seconds = now - self.refused_at;
+        if seconds >= RETRY_SECONDS {
+            self.refresh_token = None;
+        }
+        if seconds < DOUBT_SECONDS {
+            Standing::Refused
+        } else {
+            Standing::Revoked
+        }
+    }
 }
 
 /// The result of a check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Standing {
-    /// The provider has renewed the refresh token, or an access token is still valid.
-    Confirmed,
-    /// The provider has refused the refresh token.
+    /// The provider has renewed the refresh token.
+    Renewed,
+    /// There is no refresh token, but an access token is still valid.
+    Unexpired,
+    /// The provider has begun to refuse the refresh token.
     Refused,
+    /// The provider has refused it for too long to assume an outage.
+    Revoked,
     /// There is no refresh token, and all access tokens have expired.
     Lapsed,
     /// There has been no login, or the key of the seal has changed since.
@@ -69,6 +95,10 @@ impl Grants {
                 Evidence::AccessToken { issued, .. } if *issued < grant.refused_at => return false,
                 Evidence::AccessToken { expires, .. } => {
                     grant.bearer_until = grant.bearer_until.max(*expires);
+                    // Another refusal of the old token would disable somebody for whom the provider has just vouched.
+                    if grant.refused_at != 0 {
+                        grant.refresh_token = None;
+                    }
                 }
             }
             grant.refused_at = 0;
@@ -89,8 +119,8 @@ impl Grants {
         account: AccountId,
     ) -> Result<Standing, Fault> {
         let claim = |grant: &mut Grant| match &grant.refresh_token {
-            None if grant.refused_at != 0 => Err(Standing::Refused),
-            None if now() < grant.bearer_until => Err(Standing::Confirmed),
+            None if grant.refused_at != 0 => Err(Standing::Revoked),
+            None if now() < grant.bearer_until => Err(Standing::Unexpired),
             None if grant.bearer_until == 0 => Err(Standing::Unknown),
             None => Err(Standing::Lapsed),
             Some(_) if now() < grant.claimed_until => Err(Standing::Undecided),
@@ -116,12 +146,10 @@ impl Grants {
             match &answer {
                 Ok(Some(tokens)) => {
                     grant.refresh_token = tokens.refresh_token.clone().or(Some(token.clone()));
-                    Ok(Standing::Confirmed)
+                    grant.refused_at = 0;
+                    Ok(Standing::Renewed)
                 }
-                Ok(None) => {
-                    (grant.refresh_token, grant.refused_at) = (None, now());
-                    Ok(Standing::Refused)
-                }
+                Ok(None) => Ok(grant.refused(now())),
                 Err(error) => Err(Fault::new(error)),
             }
         };
@@ -154,5 +182,24 @@ impl Grants {
         Err(Fault::new(
             "cannot store the grant: the account keeps changing, or was removed",
         ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refusal_is_doubted_for_an_hour_and_retried_for_a_week() {
+        let mut grant = Grant {
+            refresh_token: Some("token".to_owned()),
+            ..Grant::default()
+        };
+        assert_eq!(grant.refused(1), Standing::Refused);
+        assert_eq!(grant.refused(DOUBT_SECONDS), Standing::Refused);
+        assert_eq!(grant.refused(1 + DOUBT_SECONDS), Standing::Revoked);
+        assert!(grant.refresh_token.is_some());
+        assert_eq!(grant.refused(1 + RETRY_SECONDS), Standing::Revoked);
+        assert!(grant.refresh_token.is_none());
     }
 }

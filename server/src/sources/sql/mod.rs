@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use serde_json::Value;
 
 use self::hashes::Hash;
-use super::{Checked, Fault, Found, Person, Source, Steps};
+use super::{Checked, Fault, Found, Person, Source, Steps, permanent_id};
 use crate::config::Host;
 use crate::config::sources::StoredScram;
 
@@ -57,13 +57,15 @@ impl Row {
             }
         };
         let display_name = columns.remove("display_name").unwrap_or_default();
+        let id = permanent_id(columns.remove("permanent_id"))?;
         // Ignoring a column such as `enabled` would let disabled users in.
         if let Some(column) = columns.keys().next() {
             return Err(Fault(format!(
-                "the query returns the column {column}; only password, disabled and display_name are allowed"
+                "the query returns the column {column}; only password, disabled, display_name and permanent_id are allowed"
             )));
         }
         let mut person = Person::named(display_name.as_str());
+        person.id = id;
         if let Some(Ok(Hash::Scram(keys))) = &hash {
             person.keys.push(keys.clone());
         }
@@ -141,7 +143,7 @@ impl Source for Sql {
     async fn look_up(&self, name: &str, steps: &Steps) -> Result<Found, Fault> {
         Ok(match self.row(name, steps).await? {
             None => Found::Absent,
-            Some(row) if row.is_disabled => Found::Disabled,
+            Some(row) if row.is_disabled => Found::Disabled(row.person),
             Some(row) => Found::Exists(row.person),
         })
     }

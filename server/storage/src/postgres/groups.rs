@@ -17,6 +17,7 @@ fn read(rows: &[PgRow]) -> Result<Vec<SharedGroup>, Error> {
             room_id: get(row, 3)?,
             member: get(row, 4)?,
             changes_due: get(row, 5)?,
+            entry_id: get(row, 6)?,
         })
     };
     Ok(collect(
@@ -47,7 +48,8 @@ async fn put(
         .bind(name)
         .bind(i16::from(group.from_directory))
         .bind(group.room.as_ref().map(|(room, _)| room.as_str()))
-        .bind(group.room.as_ref().map(|(_, id)| id.0));
+        .bind(group.room.as_ref().map(|(_, id)| id.0))
+        .bind(group.entry_id.as_deref());
     lease.execute(statement).await?;
     let sql = "INSERT INTO group_member (host, name, localpart, account) SELECT host, $2, localpart, id FROM account
                WHERE host = $1 AND localpart = ANY($3)";

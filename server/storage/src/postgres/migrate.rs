@@ -39,6 +39,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0030_imports.sql"),
     include_str!("../../migrations/postgres/0031_resend_key_log.sql"),
     include_str!("../../migrations/postgres/0032_compact_archive.sql"),
+    include_str!("../../migrations/postgres/0033_group_entries.sql"),
 ];
 
 /// What migrations lock that members of an older version use meanwhile, in the order in which these do.
@@ -75,6 +76,7 @@ const LOCKS: &[(i64, &str)] = &[
         "LOCK TABLE meta IN SHARE ROW EXCLUSIVE MODE;
          LOCK TABLE archive IN ACCESS EXCLUSIVE MODE;",
     ),
+    (33, "LOCK TABLE shared_group IN ACCESS EXCLUSIVE MODE;"),
 ];
 
 /// The newest migration known.

@@ -26,6 +26,7 @@ fn select(
             room_id: row.get(3)?,
             member: row.get(4)?,
             changes_due: row.get(5)?,
+            entry_id: row.get(6)?,
         })
     });
     rows.map(collect)
@@ -62,7 +63,7 @@ impl Groups for Sqlite {
             }
             let Some(group) = group else { return Ok(()) };
             let (room, id) = group.room.map(|(room, id)| (room, id.0)).unzip();
-            let values = params![host, name, group.from_directory, room, id];
+            let values = params![host, name, group.from_directory, room, id, group.entry_id];
             execute(c, &numbered(groups::INSERT), values)?;
             let sql = "INSERT INTO group_member (host, name, localpart, account) SELECT host, ?2, localpart, id FROM account
                        WHERE host = ?1 AND localpart IN (SELECT value FROM json_each(?3))";

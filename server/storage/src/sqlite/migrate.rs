@@ -38,6 +38,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0030_imports.sql"),
     include_str!("../../migrations/sqlite/0031_resend_key_log.sql"),
     include_str!("../../migrations/sqlite/0032_compact_archive.sql"),
+    include_str!("../../migrations/sqlite/0033_group_entries.sql"),
 ];
 
 /// The newest migration known.

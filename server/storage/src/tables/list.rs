@@ -113,6 +113,7 @@ pub(crate) const TABLES: &[Table] = &[
             ("from_directory", Integer),
             ("room", Text),
             ("room_id", Integer),
+            ("entry_id", Text),
         ],
     },
     Table {

@@ -143,10 +143,12 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
         .host(&host)
         .is_some_and(|host| host.source.kind.is_some());
     let test = visit.action("Test source", "user-test", &[]);
+    let rebind = visit.action("Rebind", "user-rebind", &[]);
     let page = Page::new("Accounts", &format!("The users of {host}."))
         .action(visit.action("Invite", "invitation-create", &[("host", &host)]))
         .action(visit.action("Release name", "user-release", &[]))
         .action(test.filter(|_| has_source))
+        .action(rebind.filter(|_| has_source))
         .action(visit.primary("Add account", "user-add", &[]))
         .section(Section::new("", table));
     Ok(with_filters(&visit, page))

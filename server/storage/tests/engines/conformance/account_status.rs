@@ -52,6 +52,9 @@ pub async fn status_is_stored_and_selects_accounts(bench: &mut Bench) {
     let bob = created.await.unwrap();
     assert!(!update(s, bob, StatusUpdate::Subject("second".to_owned())).await);
     assert!(update(s, bob, StatusUpdate::Subject("first".to_owned())).await);
+    assert!(update(s, bob, StatusUpdate::Rebind(None)).await);
+    assert!(update(s, bob, StatusUpdate::Subject("second".to_owned())).await);
+    assert!(!update(s, bob, StatusUpdate::Suspend).await);
     assert!(!update(s, bob, StatusUpdate::DisabledBySource(true)).await);
     assert!(!update(s, bob, StatusUpdate::DisabledBySource(false)).await);
     let policy = ContactPolicy::Domains(vec!["far.example".to_owned()]);

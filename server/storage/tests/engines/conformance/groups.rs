@@ -10,6 +10,7 @@ pub async fn put(s: &Arc<dyn Storage>, name: &str, members: &[&str]) -> SharedGr
     let group = SharedGroup {
         name: name.into(),
         from_directory: true,
+        entry_id: Some("entry".into()),
         room: Some(("room@conference.example.org".into(), AccountId(7))),
         members: members.iter().map(ToString::to_string).collect(),
         pending: members.len() as u32,

@@ -1,0 +1,41 @@
+//! The attributes that distinguish an entry from a later one of the same name, and a password from the previous one.
+
+use ldap3::SearchEntry;
+
+use super::search::values;
+
+/// Active Directory, 389 Directory Server and RFC 4530. `entryUUID` is last, because old entries of 389 can gain it later.
+pub(super) const ID_ATTRIBUTES: [&str; 3] = ["objectGUID", "nsUniqueId", "entryUUID"];
+/// These change with the password or a lockout, but not with each failed bind.
+pub(super) const PASSWORD_ATTRIBUTES: [&str; 4] = [
+    "pwdChangedTime",
+    "pwdLastSet",
+    "krbLastPwdChange",
+    "lockoutTime",
+];
+
+/// The permanent id of an entry, if the service account can read one.
+pub(super) fn id(entry: &SearchEntry) -> Option<String> {
+    let [guid, others @ ..] = ID_ATTRIBUTES;
+    // The library returns a binary value as text if it happens to be valid UTF-8.
+    let binary = entry
+        .bin_attrs
+        .iter()
+        .find(|(name, _)| name.eq_ignore_ascii_case(guid));
+    let bytes = binary.and_then(|(_, all)| all.first()).map(Vec::as_slice);
+    let bytes = bytes.or_else(|| values(entry, guid).first().map(String::as_bytes));
+    if let Some(bytes) = bytes.and_then(|bytes| <[u8; 16]>::try_from(bytes).ok()) {
+        return Some(format!("{:032x}", u128::from_be_bytes(bytes)));
+    }
+    let text = others.iter().find_map(|name| values(entry, name).first());
+    text.map(|text| text.to_lowercase())
+}
+
+/// The value for `Person::password_version`.
+pub(super) fn password_version(entry: &SearchEntry) -> String {
+    // The last one is among the status attributes, which every search asks for.
+    let names = PASSWORD_ATTRIBUTES
+        .into_iter()
+        .chain(["pwdAccountLockedTime"]);
+    Vec::from_iter(names.map(|name| values(entry, name).concat())).join(" ")
+}

@@ -1,0 +1,2 @@
+-- The permanent id of the directory entry that a group was read from.
+ALTER TABLE shared_group ADD COLUMN entry_id TEXT;
