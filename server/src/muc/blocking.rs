@@ -193,7 +193,8 @@ impl Shared {
         }
         let failed = |error: Error| storage_error(&error);
         if let Some(account) = self.account(&from).await.map_err(failed)? {
-            if account.excludes(&recipient.real) {
+            let is_beyond_barrier = |jid: &Jid| self.facts.barriers.separates(&sender.real, jid);
+            if account.excludes(&recipient.real) || recipient.addresses().any(is_beyond_barrier) {
                 return Err(separated());
             }
             if self.lists_deny(&account, sender, recipient, Traffic::Other) {
