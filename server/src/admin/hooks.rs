@@ -75,11 +75,11 @@ fn missing(name: &str) -> Failure {
     Failure::new(FailureKind::NotFound, format!("there is no hook {name}")).hint("eider hook list")
 }
 
-/// All hooks, or those that were added for a host. Configured hooks belong to the operator, whichever hosts they name.
+/// All hooks, or those that were added for a host.
 fn visible(context: &Context, host: Option<&str>) -> Result<Vec<Arc<Running>>, Failure> {
     let mut all = context.live()?.hooks.all();
     if let Some(host) = host {
-        all.retain(|one| one.definition.limits.is_some() && one.definition.hook.hosts == [host]);
+        all.retain(|one| one.definition.tenant() == Some(host));
     }
     Ok(all)
 }
@@ -271,7 +271,7 @@ pub(super) async fn remove(
             host.is_none() && context.config.hooks.iter().any(|hook| hook.name == name);
         // The name of a configured hook does not stand for the hook of a host that has chosen it too.
         let is_meant = |one: &Added| {
-            host.is_none_or(|host| one.hosts == [host]) && (!is_configured || one.name == name)
+            host.is_none_or(|host| one.hosts == [host]) && (!is_configured || one.hosts.is_empty())
         };
         let places = Vec::from_iter((0..all.len()).filter(|at| is_meant(&all[*at])));
         let names = Vec::from_iter(

@@ -91,15 +91,16 @@ fn is_reported(stanza: &Stanza, is_stored: bool) -> bool {
 
 /// Whether one of a message's `parties` is a hook's JID, so that a copy for `own` could start a loop with a bot that answers.
 ///
-/// A hook that was added for one host counts only for that host's hooks, or it could hide any user from the others. Replies to
-/// copies are the exception: they go to a domain.
+/// A hook that was added for one host counts only for that host's added hooks, or it could hide any user from the others.
+/// Replies to copies are the exception: they go to a domain.
 fn may_loop(own: &Definition, running: &[Arc<Running>], parties: &[&Jid]) -> bool {
     let is_reply = matches!(parties, [_, to] if to.is_domain());
     running.iter().map(|one| &one.definition).any(|other| {
         let counts = is_reply
-            || other.hook.hosts.is_empty()
-            || other.hook.hosts == own.hook.hosts
-            || (other.limits.is_none() && own.limits.is_none());
+            || match own.tenant() {
+                Some(host) => other.hook.covers(&[host]),
+                None => other.tenant().is_none(),
+            };
         let jid = other.hook.jid.as_deref();
         counts && parties.iter().any(|party| jid == Some(party.bare_str()))
     })

@@ -33,20 +33,32 @@ pub struct Definition {
 }
 
 impl Definition {
-    /// The configured hooks, and the added ones whose name is not taken by a configured one.
+    /// The configured hooks, and the added ones. A configured hook replaces one of its name that was added for the whole server.
     pub(super) fn all(config: &Config, added: &[Added]) -> Vec<Definition> {
         let configured = config.hooks.iter().map(|hook| Definition {
             hook: hook.clone(),
             queue: hook.name.clone(),
             limits: None,
         });
-        let is_free = |added: &&Added| config.hooks.iter().all(|hook| hook.name != added.name);
-        let added = added.iter().filter(is_free).map(|added| Definition {
-            hook: added.hook(),
-            queue: added.queue.clone(),
-            limits: Some(config.hook_api.clone()),
+        let added = added.iter().filter_map(|added| {
+            let (mut hook, name) = (added.hook(), added.name.trim_end_matches('@'));
+            if config.hooks.iter().any(|other| other.name == name) {
+                // Metrics and the log need unique names.
+                hook.name = format!("{name}@{}", added.hosts.first()?);
+            }
+            Some(Definition {
+                hook,
+                queue: added.queue.clone(),
+                limits: Some(config.hook_api.clone()),
+            })
         });
         configured.chain(added).collect()
+    }
+
+    /// The host for which it was added. Configured hooks belong to the operator, whichever hosts they name.
+    pub fn tenant(&self) -> Option<&str> {
+        self.limits.as_ref()?;
+        self.hook.hosts.first().map(String::as_str)
     }
 
     /// Whether any of its events can be stored in the database.
