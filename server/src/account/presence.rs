@@ -146,6 +146,13 @@ impl Presence {
         );
     }
 
+    /// Makes the loaded rooms of all members drop the affiliations of a removed account, or of an erased host's domain.
+    pub async fn end_affiliations(&self, gone: &BareJid) {
+        if let Some(rooms) = self.rooms.get() {
+            rooms.account_gone(gone).await;
+        }
+    }
+
     /// Ends or changes a room where rooms are served here.
     pub async fn order_room(&self, room: &BareJid, order: RoomOrder) {
         if let Some(rooms) = self.rooms.get() {

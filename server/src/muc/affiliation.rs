@@ -130,6 +130,18 @@ impl Affiliations {
         }
     }
 
+    /// The entries that end with an account or a host. For a host, these are its domain and all its addresses, except bans.
+    pub fn ending_with(&self, gone: &BareJid) -> Vec<&String> {
+        if gone.localpart().is_some() {
+            return Vec::from_iter(self.by_jid.get_key_value(gone.as_str()).map(|(jid, _)| jid));
+        }
+        let ending = self.by_jid.iter().filter(|(jid, entry)| {
+            jid.rsplit('@').next() == Some(gone.domain())
+                && entry.affiliation != Affiliation::Outcast
+        });
+        ending.map(|(jid, _)| jid).collect()
+    }
+
     /// Who has reserved a nick of this key.
     pub fn holder(&self, key: &str) -> Option<&str> {
         self.by_nick.get(key).map(String::as_str)

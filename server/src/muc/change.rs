@@ -403,12 +403,13 @@ impl Room {
         }
     }
 
-    /// The affiliations of an account that is removed go with it; storage has done so already.
+    /// Drops the affiliations of a removed account or an erased host. The caller deletes the stored ones.
     pub(super) fn account_gone(&mut self, account: &BareJid, out: &mut Effects) {
-        if self.affiliations.get(account.as_str()).is_some() {
-            let none = Entry::default().stored(account.as_str());
+        let ending = self.affiliations.ending_with(account).into_iter();
+        let affiliations = Vec::from_iter(ending.map(|jid| Entry::default().stored(jid)));
+        if !affiliations.is_empty() {
             let ranks = Ranks {
-                affiliations: vec![none],
+                affiliations,
                 ..Ranks::default()
             };
             self.rank(ranks, 321, out);

@@ -59,7 +59,7 @@ pub enum Event {
     Committed(Stanza, i64),
     /// A client has missed something that can no longer be sent to it, so it must be removed.
     Lost(Arc<SessionHandle>),
-    /// An account was removed.
+    /// An account was removed, or the host with this domain was erased.
     AccountGone(BareJid),
     /// These addresses were added to the named ban list, and are now banned from all rooms of the host.
     Banned(Arc<Hashes>, Arc<str>),

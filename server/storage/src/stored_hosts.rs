@@ -68,6 +68,20 @@ pub trait StoredHosts {
     /// removed accounts and destroyed rooms, and the pending notifications of its deleted nodes, at most `limit` of each.
     /// Returns the number of deleted rows.
     async fn host_erase_step(&self, host: &str, limit: u32) -> Result<u64, Error>;
+
+    /// Deletes the room and pubsub affiliations and the pubsub subscriptions of a domain and of all its addresses, except bans.
+    async fn host_revoke(&self, host: &str) -> Result<(), Error>;
+}
+
+/// The statements of [`StoredHosts::host_revoke`]. They scan their tables, so they are not part of each step of an erasure.
+pub(crate) fn revoke_statements(host: &str, find: &str) -> [String; 3] {
+    let bare = format!("substr(jid, 1, {find}(jid || '/', '/') - 1)");
+    let is_of_host = format!("substr({bare}, {find}({bare}, '@') + 1) = {host}");
+    [
+        format!("DELETE FROM room_affiliation WHERE {is_of_host} AND affiliation <> 'outcast'"),
+        format!("DELETE FROM pubsub_affiliation WHERE {is_of_host} AND state <> 'outcast'"),
+        format!("DELETE FROM pubsub_subscription WHERE {is_of_host}"),
+    ]
 }
 
 /// The statements of [`StoredHosts::host_erase_step`], for an engine's parameters and its function that finds a substring.

@@ -2,6 +2,7 @@
 
 use aws_lc_rs::hmac;
 use eider_storage::{DisabledBy, Error, Storage, Timestamp};
+use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::vcard::hex;
 
 use super::{Account, AccountChanges, Change};
@@ -137,5 +138,17 @@ impl AccountChanges {
         }
         self.sessions.hooks.remove_target(storage, &jid).await?;
         Mark::Disabled(account).clear(storage).await.map(drop)
+    }
+
+    /// Ends the rights that other hosts' rooms and nodes give to an erased host's domain, or to its addresses without an account.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn end_host_grants(&self, host: &str) -> Result<(), Error> {
+        self.storage.host_revoke(host).await?;
+        if let Ok(domain) = BareJid::parse(host) {
+            self.presence.end_affiliations(&domain).await;
+        }
+        Ok(())
     }
 }

@@ -421,9 +421,7 @@ impl Presence {
     /// # Errors
     /// Storage's.
     pub async fn leaving(self: &Arc<Self>, account: &BareJid) -> Result<(), eider_storage::Error> {
-        if let Some(rooms) = self.rooms.get() {
-            rooms.account_gone(account).await;
-        }
+        self.end_affiliations(account).await;
         let config = self.config.borrow().clone();
         let is_served = config.host(account.domain()).is_some();
         let own = match is_served {

@@ -156,6 +156,7 @@ pub(in crate::admin) async fn remove(
     erase::run(context, &name).await?;
     crate::admin::hooks::erase_host(context, &name).await?;
     dismiss_admins(context, &name).await?;
+    context.accounts().end_host_grants(&name).await?;
     Mark::HostErased(&name).set(context.storage()).await?;
     together::release(context, &name).await?;
     // A new keeper may have finished the erasure first.

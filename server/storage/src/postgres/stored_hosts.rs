@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::maintenance::CONSOLE_DEADLINE;
 use super::pool::Lease;
 use super::{Postgres, get};
-use crate::stored_hosts::{erase_statements, services_query};
+use crate::stored_hosts::{erase_statements, revoke_statements, services_query};
 use crate::{
     Error, HOSTS_VERSION_KEY, Maintenance, StoredHost, StoredHostList, StoredHostState, StoredHosts,
 };
@@ -91,5 +91,15 @@ impl StoredHosts for Postgres {
         let mut lease = self.begin_upkeep().await?;
         let result = erase_step(&mut lease, host, limit).await;
         lease.end(result).await
+    }
+
+    async fn host_revoke(&self, host: &str) -> Result<(), Error> {
+        for sql in revoke_statements("$1::text", "strpos") {
+            let mut lease = self.begin_upkeep().await?;
+            let statement = sqlx::query(AssertSqlSafe(sql)).bind(host);
+            let result = lease.execute(statement).await;
+            lease.end(result).await?;
+        }
+        Ok(())
     }
 }

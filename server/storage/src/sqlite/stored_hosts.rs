@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use rusqlite::params;
 
 use super::{Sqlite, all, blob, execute, optional};
-use crate::stored_hosts::{erase_statements, services_query};
+use crate::stored_hosts::{erase_statements, revoke_statements, services_query};
 use crate::{Error, HOSTS_VERSION_KEY, StoredHost, StoredHostList, StoredHostState, StoredHosts};
 
 #[async_trait]
@@ -68,5 +68,13 @@ impl StoredHosts for Sqlite {
             Ok(rows)
         })
         .await
+    }
+
+    async fn host_revoke(&self, host: &str) -> Result<(), Error> {
+        for sql in revoke_statements("?1", "instr") {
+            let host = host.to_owned();
+            self.write(move |c| execute(c, &sql, [host])).await?;
+        }
+        Ok(())
     }
 }

@@ -17,6 +17,7 @@ pub const NOBODYS: &[(&str, &str)] = &[
     ("host_put", "an administrator's"),
     ("host_services", "an administrator's"),
     ("host_erase_step", "an administrator's"),
+    ("host_revoke", "an administrator's"),
     ("upload_host_bytes", "an administrator's"),
     ("account_login", "by name: the login itself"),
     ("account_id", "by name: whom to deliver to"),

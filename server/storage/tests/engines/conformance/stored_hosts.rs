@@ -149,4 +149,19 @@ pub async fn erasing_spares_other_hosts(bench: &mut Bench) {
     assert_eq!(s.host_erase_step(HOST, 9).await.unwrap(), 5);
     assert_eq!(s.host_erase_step(HOST, 9).await.unwrap(), 0);
     assert_eq!(s.host_erase_step("sub.example.org", 9).await.unwrap(), 3);
+
+    let service = "pubsub.sub.example.org";
+    let node = s.pubsub_node(service, "kept").await.unwrap().unwrap();
+    for jid in [
+        HOST,
+        "a@example.org/b",
+        "a@sub.example.org",
+        "x/a@example.org",
+    ] {
+        let one = pubsub::relation("kept", jid, "", "subscribed");
+        s.pubsub_subscribe(service, node.id, &one, 9).await.unwrap();
+    }
+    s.host_revoke(HOST).await.unwrap();
+    let node = s.pubsub_node(service, "kept").await.unwrap().unwrap();
+    assert_eq!(node.subscriptions, 2);
 }
