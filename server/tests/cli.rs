@@ -164,7 +164,9 @@ fn accounts(place: &Place, host: &str) {
         1
     );
 
-    place.json(&["user", "passwd", &anna], "ink\n");
+    let (passwd, longest) = (["user", "passwd", &anna], "ä".repeat(512));
+    assert_eq!(place.failure(&passwd, &format!("{longest}x\n")).0, 2);
+    place.json(&passwd, &format!("{longest}\r\n"));
     place.json(&["user", "disable", &anna], "");
     assert_eq!(
         place.json(&["user", "show", &anna], "")[0]["enabled"],

@@ -74,10 +74,19 @@ fn first_line(from: impl Read) -> Result<String, Failure> {
         )
     };
     let mut bytes = Vec::new();
-    let read = from.take(PASSWORD_BYTES).read_to_end(&mut bytes);
+    // The line can end with CR LF.
+    let read = from.take(PASSWORD_BYTES + 2).read_to_end(&mut bytes);
     read.map_err(|e| failed(e.to_string()))?;
-    let text = text::decode(bytes).map_err(failed)?;
-    Ok(text.lines().next().unwrap_or_default().to_owned())
+    let line = bytes
+        .split(|byte| *byte == b'\n')
+        .next()
+        .unwrap_or_default();
+    let line = line.strip_suffix(b"\r").unwrap_or(line);
+    if line.len() as u64 > PASSWORD_BYTES {
+        let what = format!("the password is longer than {PASSWORD_BYTES} bytes");
+        return Err(Failure::new(FailureKind::Usage, what));
+    }
+    text::decode(line.to_vec()).map_err(failed)
 }
 
 #[cfg(test)]
