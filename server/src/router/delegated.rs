@@ -72,7 +72,11 @@ impl Router {
         }
         let (from, stanza) = (from.clone(), stanza.clone());
         tokio::spawn(async move {
-            let reply = within_time(answered).await;
+            // The request must not count against the account's next session.
+            let reply = tokio::select! {
+                reply = within_time(answered) => reply,
+                () = from.ended().cancelled() => None,
+            };
             match reply.and_then(|reply| delegation::answer(&request, &reply)) {
                 Some(Ok(payload)) => answer(&from, Some(iq_result(&stanza, payload))),
                 Some(Err(error)) => refuse(&from, &stanza, &error),
