@@ -92,6 +92,8 @@ async fn nodes_are_served_by_all_members() -> Result<()> {
         sent.with_context(|| format!("a node on member {home}"))?;
     }
     moves_keep_the_order(&mut stage).await.context("moves")?;
+    let moved = a_move_during_retries_repeats_nothing(&mut stage).await;
+    moved.context("a move during retries")?;
     a_failover_loses_nothing(stage).await.context("failover")
 }
 
@@ -158,6 +160,34 @@ async fn moves_keep_the_order(stage: &mut Stage) -> Result<()> {
         anyhow::Ok(())
     };
     tokio::try_join!(moving, publishing).map(drop)
+}
+
+/// The database refuses the copy for the first subscriber of a page until the node has moved.
+async fn a_move_during_retries_repeats_nothing(stage: &mut Stage) -> Result<()> {
+    let nodes = [stage.node(1, "normal").await?];
+    let cluster = &stage.cluster;
+    let database = cluster.dsn.rsplit('/').next().context("no database")?;
+    let sql = |sql: &str| block_in_place(|| cluster.database.sql(database, sql));
+    let mut subscribers: Vec<_> = stage.subscribers.iter_mut().collect();
+    subscribers.sort_by_key(|(user, _)| format!("{user}@"));
+    let (user, refused) = subscribers.remove(0);
+    sql(&format!(
+        "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+         IF NEW.owner = (SELECT id FROM account WHERE localpart = '{user}') THEN RAISE disk_full; END IF; RETURN NEW; END $$;
+         CREATE TRIGGER refuse BEFORE INSERT ON archive FOR EACH ROW EXECUTE FUNCTION refuse()"
+    ))?;
+    feed::publish(&mut stage.publisher, &nodes[0], 1, "").await?;
+    for (_, client) in subscribers {
+        feed::expect(client, &nodes, (1, 1)).await?;
+    }
+    pin(cluster, &format!("{SERVICE}/{}", nodes[0]), 2).await?;
+    sql(
+        "CREATE OR REPLACE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END'",
+    )?;
+    feed::expect(refused, &nodes, (1, 1)).await?;
+    // A duplicate would come before this item.
+    feed::publish(&mut stage.publisher, &nodes[0], 2, "").await?;
+    stage.all_get(&nodes, (2, 2)).await
 }
 
 /// One node has its home on the member that fails, and both have a subscriber there.
