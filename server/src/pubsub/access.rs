@@ -29,14 +29,14 @@ words! {
         None = "none",
         /// Waits for an owner's approval.
         Pending = "pending",
-        /// Waits for its options; this service makes none, but owners may set it.
+        /// Waits for its options. The service never sets this state, but owners can.
         Unconfigured = "unconfigured",
         /// Gets notifications.
         Subscribed = "subscribed",
     }
 }
 
-/// What an entity is to one node.
+/// The facts that determine an entity's rights on one node.
 #[derive(Debug, Clone)]
 pub struct Standing {
     /// Its affiliation; the service's own account is the owner.
@@ -49,12 +49,12 @@ pub struct Standing {
     pub subscription: SubscriptionState,
     /// The account blocks it (XEP-0191).
     pub blocked: bool,
-    /// Ids of its subscriptions, where they have any.
+    /// The ids of its subscriptions. PEP subscriptions have none.
     pub subids: Vec<String>,
 }
 
 impl Standing {
-    /// What somebody is whom nobody knows.
+    /// An entity with no relation to the node or its owner.
     pub fn stranger() -> Standing {
         Standing {
             affiliation: Affiliation::None,
@@ -66,7 +66,7 @@ impl Standing {
         }
     }
 
-    /// What an owner is, whatever else it is.
+    /// An owner, whose other relations do not matter.
     pub fn owner() -> Standing {
         Standing {
             affiliation: Affiliation::Owner,
@@ -75,7 +75,7 @@ impl Standing {
         }
     }
 
-    /// The access model's own condition, affiliations aside.
+    /// Checks the access model, ignoring affiliations.
     fn admitted(&self, config: &NodeConfig) -> Result<(), Problem> {
         match config.access_model {
             AccessModel::Open | AccessModel::Authorize => Ok(()),
@@ -136,8 +136,8 @@ impl Standing {
         }
     }
 
-    /// What becomes of a subscription in this state: who may not read loses it, and nobody waits for an owner who has
-    /// nothing to decide any more (§8.7).
+    /// The state that a subscription should have now. It ends if the entity may not read the node, and stays pending only while
+    /// it still needs approval (§8.7).
     pub fn settles(&self, config: &NodeConfig, state: SubscriptionState) -> SubscriptionState {
         let is_decided =
             config.access_model != AccessModel::Authorize || self.is_listed() || self.is_shut_out();
@@ -169,7 +169,7 @@ impl Standing {
         Ok(())
     }
 
-    /// §6.5.9.1 and §6.5.9.2: who has several subscriptions says for which it asks.
+    /// §6.5.9.1 and §6.5.9.2: a requester with several subscriptions must name one of them.
     pub fn identifies(&self, subid: Option<&str>) -> Result<(), Problem> {
         match subid {
             Some(id) if !self.subids.iter().any(|own| own == id) => Err(Problem::InvalidSubid),
@@ -178,7 +178,7 @@ impl Standing {
         }
     }
 
-    /// XEP-0060 §9.1: notified unasked, where the entity's capabilities say so.
+    /// XEP-0060 §9.1: whether the entity is notified without subscribing, if its capabilities ask for it.
     pub fn is_auto_subscribed(&self, config: &NodeConfig) -> bool {
         match self.affiliation {
             Affiliation::Owner => true,
@@ -216,7 +216,7 @@ impl Standing {
         )
     }
 
-    /// XEP-0060 §7.2: removing an item; `own` where the entity published it.
+    /// XEP-0060 §7.2: retracting an item. `own` means that the entity published it.
     pub fn may_retract(&self, config: &NodeConfig, own: bool) -> Result<(), Problem> {
         if self.has_every_item() || (own && self.may_publish(config).is_ok()) {
             Ok(())

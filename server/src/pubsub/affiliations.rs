@@ -21,7 +21,6 @@ fn entry(namespace: &'static str, jid: Option<&str>, affiliation: &str) -> Eleme
 }
 
 impl Engine {
-    /// Who owns a node.
     pub(super) async fn owners(
         &self,
         call: &Call<'_>,
@@ -38,7 +37,7 @@ impl Engine {
         Ok(jids.filter_map(Result::ok).collect())
     }
 
-    /// The same as addresses to write to.
+    /// The node's owners, as recipients.
     pub(super) async fn owner_addresses(
         &self,
         call: &Call<'_>,
@@ -48,7 +47,7 @@ impl Engine {
         Ok(owners.iter().map(BareJid::to_jid).collect())
     }
 
-    /// §5.7: the asker's own.
+    /// §5.7: lists the requester's own affiliations.
     pub(super) async fn affiliations(
         &self,
         call: &Call<'_>,
@@ -80,7 +79,7 @@ impl Engine {
         Ok(Answer::showing(ns::PUBSUB, [list]))
     }
 
-    /// §8.9.1: all of a node, for its owners.
+    /// §8.9.1: lists all affiliations of a node. Only owners may ask.
     pub(super) async fn node_affiliations(
         &self,
         call: &Call<'_>,
@@ -104,7 +103,7 @@ impl Engine {
         Ok(Answer::showing(ns::PUBSUB_OWNER, [list]))
     }
 
-    /// §8.9.2: all changes or none.
+    /// §8.9.2: applies either all changes or none.
     pub(super) async fn change_affiliations(
         &self,
         call: &Call<'_>,
@@ -142,7 +141,7 @@ impl Engine {
         let node = self.unasked(call, node, &before, &relations).await?;
         let changed = self.storage.pubsub_affiliate(service, node.id, &relations);
         changed.await.map_err(|error| match error {
-            // Its last owner would go.
+            // The node would have no owner.
             eider_storage::Error::Conflict(_) => Problem::NotAcceptable,
             other => other.into(),
         })?;
@@ -153,8 +152,8 @@ impl Engine {
         Ok(answer)
     }
 
-    /// Who becomes an owner by the word of others does not answer for what an owner of that name once wanted: the node asks
-    /// its roster no more.
+    /// Clears `roster_of` if these changes make that address an owner again. Its current holder has not agreed to have their
+    /// roster used for access checks.
     async fn unasked(
         &self,
         call: &Call<'_>,

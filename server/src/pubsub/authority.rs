@@ -5,25 +5,25 @@ use eider_xmpp::jid::{BareJid, Jid};
 
 use super::config::{Limits, NodeConfig};
 
-/// Whose word counts for one request, and within which bounds.
+/// The rights and limits that apply to one request.
 #[derive(Debug, Clone)]
 pub struct Authority {
-    /// Who owns every node, always and alone (XEP-0163 §2.2); `None`: each node names its owners, first who made it.
+    /// The only owner of all nodes (XEP-0163 §2.2). With `None`, each node has its own owners, initially its creator.
     pub sole_owner: Option<BareJid>,
-    /// Who may do all that owners may.
+    /// Administrators, who have owner rights on every node.
     pub admins: Vec<BareJid>,
-    /// Whether who asks may make nodes.
+    /// Whether the requester may create nodes.
     pub may_create: bool,
     /// The host whose accounts the requester may subscribe to nodes that it owns.
     pub manages: Option<String>,
-    /// What a new node is like.
+    /// The configuration of a new node.
     pub defaults: NodeConfig,
-    /// What no owner can exceed.
+    /// The limits, which owners cannot raise.
     pub limits: Limits,
 }
 
 impl Authority {
-    /// An account's over its own nodes, where `from` asks.
+    /// The rules for a request by `from` to an account's PEP service.
     pub fn of_account(account: &BareJid, from: &Jid, limits: Limits) -> Authority {
         Authority {
             sole_owner: Some(account.clone()),
@@ -35,12 +35,12 @@ impl Authority {
         }
     }
 
-    /// Whether this one owns nodes whatever their affiliations say.
+    /// Whether the entity has owner rights regardless of affiliations.
     pub fn is_owner(&self, entity: &BareJid) -> bool {
         self.sole_owner.as_ref() == Some(entity) || self.admins.contains(entity)
     }
 
-    /// The name of a limit, given that of accounts.
+    /// Translates the name of a PEP limit to the one that applies to this service.
     pub fn limit(&self, of_accounts: &'static str) -> &'static str {
         match of_accounts {
             "pep_items" if self.is_public() => "pubsub_items",
@@ -51,7 +51,7 @@ impl Authority {
         }
     }
 
-    /// Whether nodes may have any number of subscribers: these are told page by page, and their subscriptions have ids.
+    /// Whether this is a standalone service. Its subscriptions have ids, and are notified in pages because there can be many.
     pub fn is_public(&self) -> bool {
         self.sole_owner.is_none()
     }

@@ -11,7 +11,7 @@ use super::pending::question;
 use super::{Answer, Call, Engine, Problem};
 
 impl Engine {
-    /// Asks all owners of the node; the first word counts.
+    /// Asks all owners of the node for approval. The first answer decides.
     pub(super) async fn ask_owners(
         &self,
         call: &Call<'_>,
@@ -23,8 +23,8 @@ impl Engine {
         Ok(())
     }
 
-    /// A message to the service, or from an account to itself: where an owner answers a subscription request by it,
-    /// what follows; otherwise `None`, and the message is like any other.
+    /// Handles a form sent to the service, or by an account to itself. Returns `None` if it is not an owner's answer to a
+    /// subscription request; the message is then treated like any other.
     pub async fn authorization(
         &self,
         call: &Call<'_>,

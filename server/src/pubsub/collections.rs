@@ -12,18 +12,18 @@ use super::form::Fields;
 use super::notify::event_message;
 use super::{Call, Engine, Problem, paging};
 
-/// The fields of a configuration that say where a node lies, and what lies in it.
+/// The configuration fields for a node's parent and children.
 pub(super) const COLLECTION: &str = "pubsub#collection";
 pub(super) const CHILDREN: &str = "pubsub#children";
 
-/// Where a node lies, by names.
+/// The names of a node's parent and children.
 #[derive(Debug, Default)]
 pub(super) struct Place {
     pub collection: Option<String>,
     pub children: Vec<String>,
 }
 
-/// The names in a submitted field; an empty one is the service itself (§7.2.1). `None`: the field is left out.
+/// The node names in a submitted field, or `None` if it is absent. An empty name means the service itself (§7.2.1).
 fn names<'f>(fields: &'f Fields, var: &str) -> Option<Vec<&'f str>> {
     let (_, values) = fields.iter().find(|(name, _)| name == var)?;
     let names = values.iter().map(String::as_str);
@@ -34,7 +34,7 @@ fn name_of(node: &Node) -> &str {
     &node.name
 }
 
-/// What subscribers of a collection are told of a node.
+/// The stored notification about a node that joins or leaves a collection.
 fn news(call: &Call<'_>, collection: &str, what: &'static str, node: &str) -> Vec<u8> {
     let named = Element::new(what, ns::PUBSUB_EVENT).with_attr("node", node);
     let event = match what {
@@ -48,7 +48,7 @@ fn news(call: &Call<'_>, collection: &str, what: &'static str, node: &str) -> Ve
 }
 
 impl Engine {
-    /// Where a node lies; `None` where there are no collections.
+    /// Reads a node's parent and children. Returns `None` for PEP, which has no collections.
     pub(super) async fn place(
         &self,
         call: &Call<'_>,
@@ -69,7 +69,7 @@ impl Engine {
         Ok(Some(place))
     }
 
-    /// What a submitted configuration of a node moves, `how` being what is told of one that comes: `create` or `associate`.
+    /// The moves that a submitted configuration asks for. `how` is the event for the node's new parent: `create` or `associate`.
     pub(super) async fn moves(
         &self,
         call: &Call<'_>,
@@ -132,7 +132,7 @@ impl Engine {
         })
     }
 
-    /// §5.2: `<query/>` of disco#items on a collection: the nodes in it that the asker may see.
+    /// §5.2: `<query/>` of disco#items on a collection: the nodes in it that the requester may see.
     pub(super) async fn child_list(
         &self,
         call: &Call<'_>,

@@ -10,7 +10,7 @@ mod fields;
 use fields::OF_COLLECTIONS;
 pub use fields::{FIELDS, Field, Kind, METADATA, NODE_TYPE, field};
 
-/// Values a field may take, as the words of the form.
+/// Defines an enum whose variants have fixed spellings in the protocol.
 macro_rules! words {
     ($(#[$doc:meta])* $name:ident { $($(#[$vdoc:meta])* $variant:ident = $word:literal),+ $(,)? }) => {
         $(#[$doc])*
@@ -27,7 +27,7 @@ macro_rules! words {
                 match self { $($name::$variant => $word),+ }
             }
 
-            /// The value that is written so, if there is one.
+            /// Parses the value as it is written in a form.
             pub fn from_word(word: &str) -> Option<Self> {
                 match word { $($word => Some($name::$variant),)+ _ => None }
             }
@@ -41,11 +41,11 @@ words! {
     AccessModel {
         /// Anyone.
         Open = "open",
-        /// Who sees the owner's presence.
+        /// Contacts with a subscription to the owner's presence.
         Presence = "presence",
-        /// Who is in one of the allowed roster groups.
+        /// Contacts in one of the allowed roster groups.
         Roster = "roster",
-        /// Whose request an owner has approved.
+        /// Subscribers whom an owner has approved.
         Authorize = "authorize",
         /// Owners, publishers and members.
         Whitelist = "whitelist",
@@ -65,7 +65,7 @@ words! {
 }
 
 words! {
-    /// When the last published item is sent unasked.
+    /// When the last published item is sent automatically.
     SendLast {
         /// Never.
         Never = "never",
@@ -77,7 +77,7 @@ words! {
 }
 
 words! {
-    /// XEP-0060 §12.17: whom items name.
+    /// XEP-0060 §12.17: whose address is included in items.
     ItemReply {
         /// The node's owner.
         Owner = "owner",
@@ -89,9 +89,9 @@ words! {
 }
 
 words! {
-    /// XEP-0060 §7.1.2.5: what gives way when a node is full.
+    /// XEP-0060 §7.1.2.5: which item is dropped when a node is full.
     NodeFull {
-        /// The oldest item, subscribers being told where the node tells of retractions.
+        /// The oldest item, with a notification if `notify_retract` is set.
         RetractOldest = "retract-oldest",
         /// The oldest item, silently.
         DiscardOldest = "discard-oldest",
@@ -111,7 +111,7 @@ words! {
 }
 
 words! {
-    /// The type of the messages that notify.
+    /// The message type of notifications.
     NotificationType {
         /// `normal`.
         Normal = "normal",
@@ -131,7 +131,7 @@ pub enum Amount {
 }
 
 impl Amount {
-    /// The number itself, `max` being the service's own.
+    /// The effective number, which is at most the service's limit.
     pub fn or_max(self, service_max: u32) -> u32 {
         match self {
             Amount::Max => service_max,
@@ -140,7 +140,7 @@ impl Amount {
     }
 }
 
-/// What a service allows its nodes, whatever they are configured to.
+/// A service's limits, which override the configuration of its nodes.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
     /// Items kept per node.
@@ -173,9 +173,9 @@ impl Default for Limits {
     }
 }
 
-/// The longest value kept of a field, in bytes.
+/// The maximum length of a field's value, in bytes.
 const MAX_TEXT_BYTES: usize = 1024;
-/// The most values kept of a field with several.
+/// The maximum number of values in one field.
 const MAX_VALUES: usize = 64;
 
 /// The configuration of one node. Stored as JSON; a field that is missing there
@@ -185,9 +185,9 @@ const MAX_VALUES: usize = 64;
 pub struct NodeConfig {
     pub node_type: NodeType,
     pub access_model: AccessModel,
-    /// Sorted, without doubles.
+    /// Sorted, without duplicates.
     pub roster_groups_allowed: Vec<String>,
-    /// Whose roster says who gets in, where nodes have several owners: that of the owner who wanted it so.
+    /// On a standalone service, the owner whose roster controls access: the one who last set the access rules.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub roster_of: Option<String>,
     pub publish_model: PublishModel,
@@ -211,7 +211,7 @@ pub struct NodeConfig {
     pub max_payload_size: Amount,
     pub title: String,
     pub description: String,
-    /// The payload's namespace, as far as the owner says.
+    /// The payload's namespace, as declared by the owner.
     pub payload_type: String,
     pub language: String,
     pub contact: Vec<String>,
@@ -251,7 +251,7 @@ impl Default for NodeConfig {
     }
 }
 
-/// Why a submitted field is not taken.
+/// Why a submitted field is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// No such field.
@@ -260,7 +260,7 @@ pub enum Error {
     /// A value that the field cannot have.
     #[error("invalid value for {0}")]
     Value(String),
-    /// The access model is none of those known.
+    /// The access model is unknown.
     #[error("unsupported access model")]
     AccessModel,
     /// The node has another value (XEP-0060 §7.1.5).
@@ -281,7 +281,7 @@ impl NodeConfig {
                 next.set(field, values)?;
             }
         }
-        // XEP-0248 §4.1: whatever is about items is about none.
+        // XEP-0248 §4.1: a collection stores no items.
         next.persist_items &= !next.is_collection();
         Ok(next)
     }
@@ -291,14 +291,14 @@ impl NodeConfig {
         self.node_type == NodeType::Collection
     }
 
-    /// The fields that say something of such a node.
+    /// The fields that apply to this type of node.
     pub fn fields(&self) -> impl Iterator<Item = &'static Field> {
         let is_collection = self.is_collection();
         let fields = FIELDS.iter();
         fields.filter(move |field| !is_collection || OF_COLLECTIONS.contains(&field.var))
     }
 
-    /// Whether a roster says who gets in.
+    /// Whether access depends on a roster.
     pub fn asks_roster(&self) -> bool {
         matches!(
             self.access_model,
@@ -306,7 +306,7 @@ impl NodeConfig {
         )
     }
 
-    /// Whether others get in than with the configuration before.
+    /// Whether the access rules differ from those of `before`.
     pub fn changes_access(&self, before: &NodeConfig) -> bool {
         self.access_model != before.access_model
             || self.roster_groups_allowed != before.roster_groups_allowed
@@ -322,7 +322,7 @@ impl NodeConfig {
         Ok(next)
     }
 
-    /// XEP-0060 §7.1.5, first two cases: each precondition holds of this node.
+    /// XEP-0060 §7.1.5, first two cases: checks that the node meets each precondition.
     pub fn check(&self, preconditions: &[Submitted<'_>]) -> Result<(), Error> {
         for (var, values) in preconditions {
             let field = field(var).ok_or_else(|| Error::Unknown((*var).to_owned()))?;

@@ -61,7 +61,7 @@ pub const ACCOUNT_FEATURES: [&str; 44] = [
     "http://jabber.org/protocol/pubsub#subscription-options",
 ];
 
-/// The same of a service of its own.
+/// The features of a standalone service.
 pub const SERVICE_FEATURES: [&str; 46] = [
     ns::COMMANDS,
     ns::RSM,
@@ -111,7 +111,7 @@ pub const SERVICE_FEATURES: [&str; 46] = [
     "http://jabber.org/protocol/pubsub#subscription-options",
 ];
 
-/// Nodes listed at once where there may be any number.
+/// The maximum page size of a standalone service's node list.
 const PAGE: u32 = 100;
 /// Nodes read by one query for such a page. This many can also have their access checked, which takes several queries each.
 const LOOKED_AT: u32 = 300;
@@ -155,8 +155,8 @@ impl Engine {
             .with_child(metadata))
     }
 
-    /// §5.2: `<query/>` of disco#items on the service: the nodes that the asker may see. All of them: whoever
-    /// answers adds what else there is, and cuts the page.
+    /// §5.2: the disco#items `<query/>` with all PEP nodes that the requester may see. The caller adds other items and does the
+    /// paging.
     pub async fn node_list(&self, call: &Call<'_>) -> Result<Element, Problem> {
         let service = call.service.as_str();
         let mut visible = Vec::new();
@@ -169,8 +169,8 @@ impl Engine {
         Ok(Element::new("query", ns::DISCO_ITEMS).with_children(visible))
     }
 
-    /// The same, page by page in the order of names, where there may be any number of nodes. A page ends with the last node
-    /// that was looked at, by its number: its name may be none of the asker's business.
+    /// One page of a standalone service's nodes, ordered by name. The cursor is the id of the last node examined, because the
+    /// requester may not be allowed to see its name.
     pub async fn node_page(
         &self,
         call: &Call<'_>,
@@ -219,13 +219,13 @@ impl Engine {
         call: &Call<'_>,
         mut after: Option<String>,
     ) -> Result<(Vec<Node>, Option<i64>), Problem> {
-        let (service, asker) = (call.service.as_str(), call.from.bare());
+        let (service, requester) = (call.service.as_str(), call.from.bare());
         let own = self
             .storage
-            .pubsub_affiliations(service, None, Some(asker.as_str()))
+            .pubsub_affiliations(service, None, Some(requester.as_str()))
             .await?;
         let own: HashSet<String> = own.into_iter().map(|one| one.node).collect();
-        let is_admin = call.authority.is_owner(&asker);
+        let is_admin = call.authority.is_owner(&requester);
         let (mut found, mut last) = (Vec::new(), None);
         for _ in 0..READS_MAX {
             let read = self
@@ -260,7 +260,7 @@ impl Engine {
         Ok(standing.may_discover(&node.config).is_ok())
     }
 
-    /// Whether there is such a node and the asker may read its items.
+    /// Whether there is such a node and the requester may read its items.
     pub async fn shows(&self, call: &Call<'_>, name: &str) -> Result<bool, Problem> {
         let Some(node) = self.find(call.service, name).await? else {
             return Ok(false);

@@ -13,21 +13,21 @@ use super::config::NodeConfig;
 use super::nodes::default_configuration;
 use super::{Answer, Call, Contact, Engine, Problem, Queued};
 
-/// Names of nodes and items, in bytes (as for resources, RFC 7622 §3.4).
+/// The maximum length of node names and item ids, in bytes (as for resources, RFC 7622 §3.4).
 const MAX_NAME_BYTES: usize = 1023;
 
 /// A node as read from storage.
 pub(super) struct Node {
-    /// What it is changed by: another may have its name by then.
+    /// Writes use this id, because another node may have taken the name by then.
     pub id: i64,
     pub name: String,
     pub config: NodeConfig,
-    /// What storage compares when the configuration is written.
+    /// Lets storage detect concurrent changes of the configuration.
     pub version: i64,
     pub created_at: eider_storage::Timestamp,
-    /// How many there are.
+    /// The number of subscriptions.
     pub subscriptions: u64,
-    /// The one that it lies in.
+    /// The id of the parent collection.
     pub collection: Option<i64>,
 }
 
@@ -53,7 +53,7 @@ pub(super) fn stored(config: &NodeConfig) -> Vec<u8> {
     serde_json::to_vec(config).expect("a configuration has only plain fields")
 }
 
-/// What an entity without options is to a node, as storage keeps it.
+/// A subscription or affiliation row without options.
 pub(super) fn relation(node: &str, jid: &str, state: &str) -> PubsubRelation {
     PubsubRelation {
         node: node.to_owned(),
@@ -65,7 +65,7 @@ pub(super) fn relation(node: &str, jid: &str, state: &str) -> PubsubRelation {
     }
 }
 
-/// §8.8.2, §8.9.2: what an owner wants of whom, all of it read before anything is changed.
+/// §8.8.2, §8.9.2: parses all changes of an owner's request, before any is applied.
 pub(super) fn wanted<T>(
     changes: &[Change],
     read: impl Fn(&str) -> Option<T>,
@@ -78,7 +78,7 @@ pub(super) fn wanted<T>(
     wanted.collect()
 }
 
-/// A name fit for a node or an item.
+/// Checks the length of a node name or item id.
 pub(super) fn checked_name(name: &str) -> Result<(), Problem> {
     if name.len() > MAX_NAME_BYTES {
         return Err(Problem::Malformed("the node name or item id is too long"));
@@ -192,7 +192,7 @@ impl Engine {
         }
     }
 
-    /// The node, where it exists.
+    /// Reads the node, if it exists.
     pub(super) async fn find(
         &self,
         service: &BareJid,
@@ -205,7 +205,7 @@ impl Engine {
     /// Whether there is such a node.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn has_node(
         &self,
         service: &BareJid,
@@ -220,7 +220,7 @@ impl Engine {
         self.find(service, name).await?.ok_or(Problem::NotFound)
     }
 
-    /// The node and what the asker is to it.
+    /// Reads the node and the requester's rights on it.
     pub(super) async fn node(
         &self,
         call: &Call<'_>,
@@ -231,14 +231,14 @@ impl Engine {
         Ok((node, standing))
     }
 
-    /// The node, for its owners.
+    /// Reads the node. Fails unless the requester has owner rights.
     pub(super) async fn owned(&self, call: &Call<'_>, name: &str) -> Result<Node, Problem> {
         let (node, standing) = self.node(call, name).await?;
         standing.may_own()?;
         Ok(node)
     }
 
-    /// What an entity is to a node.
+    /// Reads an entity's affiliation, subscriptions and roster state for a node.
     pub(super) async fn standing(
         &self,
         call: &Call<'_>,
@@ -292,8 +292,8 @@ impl Engine {
         })
     }
 
-    /// What an entity is to the owner whose roster says who gets in, where one does. That of no other is looked at: whom
-    /// others have made an owner has not agreed to show them who is in it.
+    /// Looks an entity up in the roster that controls access, if any. Other owners' rosters are never used: a user who was made
+    /// an owner has not agreed to reveal their contacts.
     pub(super) async fn contact_of(
         &self,
         owners: &[BareJid],

@@ -9,10 +9,10 @@ use crate::errors::UNKNOWN;
 /// Why a pubsub request fails.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Problem {
-    /// The request is not one of the protocol's.
+    /// The request does not follow the protocol.
     #[error("malformed request: {0}")]
     Malformed(&'static str),
-    /// Blocked, banned or without the affiliation that it takes.
+    /// The requester is blocked or banned, or lacks the required affiliation.
     #[error("insufficient privileges")]
     Forbidden,
     /// No such node, or no such item.
@@ -93,10 +93,10 @@ pub enum Problem {
     /// XEP-0060 §8.8.2.4: an address that an owner cannot subscribe, and the reason.
     #[error("cannot subscribe {0}: {1}")]
     NotAdded(String, &'static str),
-    /// Somebody else has changed it between the look at it and the change.
+    /// A concurrent request changed the node or subscription.
     #[error("the node or subscription was changed at the same time; try again")]
     Changed,
-    /// XEP-0248 §7.2.3: of a node that holds no nodes, or would hold itself.
+    /// XEP-0248 §7.2.3: for example, the parent is not a collection, or a node would contain itself.
     #[error("this change would make the collection hierarchy invalid")]
     Place,
     /// XEP-0248 §7.2.3.3
@@ -185,7 +185,7 @@ impl Problem {
         }
     }
 
-    /// The limit of an account's service that refuses, named as in the configuration.
+    /// The name of the PEP limit that was exceeded, as in the configuration.
     fn limit(&self) -> Option<&'static str> {
         match self {
             Problem::PayloadTooBig => Some("pep_item_bytes"),
@@ -197,7 +197,7 @@ impl Problem {
         }
     }
 
-    /// The stanza error. What the database said stays in the log.
+    /// The stanza error. Internal database errors are not revealed.
     pub fn to_error(&self) -> StanzaError {
         let (condition, kind, specific) = self.parts();
         let mut error = StanzaError::new(condition).kind(kind);

@@ -24,10 +24,10 @@ use super::{Engine, Problem};
 
 /// Subscribers that are checked at once, so that changes of their subscriptions share commits.
 const AT_ONCE: usize = 256;
-/// How often it is tried to tell a subscriber. As long as the database is away none of that counts.
+/// The maximum attempts to notify a subscriber. The count restarts if the database is unavailable after the last one.
 const TRIES: usize = 600;
 
-/// Brings messages to subscribers.
+/// Delivers notifications to subscribers.
 pub trait Carrier: Send + Sync {
     /// Delivers a message without `to` to subscribers, with `only_there` only to those who are online. Completes when each copy
     /// is stored, delivered or given up. Returns the indices of those whose copy cannot be accepted now, but may be later.
@@ -38,10 +38,10 @@ pub trait Carrier: Send + Sync {
         only_there: bool,
     ) -> BoxFuture<'a, Vec<usize>>;
 
-    /// Waits before another try; false where there is none, because the server stops or the node moves.
+    /// Waits before a retry. Returns false if there must be none, because the server is stopping or the node is moving.
     fn pause(&self) -> BoxFuture<'_, bool>;
 
-    /// Who may do all that owners may, at this service.
+    /// The service's administrators, who have owner rights on every node.
     fn admins(&self, service: &str) -> Vec<BareJid>;
 }
 
@@ -50,7 +50,7 @@ pub(super) fn stored(message: &Element) -> Vec<u8> {
     Stanza::from_element(message).into_bytes().to_vec()
 }
 
-/// XEP-0079 §3.3.2: how a notice says until when it is worth something. `None`: it is kept for ever, or for nobody.
+/// XEP-0079 §3.3.2: the rule that expires a notification with its item. `None` if items do not expire, or for headlines.
 pub(super) fn expiry(config: &NodeConfig, now: Timestamp) -> Option<Element> {
     let Amount::Of(seconds) = config.item_expire else {
         return None;
@@ -66,10 +66,10 @@ pub(super) fn expiry(config: &NodeConfig, now: Timestamp) -> Option<Element> {
     Some(Element::new("amp", ns::AMP).with_child(rule))
 }
 
-/// What is told, and who may hear it.
+/// A stored event, with the data needed to check its recipients.
 struct Event<'a> {
     event: &'a PubsubEvent,
-    /// With those who may do all that owners may.
+    /// Its owners include the administrators.
     subject: Subject,
     admins: Vec<BareJid>,
     message: Option<Stanza>,
@@ -110,7 +110,7 @@ impl Engine {
     /// The nodes with pending notifications whose numbers are above `after`.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn untold(
         &self,
         after: i64,
@@ -119,7 +119,7 @@ impl Engine {
         self.storage.pubsub_untold(after, most).await
     }
 
-    /// Tells the next page of a node's subscribers; false where all of them know everything, or the server stops.
+    /// Notifies the next page of a node's subscribers. Returns false if no event is pending, or if the page was interrupted.
     pub async fn tell_page(
         &self,
         node: i64,
@@ -138,7 +138,7 @@ impl Engine {
         let progress = Progress::parse(&event.told);
         let mut page = self.recipients_page(&subject, progress.up_to).await?;
         let is_last = page.len() < PAGE as usize;
-        // What one JID has belongs together: the rest of the last one's comes with the next page.
+        // A JID's subscriptions must be on one page, so leave the last JID for the next page.
         if let (false, Some(last)) = (is_last, page.last().map(|last| last.jid().to_owned()))
             && page[0].jid() != last
         {
@@ -200,7 +200,7 @@ impl Engine {
         BTreeSet::new()
     }
 
-    /// Whether storage takes what it has already.
+    /// Tests whether the database accepts writes, by storing the unchanged progress.
     async fn can_note(&self, event: &PubsubEvent) -> bool {
         let told = Some(event.told.as_str());
         let same = self.storage.pubsub_told(event.node.id, event.seq, told);
@@ -283,7 +283,7 @@ impl Engine {
         Ok((!wanted.is_empty()).then(|| Addressee::by(jid, &wanted)))
     }
 
-    /// Gives a subscription to the node itself the state that it has by now; whether the event is told by it.
+    /// Updates the state of a subscription to the node itself. Returns whether the subscription gets the event.
     async fn settled(
         &self,
         what: &Event<'_>,
@@ -301,13 +301,13 @@ impl Engine {
         }
         Ok(match state {
             SubscriptionState::Subscribed => Options::of(subscription).deliver,
-            // §8.4.2: there is nothing to wait for any more.
+            // §8.4.2: applicants are notified when the node is deleted.
             SubscriptionState::Pending => what.is_end,
             SubscriptionState::None | SubscriptionState::Unconfigured => false,
         })
     }
 
-    /// XEP-0248 §6.1: whether the event is told by a subscription to a collection above its node. It lets nobody in there.
+    /// XEP-0248 §6.1: whether a subscription to a collection above the node gets the event. It grants no access to the node.
     async fn is_notified_by_collection(
         &self,
         what: &Event<'_>,
@@ -328,7 +328,7 @@ impl Engine {
         Ok(standing.may_retrieve(&what.subject.config).is_ok())
     }
 
-    /// The state that a subscription has by now: its time may be over, and others may read than when it was made.
+    /// The state that a subscription should have now. It may have expired, or the access rules may have changed.
     async fn state_of(
         &self,
         what: &Event<'_>,
@@ -345,7 +345,7 @@ impl Engine {
         Ok(standing.settles(&what.subject.config, state))
     }
 
-    /// What a subscriber is to the node that the event is about.
+    /// A subscriber's rights on the node that the event is about.
     async fn standing_of(
         &self,
         what: &Event<'_>,
@@ -369,7 +369,7 @@ impl Engine {
         })
     }
 
-    /// Gives a subscription its new state, of which the subscriber hears (§12.14). With a deleted node all end anyhow.
+    /// Stores a subscription's new state, and notifies the subscriber (§12.14). A deleted node's subscriptions all end anyway.
     async fn change(
         &self,
         what: &Event<'_>,
@@ -393,7 +393,7 @@ impl Engine {
     }
 }
 
-/// Stores who has been told, however often that fails, until the server stops: the page is not told again for it.
+/// Stores an event's progress. It retries until the server stops or the node moves, so that the page is not sent again.
 pub(super) async fn note<'s>(
     carrier: &dyn Carrier,
     store: impl Fn() -> BoxFuture<'s, Result<(), eider_storage::Error>>,
@@ -410,7 +410,7 @@ pub(super) async fn note<'s>(
     }
 }
 
-/// Whether a message tells of one of these.
+/// Whether the message's `<event/>` has a child with one of these names.
 fn says(message: &Stanza, names: &[&str]) -> bool {
     let event = message.child("event", ns::PUBSUB_EVENT);
     event.is_some_and(|event| names.iter().any(|name| event.has(name, ns::PUBSUB_EVENT)))

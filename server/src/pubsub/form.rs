@@ -28,10 +28,10 @@ pub(super) const DEPTH: &str = "pubsub#subscription_depth";
 const LANGUAGES: &str =
     "ar cs da de el en es fa fi fr he hi hu id it ja ko nb nl pl pt ro ru sv tr uk vi zh";
 
-/// The fields of a submission, by name, FORM_TYPE aside.
+/// The names and values of submitted fields, without FORM_TYPE.
 pub(super) type Fields = Vec<(String, Vec<String>)>;
 
-/// Borrowed as the configuration takes them.
+/// Borrows the fields in the shape that [`NodeConfig`] expects.
 pub(super) fn submitted(fields: &Fields) -> Vec<Submitted<'_>> {
     let mut borrowed = Vec::with_capacity(fields.len());
     for (var, values) in fields {
@@ -40,8 +40,8 @@ pub(super) fn submitted(fields: &Fields) -> Vec<Submitted<'_>> {
     borrowed
 }
 
-/// A submitted form of this FORM_TYPE; `None` where it is cancelled. Clients leave
-/// FORM_TYPE out at times; another one is refused.
+/// Parses a submitted form, or returns `None` if it was cancelled. A wrong FORM_TYPE is refused. A missing one is accepted,
+/// because some clients omit it.
 pub(super) fn submission(x: &Element, form_type: &str) -> Result<Option<Fields>, Problem> {
     let form = Form::parse(x).map_err(|_| Problem::Malformed("invalid data form"))?;
     match form.kind {
@@ -115,7 +115,7 @@ fn configuration_fields(
     let mut form = Form::typed(FormKind::Form, ns::PUBSUB_NODE_CONFIG);
     for field in config.fields() {
         form = form.with(match field.var {
-            // A node that holds nodes never holds items again.
+            // PEP has only leaf nodes, and a collection cannot become a leaf.
             NODE_TYPE if place.is_none() || config.is_collection() => {
                 let own = config.node_type.as_str();
                 FormField::new(NODE_TYPE, FieldKind::ListSingle)
@@ -179,7 +179,7 @@ pub(super) fn metadata(node: &Node, owners: &[BareJid]) -> Element {
     form.to_element()
 }
 
-/// XEP-0060 §6.3.3: the options of a subscription, to a collection or not.
+/// XEP-0060 §6.3.3: the form for a subscription's options.
 pub(super) fn subscription_options(options: &Options, is_collection: bool) -> Element {
     let deliver = FormField::new("pubsub#deliver", FieldKind::Boolean)
         .label("Receive notifications")
@@ -206,7 +206,7 @@ pub(super) fn subscription_options(options: &Options, is_collection: bool) -> El
     form.with(told).with(depth).to_element()
 }
 
-/// XEP-0060 §8.6: the form that asks an owner.
+/// XEP-0060 §8.6: the form that asks an owner to approve a subscription.
 pub(super) fn authorization(subscription: &PubsubRelation) -> Element {
     let id = Some(subscription.subid.as_str()).filter(|id| !id.is_empty());
     let id = id.map(|id| FormField::new(SUBID, FieldKind::Hidden).value(id));
@@ -231,7 +231,7 @@ pub(super) fn authorization(subscription: &PubsubRelation) -> Element {
     id.into_iter().fold(form, Form::with).to_element()
 }
 
-/// XEP-0060 §8.7.2: the form that asks of which of these nodes an owner wants the requests.
+/// XEP-0060 §8.7.2: the form in which an owner selects the node whose pending requests to retrieve.
 pub(super) fn pending_form(nodes: Vec<String>, is_complete: bool) -> Element {
     let node = FormField::new(NODE, FieldKind::ListSingle).label("Node");
     let node = nodes.into_iter().fold(node, FormField::option);
@@ -248,9 +248,9 @@ pub(super) fn pending_form(nodes: Vec<String>, is_complete: bool) -> Element {
 /// An owner's answer to [`authorization`].
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Reply {
-    /// The owner put it off: nothing changes.
+    /// The owner cancelled the form, so the request stays pending.
     Later,
-    /// Node, subscriber and whether it is let in.
+    /// The owner approved or denied the request.
     Decided {
         node: String,
         subscriber: String,
@@ -258,7 +258,7 @@ pub(super) enum Reply {
     },
 }
 
-/// Reads an owner's answer; `None` where the form is none.
+/// Parses an owner's answer. Returns `None` for any other form.
 pub(super) fn authorization_reply(x: &Element) -> Option<Reply> {
     let form = Form::parse(x).ok()?;
     if form.form_type() != Some(ns::PUBSUB_SUBSCRIBE_AUTHORIZATION) {

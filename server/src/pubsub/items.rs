@@ -15,7 +15,7 @@ use super::notify::item_element;
 use super::paging::{self, ALL};
 use super::{Answer, Call, Engine, Problem};
 
-/// The payloads of one answer, in bytes; one item is always sent.
+/// The maximum size of the payloads in one answer. At least one item is always sent.
 const MAX_ANSWER_BYTES: u64 = 256 * 1024;
 
 impl Engine {
@@ -40,7 +40,7 @@ impl Engine {
         {
             page.max = page.max.or(newest.take());
         }
-        // Payloads are read only of what is shown. One more item tells whether there are older ones.
+        // Payloads are read later, for the returned page only. One extra item shows whether there are older ones.
         let most = newest.map_or(ALL, |count| {
             count.saturating_add(u32::from(asked.is_none()))
         });
@@ -90,7 +90,7 @@ impl Engine {
     }
 }
 
-/// Whether the node keeps the item no longer.
+/// Whether an item published at `at` has expired.
 pub(super) fn has_expired(node: &Node, at: Timestamp, now: Timestamp) -> bool {
     match node.config.item_expire {
         Amount::Max => false,
@@ -110,7 +110,7 @@ fn fitting(found: &[PubsubItemHead], page: &Request) -> Result<Range<usize>, Pro
     })
 }
 
-/// How many of these sizes, from the first on, stay within the sum.
+/// The length of the longest prefix whose sum is within the limit.
 fn count_within<'a>(sizes: impl Iterator<Item = &'a u64>, most: u64) -> usize {
     let sums = sizes.scan(0u64, |sum, size| {
         *sum = sum.saturating_add(*size);

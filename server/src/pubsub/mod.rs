@@ -47,10 +47,10 @@ pub use nodes::farewell;
 use quota::Space;
 pub use recipients::Addressee;
 
-/// A roster contact of an account, as far as pubsub asks.
+/// The parts of a roster entry that pubsub needs.
 #[derive(Debug, Clone)]
 pub struct Contact {
-    /// Who.
+    /// The contact's address.
     pub jid: BareJid,
     /// Sees the account's presence (`from` or `both`).
     pub sees_presence: bool,
@@ -61,7 +61,7 @@ pub struct Contact {
 }
 
 impl Contact {
-    /// One that is not in the roster.
+    /// An entity that is not in the roster.
     pub fn stranger(jid: &BareJid) -> Contact {
         Contact {
             jid: jid.clone(),
@@ -72,10 +72,9 @@ impl Contact {
     }
 }
 
-/// Who is there to be notified: rosters, presence, capabilities.
+/// Gives the engine rosters, presence and capabilities.
 pub trait Audience: Send + Sync {
-    /// What `other` is to the account; one that is not in the roster has no groups
-    /// and sees nothing.
+    /// Looks `other` up in the account's roster. A non-contact has no groups and no presence subscription.
     fn contact<'a>(
         &'a self,
         account: &'a BareJid,
@@ -104,35 +103,35 @@ pub trait Audience: Send + Sync {
 
 /// One request to a service.
 pub struct Call<'a> {
-    /// The service: an account's bare JID, or the domain of one of its own.
+    /// An account's bare JID (PEP), or the domain of a standalone service.
     pub service: &'a BareJid,
-    /// Who has the say there.
+    /// The rights and limits that apply.
     pub authority: Authority,
-    /// Who asks, its address verified.
+    /// The requester's verified address.
     pub from: &'a Jid,
     /// The iq is a set.
     pub set: bool,
-    /// The time.
+    /// The time of the request.
     pub now: Timestamp,
-    /// Makes unpredictable names: item ids, instant nodes, message ids.
+    /// Generates unpredictable item ids, message ids and names of instant nodes.
     pub token: &'a (dyn Fn() -> String + Send + Sync),
 }
 
-/// A message for several entities: complete but for `to`.
+/// A notification for several recipients. It has no `to` yet.
 #[derive(Debug, Clone)]
 pub struct Notice {
-    /// Who gets it, each once.
+    /// The recipients, without duplicates.
     pub to: Vec<Jid>,
     /// The message, `from` and `id` set.
     pub message: Element,
 }
 
-/// What a request comes to.
+/// The outcome of a successful request.
 #[derive(Debug, Default)]
 pub struct Answer {
-    /// The result's payload, where it has one.
+    /// The result's payload, if any.
     pub payload: Option<Element>,
-    /// What others are told, in order, after the result.
+    /// The notifications to send after the result, in order.
     pub notices: Vec<Notice>,
     /// Where the request may have stored notifications.
     pub queued: Queued,
@@ -151,7 +150,7 @@ pub enum Queued {
 }
 
 impl Answer {
-    /// What is shown in `<pubsub/>` of this namespace.
+    /// An answer with these children in a `<pubsub/>` of this namespace.
     fn showing(namespace: &'static str, shown: impl IntoIterator<Item = Element>) -> Answer {
         Answer {
             payload: Some(Element::new("pubsub", namespace).with_children(shown)),
@@ -173,7 +172,7 @@ pub struct Engine {
 }
 
 impl Engine {
-    /// An engine on this storage, for any number of services. `limits`: those of accounts, at each moment.
+    /// Creates an engine for any number of services. `limits` returns the current PEP limits.
     pub fn new(
         storage: Arc<dyn Storage>,
         audience: Arc<dyn Audience>,
@@ -194,7 +193,7 @@ impl Engine {
         self.space.share();
     }
 
-    /// An account's authority over its own nodes, where `from` asks.
+    /// The rules for a request by `from` to an account's PEP service.
     pub fn account(&self, account: &BareJid, from: &Jid) -> Authority {
         Authority::of_account(account, from, (self.limits)())
     }

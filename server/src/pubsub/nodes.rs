@@ -46,7 +46,7 @@ impl Engine {
         })
     }
 
-    /// XEP-0248 §7.2.1: puts a new node where its form says, or leaves none.
+    /// XEP-0248 §7.2.1: gives a new node the parent and children in its form. Deletes the node if that fails.
     async fn put(&self, call: &Call<'_>, name: &str, fields: &form::Fields) -> Result<(), Problem> {
         if !fields
             .iter()
@@ -67,7 +67,7 @@ impl Engine {
         moved
     }
 
-    /// Stores the configuration of a node, and where nodes lie from now on.
+    /// Stores a node's configuration together with the moves between collections.
     async fn write(
         &self,
         call: &Call<'_>,
@@ -149,7 +149,7 @@ impl Engine {
             }
             message(call, config, changed)
         });
-        // Also where nothing is said: who may not be subscribed any more is found on the way.
+        // Queue an event even without a message: processing it removes subscribers who have lost access.
         let news = queued(call, config, told.as_ref())
             .or_else(|| call.authority.is_public().then(Vec::new));
         self.write(call, &node, news.as_deref(), &moves).await?;
@@ -166,7 +166,7 @@ impl Engine {
         Ok(answer)
     }
 
-    /// §12.2, fifth case: the node was opened; who sees it now gets its last item.
+    /// §12.2, fifth case: after a node was opened, sends its last item to those who now have access.
     async fn show_to_new(
         &self,
         call: &Call<'_>,
@@ -227,16 +227,16 @@ impl Engine {
     }
 }
 
-/// The configuration with the roster of who says who gets in, where nodes have several owners.
+/// On a standalone service, makes the requester's roster the one that controls access.
 pub(super) fn answered_for(call: &Call<'_>, config: NodeConfig) -> NodeConfig {
-    let asker = || call.from.bare_str().to_owned();
+    let requester = || call.from.bare_str().to_owned();
     NodeConfig {
-        roster_of: call.authority.is_public().then(asker),
+        roster_of: call.authority.is_public().then(requester),
         ..config
     }
 }
 
-/// A headline that the node is gone, as it is stored for subscribers.
+/// The stored headline that announces a node's deletion.
 pub fn farewell(service: &BareJid, id: &str, node: &str) -> Vec<u8> {
     let deleted = Element::new("delete", ns::PUBSUB_EVENT).with_attr("node", node);
     fan_out::stored(&event_message(service, id, "headline", deleted))

@@ -17,14 +17,13 @@ use super::items::has_expired;
 use super::subscriptions::{Options, has_ended};
 use super::{Answer, Call, Contact, Engine, Notice, Problem};
 
-/// The most nodes of one `+notify` list that are looked at.
+/// The maximum number of nodes used from one `+notify` list.
 const MAX_WANTED_NODES: usize = 256;
 
-/// Who gets a notification.
+/// The recipients of a PEP notification.
 #[derive(Debug, Default)]
 pub(super) struct Recipients {
-    /// Resources of the account and of who sees its presence: they may know which
-    /// of the account's resources published (XEP-0163 §4.3.1).
+    /// The resources of the account and its presence subscribers, who may know which resource published (XEP-0163 §4.3.1).
     pub close: Vec<Jid>,
     /// Everybody else.
     pub others: Vec<Jid>,
@@ -38,7 +37,7 @@ impl Recipients {
     }
 }
 
-/// The children of `<items/>` for a stored item: payload and publisher as the node says.
+/// The `<item/>` for a stored item. It names the publisher if the node is configured to.
 pub(super) fn item_element(
     item: &PubsubItem,
     config: &NodeConfig,
@@ -54,7 +53,7 @@ pub(super) fn item_element(
     }
 }
 
-/// The message around an event.
+/// Wraps an event in a message of the node's notification type.
 pub(super) fn message(call: &Call<'_>, config: &NodeConfig, event: Element) -> Element {
     event_message(
         call.service,
@@ -64,7 +63,7 @@ pub(super) fn message(call: &Call<'_>, config: &NodeConfig, event: Element) -> E
     )
 }
 
-/// What is stored with a change for subscribers that are told by and by.
+/// The notification to store with a change. Only a standalone service stores notifications and sends them later.
 pub(super) fn queued(
     call: &Call<'_>,
     config: &NodeConfig,
@@ -92,7 +91,7 @@ pub(super) fn items_event(node: &str, content: impl IntoIterator<Item = Element>
         .with_children(content)
 }
 
-/// XEP-0033: replies to what a contact is told go to the publishing resource.
+/// XEP-0033: directs a contact's replies to the publishing resource.
 fn reply_to(publisher: &Jid) -> Element {
     let address = Element::new("address", ns::ADDRESS)
         .with_attr("type", "replyto")
@@ -125,7 +124,7 @@ pub(super) fn push(answer: &mut Answer, to: Vec<Jid>, message: Element) {
 }
 
 impl Engine {
-    /// Everybody who is to be notified at once of what happens at the node.
+    /// The recipients of a PEP node's events. Empty for a standalone service, which notifies in the background.
     pub(super) async fn recipients(
         &self,
         call: &Call<'_>,
@@ -154,7 +153,7 @@ impl Engine {
         contacts.retain(|contact| {
             standing_of(contact, &affiliations, &subscriptions, call.now).is_auto_subscribed(config)
         });
-        // All at once: other homes may have to be asked.
+        // Query concurrently, because contacts can have their homes on other members.
         let asked = contacts
             .iter()
             .map(|one| self.audience.resources(&one.jid, name));
@@ -192,7 +191,7 @@ impl Engine {
         Ok(found)
     }
 
-    /// An explicit subscription that is active, wanted and still allowed.
+    /// Whether an explicit subscription is active, wants notifications and is still allowed.
     async fn is_entitled(
         &self,
         call: &Call<'_>,
@@ -234,7 +233,7 @@ impl Engine {
         }
     }
 
-    /// Those of the nodes that send their last item to who comes online: of the others none has to be read.
+    /// Selects the nodes that send their last item on initial presence, so that no items of the others need to be read.
     pub async fn sending_last(
         &self,
         call: &Call<'_>,
@@ -251,9 +250,8 @@ impl Engine {
         Ok(sending)
     }
 
-    /// XEP-0163 §4.3.4: the last items of the nodes that a resource wants to hear of,
-    /// when it comes online, or may see them from now on. `wanted` are the names of
-    /// its capabilities' `+notify` features without that ending.
+    /// XEP-0163 §4.3.4: the last items for a resource that has come online or gained access. `wanted` lists its `+notify`
+    /// features without that suffix.
     pub async fn last_items(
         &self,
         call: &Call<'_>,
@@ -296,13 +294,13 @@ impl Engine {
     }
 }
 
-/// Those of some resources that want to hear of a node.
+/// The resources that have the node's `+notify` feature.
 fn interested(resources: Vec<(Jid, bool)>) -> Vec<Jid> {
     let wanted = resources.into_iter().filter(|(_, wants)| *wants);
     wanted.map(|(resource, _)| resource).collect()
 }
 
-/// Whether who comes online gets the last item.
+/// Whether the node sends its last item to resources that come online.
 fn sends_last(config: &NodeConfig) -> bool {
     config.send_last_published_item == SendLast::OnSubAndPresence
         && config.deliver_notifications
@@ -328,7 +326,7 @@ pub(super) fn last_item_message(
     event_message(service, id, kind, event).with_child(delay)
 }
 
-/// What a contact is to a node whose affiliations and subscriptions are at hand.
+/// A contact's rights on a node, from rows that are already loaded.
 fn standing_of(
     contact: &Contact,
     affiliations: &[PubsubRelation],

@@ -16,8 +16,7 @@ pub(super) fn read(set: &Element) -> Result<Request, Problem> {
     Request::parse(set).map_err(|_| Problem::Malformed("invalid paging request (RSM)"))
 }
 
-/// After which entry a list that is read part by part goes on, `None`: from the first, and how many entries are wanted. Such a
-/// list goes only forwards.
+/// Parses a request for a list that can only be paged forwards. Returns the entry to continue after, if any, and the page size.
 pub(super) fn forwards(set: Option<&Element>, most: u32) -> Result<(Option<String>, u32), Problem> {
     let asked = set.map(read).transpose()?.unwrap_or_default();
     let after = match asked.position {
@@ -28,8 +27,7 @@ pub(super) fn forwards(set: Option<&Element>, most: u32) -> Result<(Option<Strin
     Ok((after, asked.max.unwrap_or(most).min(most)))
 }
 
-/// Which part of the list is asked for. Who names an item that is not in the list
-/// gets `item-not-found` (XEP-0059 §2.2).
+/// The requested range of the list. An unknown item id gives `item-not-found` (XEP-0059 §2.2).
 pub(super) fn range<T>(
     list: &[T],
     id: impl Fn(&T) -> &str,
@@ -59,7 +57,7 @@ pub(super) fn range<T>(
     }
 }
 
-/// `<set/>` of the result: what is shown of a list of `count`.
+/// The result's `<set/>` for a page that begins at index `start` of `count` entries.
 pub(super) fn notation<T>(
     shown: &[T],
     id: impl Fn(&T) -> &str,

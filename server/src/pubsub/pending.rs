@@ -10,9 +10,9 @@ use super::config::AccessModel;
 use super::notify::push;
 use super::{Answer, Call, Engine, Problem, form};
 
-/// Nodes of an owner that are looked at.
+/// The maximum number of an owner's nodes that are examined for the form.
 const NODES_MAX: usize = 1_000;
-/// Requests that an owner gets at once: once these are decided, the others come.
+/// The maximum number of requests sent at once. The owner must answer these to get more.
 pub(super) const REQUESTS_MAX: usize = 100;
 /// Subscriptions read at once.
 const PAGE: u32 = 1_000;
@@ -21,15 +21,15 @@ impl Engine {
     /// §8.7.2: the form that lists the requester's nodes whose subscribers have to be approved.
     ///
     /// # Errors
-    /// `forbidden` for who owns none of any kind.
+    /// `forbidden` if the requester owns no node at all.
     pub async fn deciding(&self, call: &Call<'_>) -> Result<Element, Problem> {
-        let (service, asker) = (call.service.as_str(), call.from.bare());
+        let (service, requester) = (call.service.as_str(), call.from.bare());
         let own = self
             .storage
-            .pubsub_affiliations(service, None, Some(asker.as_str()));
+            .pubsub_affiliations(service, None, Some(requester.as_str()));
         let mut own = own.await?;
         own.retain(|one| one.state == Affiliation::Owner.as_str());
-        if own.is_empty() && !call.authority.is_owner(&asker) {
+        if own.is_empty() && !call.authority.is_owner(&requester) {
             return Err(Problem::Forbidden);
         }
         let (mut deciding, is_complete) = (Vec::new(), own.len() <= NODES_MAX);
@@ -41,7 +41,7 @@ impl Engine {
         Ok(form::pending_form(deciding, is_complete))
     }
 
-    /// Who waits at an account's node, to hear of its end (§8.4.2). Those of a service are found when it is told.
+    /// A PEP node's pending subscribers, to notify of its deletion (§8.4.2). A standalone service finds them during fan-out.
     pub(super) async fn waiting(&self, call: &Call<'_>, name: &str) -> Result<Vec<Jid>, Problem> {
         if call.authority.is_public() {
             return Ok(Vec::new());
@@ -54,10 +54,10 @@ impl Engine {
         Ok(jids.filter_map(Result::ok).collect())
     }
 
-    /// §8.7.4: asks one owner again what the node's owners were asked when somebody wanted to subscribe.
+    /// §8.7.4: sends a node's pending subscription requests to the requester again.
     ///
     /// # Errors
-    /// What is answered who may not decide there.
+    /// If the node does not exist, the requester does not own it, or the database fails.
     pub async fn pending(&self, call: &Call<'_>, name: &str) -> Result<Answer, Problem> {
         let node = self.owned(call, name).await?;
         let (mut answer, mut after) = (Answer::default(), String::new());
@@ -79,7 +79,7 @@ impl Engine {
     }
 }
 
-/// §8.6: the message that asks an owner.
+/// §8.6: the message that asks an owner to approve a subscription.
 pub(super) fn question(call: &Call<'_>, subscription: &PubsubRelation) -> Element {
     Element::new("message", ns::CLIENT)
         .with_attr("from", call.service.as_str())

@@ -20,7 +20,7 @@ use super::notify::{
 };
 use super::{Answer, Call, Engine, Problem};
 
-/// How often creation is tried where another session creates the node meanwhile.
+/// Attempts to find or create the node, which another session may create concurrently.
 const CREATE_TRIES: usize = 2;
 
 impl Engine {
@@ -84,7 +84,7 @@ impl Engine {
         Ok(answer)
     }
 
-    /// The node to publish to, made first where it may be (§7.1.4, §7.1.5).
+    /// The node to publish to. It is created if it is missing and the requester may create nodes (§7.1.4, §7.1.5).
     async fn publishable(
         &self,
         call: &Call<'_>,
@@ -139,7 +139,7 @@ impl Engine {
         match created {
             Ok(()) => Ok(()),
             Err(eider_storage::Error::Full(_)) => Err(Problem::TooManyNodes),
-            // Storage tells "exists" and "too many" of an account apart by nothing but this look.
+            // For PEP, storage reports the same error for an existing node and for too many nodes.
             Err(eider_storage::Error::Conflict(_)) => match self.find(call.service, name).await? {
                 Some(_) => Err(Problem::Exists),
                 None => Err(Problem::TooManyNodes),
@@ -148,7 +148,7 @@ impl Engine {
         }
     }
 
-    /// §7.1.3: the item against the node's kind; the payload as it is stored.
+    /// §7.1.3: validates the item against the node's configuration, and returns the payload to store.
     fn checked_payload(
         call: &Call<'_>,
         config: &NodeConfig,
@@ -179,8 +179,8 @@ impl Engine {
         Ok(Bytes::from(payload))
     }
 
-    /// Stores the item as the node says, in the place of `any` other or only of the publisher's own, with what subscribers
-    /// are told by and by; answers the ids that gave way to it.
+    /// Stores the item, if the node persists items, and its queued notification. With `any`, it may replace another publisher's
+    /// item. Returns the ids of the items that were removed to make room.
     async fn keep(
         &self,
         call: &Call<'_>,
@@ -239,7 +239,7 @@ impl Engine {
         }
     }
 
-    /// Sees to the bytes of a service that has too many nodes to be added up each time; to those of an account storage does.
+    /// Charges the item to a standalone service's quota. Returns the limit for storage to enforce, which only PEP needs.
     async fn take_space(&self, call: &Call<'_>, item: &PubsubItem) -> Result<u64, Problem> {
         let most = call.authority.limits.max_bytes;
         if !call.authority.is_public() {
@@ -269,7 +269,7 @@ impl Engine {
         }
         let service = call.service.as_str();
         let items = self.storage.pubsub_items_by_id(service, name, ids).await?;
-        // Who may remove nothing learns nothing of what is there.
+        // Checked first, so that a requester without this right cannot learn which items exist.
         standing.may_retract(&node.config, true)?;
         for item in &items {
             let publisher = Jid::parse(&item.publisher).map(|jid| jid.bare());
@@ -316,7 +316,7 @@ impl Engine {
     }
 }
 
-/// A field that cannot be taken is a precondition that cannot be met.
+/// Reports an unknown or invalid field as a failed precondition.
 fn precondition(error: super::config::Error) -> Problem {
     use super::config::Error;
     match error {
@@ -327,7 +327,7 @@ fn precondition(error: super::config::Error) -> Problem {
     }
 }
 
-/// Which items the node keeps.
+/// The node's retention limits.
 pub(super) fn kept(call: &Call<'_>, config: &NodeConfig) -> PubsubKeep {
     PubsubKeep {
         items: match config.persist_items {
@@ -341,7 +341,7 @@ pub(super) fn kept(call: &Call<'_>, config: &NodeConfig) -> PubsubKeep {
     }
 }
 
-/// Makes the message that tells of items that they are gone.
+/// Returns a function that builds the notification for retracted item ids.
 fn retraction(
     call: &Call<'_>,
     node: &Node,
@@ -360,7 +360,7 @@ fn retraction(
     }
 }
 
-/// §7.1.2.5: whether it is told what gives way to a new item. A node of one item is replaced, not trimmed.
+/// §7.1.2.5: whether subscribers are notified of items removed to make room. A single-item node only replaces its item.
 fn tells_trimmed(config: &NodeConfig) -> Option<()> {
     let tells = config.notify_retract
         && config.publish_node_full == NodeFull::RetractOldest

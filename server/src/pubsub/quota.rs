@@ -21,7 +21,7 @@ pub(super) struct Space {
     is_shared: AtomicBool,
 }
 
-/// Added up at this time, and what was published since. What was removed since still counts.
+/// The total that was read at `at`, and the bytes published since. Removals since then are not subtracted.
 struct Count {
     read: u64,
     added: u64,
@@ -43,10 +43,10 @@ impl Space {
         self.is_shared.store(true, Ordering::Relaxed);
     }
 
-    /// Takes room for so many bytes; false where the service has none.
+    /// Reserves `bytes`. Returns false if that would exceed the quota.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub(super) async fn take(
         &self,
         storage: &dyn Storage,

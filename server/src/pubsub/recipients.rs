@@ -22,7 +22,7 @@ pub(super) const PAGE: u32 = 1_000;
 /// XEP-0131.
 const SHIM: &str = "http://jabber.org/protocol/shim";
 
-/// One subscription by which somebody hears of an event.
+/// A subscription through which an address may get an event.
 pub(super) struct Recipient {
     pub subscription: PubsubRelation,
     /// Steps from the subscribed node down to the one that the event is about.
@@ -30,21 +30,21 @@ pub(super) struct Recipient {
 }
 
 impl Recipient {
-    /// Whose it is.
+    /// The subscribed address.
     pub fn jid(&self) -> &str {
         &self.subscription.jid
     }
 }
 
-/// A node whose subscribers hear of an event.
+/// A node whose subscribers get an event.
 struct Source {
     node: i64,
     steps: u32,
-    /// Subscriptions that were made before this.
+    /// Only subscriptions older than the event with this sequence number count.
     before: i64,
 }
 
-/// What an event is about, and who hears of it.
+/// The node that an event is about, and the nodes whose subscribers get it.
 pub(super) struct Subject {
     pub config: NodeConfig,
     pub owners: Vec<BareJid>,
@@ -110,7 +110,7 @@ impl Addressee {
     }
 }
 
-/// The node that comes into the collection whose event this is, or leaves it.
+/// For a collection's event, the name of the node that joins or leaves it.
 fn child_of(message: &Stanza) -> Option<String> {
     let event = message.child("event", ns::PUBSUB_EVENT)?;
     let about = event.first_child()?;
@@ -123,7 +123,7 @@ fn child_of(message: &Stanza) -> Option<String> {
 }
 
 impl Engine {
-    /// `None` where the event is about a node that is gone: then its end is told.
+    /// Returns `None` if the event is about a child that has been deleted. The deletion has its own notification.
     pub(super) async fn subject(
         &self,
         event: &PubsubEvent,
@@ -164,7 +164,7 @@ impl Engine {
         }))
     }
 
-    /// The next page of who hears of it, in the order of JIDs.
+    /// The next page of recipients, ordered by JID.
     pub(super) async fn recipients_page(
         &self,
         subject: &Subject,

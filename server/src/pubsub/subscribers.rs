@@ -15,11 +15,11 @@ use super::dispatch::{Node, relation, wanted};
 use super::subscriptions::{distinct, entry, has_ended, meant, state_message, subid};
 use super::{Answer, Call, Engine, Notice, Problem, paging};
 
-/// Subscriptions of one answer, but for a few more of its last JID.
+/// The maximum subscriptions in one answer. It is exceeded to include all those of the last JID.
 const LISTED_MAX: u32 = 1_000;
 
 impl Engine {
-    /// §8.8.1: those of a node, for its owners, page by page in the order of JIDs.
+    /// §8.8.1: lists a node's subscriptions for an owner, in pages ordered by JID.
     pub(super) async fn node_subscriptions(
         &self,
         call: &Call<'_>,
@@ -37,7 +37,7 @@ impl Engine {
             ..Page::default()
         };
         let shown = (set.is_some() || !is_whole).then(|| page.to_element());
-        // Who waits is asked about apart (§8.6, §8.7).
+        // Pending requests are retrieved separately (§8.6, §8.7).
         let subscribed = found.iter().filter(|one| {
             one.state != SubscriptionState::Pending.as_str() && !has_ended(one, call.now)
         });
@@ -49,7 +49,7 @@ impl Engine {
         Ok(Answer::showing(ns::PUBSUB_OWNER, shown))
     }
 
-    /// The subscriptions of a node that follow this JID, and whether they are the last ones. What one JID has belongs together.
+    /// A page of subscriptions after this JID, and whether it is the last. One JID's subscriptions are not split between pages.
     pub(super) async fn next_subscriptions(
         &self,
         call: &Call<'_>,
@@ -70,7 +70,7 @@ impl Engine {
         Ok((found, is_whole))
     }
 
-    /// §8.8.2: all changes or none.
+    /// §8.8.2: applies either all changes or none.
     pub(super) async fn change_subscriptions(
         &self,
         call: &Call<'_>,
@@ -160,8 +160,8 @@ impl Engine {
         Ok(answer)
     }
 
-    /// Gives a subscription another state and tells the subscriber (§8.8.4); as it is then, `None` where somebody else has
-    /// changed it meanwhile.
+    /// Changes a subscription's state and notifies the subscriber (§8.8.4). Returns the new row, or `None` if a concurrent
+    /// request changed it first.
     pub(super) async fn set_state(
         &self,
         call: &Call<'_>,
@@ -187,7 +187,7 @@ impl Engine {
         Ok(changed)
     }
 
-    /// The same without a word to anybody.
+    /// Like [`Self::set_state`], but without a notification.
     pub(super) async fn store_state(
         &self,
         service: &BareJid,
@@ -216,8 +216,8 @@ impl Engine {
         Ok(is_done.then_some(after))
     }
 
-    /// XEP-0163 §7.1: what a change of access means for all subscriptions of a node. Where there may be any number, they are
-    /// looked at when subscribers are told next.
+    /// XEP-0163 §7.1: rechecks all subscriptions of a PEP node after its access rules have changed. A standalone service does
+    /// this during the next fan-out.
     pub(super) async fn settle_all(
         &self,
         call: &Call<'_>,
@@ -258,7 +258,7 @@ impl Engine {
             .map(drop)
     }
 
-    /// What an affiliation, new or gone, means for the subscriptions of its entity.
+    /// Rechecks an entity's subscriptions after its affiliation has changed.
     pub(super) async fn settle(
         &self,
         call: &Call<'_>,
@@ -277,8 +277,8 @@ impl Engine {
         Ok(())
     }
 
-    /// XEP-0163 §7.1: a contact's presence subscription or roster groups have changed,
-    /// or it was blocked: explicit subscriptions that it may hold no more end.
+    /// XEP-0163 §7.1: ends the explicit subscriptions that a contact may no longer have, after it was blocked or its presence
+    /// subscription or roster groups changed.
     pub async fn contact_changed(
         &self,
         call: &Call<'_>,

@@ -16,28 +16,28 @@ use super::notify::{event_message, last_item_message, push};
 use super::{Answer, Call, Engine, Problem};
 
 words! {
-    /// XEP-0248 §6.1: what a subscription to a collection tells of the nodes in it.
+    /// XEP-0248 §6.1: which events of its nodes a subscription to a collection gets.
     Told {
-        /// Their items.
+        /// Events about items.
         Items = "items",
-        /// Which there are, and how they are configured.
+        /// Events about the nodes and their configuration.
         Nodes = "nodes",
         /// Both.
         All = "all",
     }
 }
 
-/// Options of one subscription, stored as JSON but for its end.
+/// The options of a subscription. All except `ends_at` are stored as JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Options {
     /// Notifications are wanted.
     pub deliver: bool,
-    /// Of a collection.
+    /// The subscription type, for a collection.
     pub told: Told,
-    /// How far below a collection; `None`: however far.
+    /// How many levels below a collection are included. `None` means all.
     pub depth: Option<u32>,
-    /// §12.19: when the subscription ends; `None`: when somebody ends it.
+    /// §12.19: when the subscription expires, if ever.
     #[serde(skip)]
     pub ends_at: Option<Timestamp>,
 }
@@ -73,7 +73,7 @@ fn boolean(values: &[String]) -> Result<bool, Problem> {
     }
 }
 
-/// A time to come; none given is none set.
+/// Parses an expiry time, which must be in the future. An empty value means no expiry.
 fn end(values: &[String], now: Timestamp) -> Result<Option<Timestamp>, Problem> {
     let given = values.first().filter(|value| !value.is_empty());
     let end = given.map(|value| datetime::parse(value)).transpose();
@@ -84,16 +84,16 @@ fn end(values: &[String], now: Timestamp) -> Result<Option<Timestamp>, Problem> 
     }
 }
 
-/// Whether its time is over.
+/// Whether the subscription has expired.
 pub(super) fn has_ended(subscription: &PubsubRelation, now: Timestamp) -> bool {
     subscription.ends_at.is_some_and(|end| end <= now)
 }
 
 impl Options {
-    /// Those of a subscription; what cannot be read is the default.
+    /// Reads a subscription's options, or returns the defaults if they cannot be parsed.
     pub(super) fn of(subscription: &PubsubRelation) -> Options {
         let stored = &subscription.options;
-        // Most have none, of which the reader would make an error each time.
+        // Most subscriptions have no options. Skip the parser, which would build an error for each.
         let stored = (!stored.is_empty()).then(|| serde_json::from_slice(stored).ok());
         Options {
             ends_at: subscription.ends_at,
@@ -101,7 +101,7 @@ impl Options {
         }
     }
 
-    /// Whether they want what happens so many steps below a collection: to items there, or to a node.
+    /// Whether these options include an item or node event that occurs `steps` levels below the collection.
     pub(super) fn covers(&self, is_of_items: bool, steps: u32) -> bool {
         let is_wanted = match self.told {
             Told::All => true,
@@ -111,12 +111,12 @@ impl Options {
         is_wanted && self.depth.is_none_or(|depth| steps <= depth)
     }
 
-    /// XEP-0248 §6.1.3: whether one of both tells all that the other does, but for how far it reaches.
+    /// XEP-0248 §6.1.3: whether both have the same type but different depths, so that one includes the other.
     fn overlaps(&self, other: &Options) -> bool {
         self.told == other.told && self.depth != other.depth
     }
 
-    /// The subscription with these.
+    /// Returns the subscription with these options.
     fn put_on(&self, subscription: PubsubRelation) -> PubsubRelation {
         let lasting = Options {
             ends_at: None,
@@ -133,7 +133,7 @@ impl Options {
         }
     }
 
-    /// With a form applied that was submitted for this node; `None` for a cancelled one. Nobody makes digests.
+    /// Returns these options with a submitted form applied, or `None` if it was cancelled. Digests are not supported.
     fn submit(
         &self,
         form: &Element,
@@ -173,7 +173,7 @@ pub(super) fn entry(namespace: &'static str, subscription: &PubsubRelation) -> E
         .with_attr_opt("subid", subid)
 }
 
-/// §12.14: the state of a subscription, as its subscriber is told, or an owner.
+/// §12.14: the message that reports a subscription's state to the subscriber or an owner.
 pub(super) fn state_message(service: &BareJid, id: &str, subscription: &PubsubRelation) -> Element {
     event_message(
         service,
@@ -183,7 +183,7 @@ pub(super) fn state_message(service: &BareJid, id: &str, subscription: &PubsubRe
     )
 }
 
-/// The subscriber's JID, which must be the asker's own.
+/// The subscriber's JID, which must be the requester's own.
 fn own_jid(call: &Call<'_>, jid: Option<&str>, wrong: Problem) -> Result<Jid, Problem> {
     let jid = Jid::parse(jid.ok_or(Problem::JidRequired)?).map_err(|_| Problem::InvalidJid)?;
     if jid.bare() != call.from.bare() {
@@ -261,7 +261,7 @@ impl Engine {
         Ok(options.iter().all(|one| *one == options[0]))
     }
 
-    /// Adds a subscription where its account may have one more; those of it whose time is over make room.
+    /// Adds a subscription if the limits allow it. The account's expired subscriptions to the node are removed first.
     pub(super) async fn add_subscription(
         &self,
         call: &Call<'_>,
@@ -363,7 +363,7 @@ impl Engine {
         Ok(answer)
     }
 
-    /// What follows a new subscription: owners are asked or told, the subscriber gets the last item.
+    /// Asks the owners to approve a new subscription, or notifies them and sends the last item to the subscriber.
     pub(super) async fn tell_subscribed(
         &self,
         call: &Call<'_>,
@@ -404,7 +404,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Tells owners of a subscription's new state, where they want to hear of it.
+    /// Notifies the owners of a subscription's new state, if `notify_sub` is set.
     async fn tell_owners(
         &self,
         call: &Call<'_>,
@@ -438,7 +438,7 @@ impl Engine {
         Ok(answer)
     }
 
-    /// §6.3: read or write.
+    /// §6.3: returns a subscription's options, or changes them if there is a form.
     pub(super) async fn options(
         &self,
         call: &Call<'_>,
@@ -470,7 +470,7 @@ impl Engine {
             let changed = self
                 .storage
                 .pubsub_resubscribe(service, node.id, &next, &state);
-            // Whom an owner has removed meanwhile does not get in by this.
+            // Do not restore a subscription that an owner has removed in the meantime.
             if !changed.await? {
                 return Err(Problem::NotSubscribed);
             }
@@ -485,7 +485,7 @@ impl Engine {
         Answer::showing(ns::PUBSUB, [default])
     }
 
-    /// §5.6: the asker's own, whichever of its resources subscribed.
+    /// §5.6: lists the subscriptions of the requester's account and all its resources.
     pub(super) async fn subscriptions(
         &self,
         call: &Call<'_>,
@@ -510,7 +510,7 @@ impl Engine {
         Ok(Answer::showing(ns::PUBSUB, [list]))
     }
 
-    /// Nodes to which the asker, a client, is subscribed by either of its addresses.
+    /// The nodes to which the requester is subscribed by its bare or full JID.
     pub async fn subscribed(&self, call: &Call<'_>) -> Result<Vec<String>, Problem> {
         let (service, bare) = (call.service.as_str(), call.from.bare());
         let found = self
@@ -524,7 +524,7 @@ impl Engine {
     }
 }
 
-/// The id of a new subscription; empty where each JID has only one.
+/// The id for a new subscription. It is empty for PEP, where a JID has only one.
 pub(super) fn subid(call: &Call<'_>) -> String {
     match call.authority.is_public() {
         true => (call.token)(),

@@ -28,11 +28,11 @@ pub struct Field {
     pub var: &'static str,
     /// How it is shown.
     pub kind: Kind,
-    /// What a person reads beside it.
+    /// The human-readable label.
     pub label: &'static str,
-    /// Its present values.
+    /// Returns the current values.
     pub get: fn(&NodeConfig) -> Vec<String>,
-    /// Sets it; `None` where it cannot have the values.
+    /// Sets the values. Returns `None` if they are invalid.
     pub(super) set: fn(&mut NodeConfig, &[&str]) -> Option<()>,
 }
 
@@ -56,7 +56,7 @@ pub const METADATA: &[&str] = &[
 /// Whether the node holds items or nodes.
 pub const NODE_TYPE: &str = "pubsub#node_type";
 
-/// XEP-0248 §7.2.1: the fields of a node that holds nodes. How items are told, the nodes say that have them.
+/// XEP-0248 §7.2.1: the fields of a collection. Item notifications are configured on the leaf nodes.
 pub const OF_COLLECTIONS: &[&str] = &[
     "pubsub#title",
     "pubsub#description",
@@ -96,8 +96,7 @@ fn boolean(values: &[&str]) -> Option<bool> {
     }
 }
 
-/// A number, `max`, or nothing at all, which is `max` too. What exceeds 32 bits
-/// exceeds what any service allows.
+/// Parses a number or `max`. An empty value means `max`, as does a number above 32 bits, which no service allows.
 fn amount(values: &[&str]) -> Option<Amount> {
     match values {
         [] => Some(Amount::Max),
@@ -158,7 +157,7 @@ macro_rules! list {
     };
 }
 
-/// A yes or no.
+/// A boolean field.
 macro_rules! switch {
     ($var:literal, $label:literal, $member:ident) => {
         Field {
@@ -206,7 +205,7 @@ macro_rules! line {
     };
 }
 
-/// A set of words.
+/// A field with a set of values.
 macro_rules! several {
     ($var:literal, $kind:expr, $label:literal, $member:ident) => {
         Field {

@@ -23,7 +23,7 @@ fn refused(problem: &Problem) -> Answer {
 }
 
 impl Shared {
-    /// Nothing is remembered between the form and what is submitted: who knows its field needs no form.
+    /// Runs the command. It keeps no state, so a client can submit the form without requesting it first.
     pub(super) async fn command(self: &Arc<Self>, request: &Request) -> Answer {
         let asked = CommandRequest::parse(&request.payload).map_err(Error::to_error)?;
         if asked.node != GET_PENDING {
@@ -73,7 +73,7 @@ impl Shared {
         reply("completed", &[], None, note)
     }
 
-    /// XEP-0050 §2.2: the command, for who owns something here.
+    /// XEP-0050 §2.2: lists the command if the requester has owner rights on any node.
     pub(super) async fn command_list(&self, call: &Call<'_>) -> Result<Element, Problem> {
         let may_use = match self.pep.engine().deciding(call).await {
             Ok(_) => true,
@@ -89,7 +89,7 @@ impl Shared {
     }
 }
 
-/// XEP-0050 §2.2: what the list or the command is; `None` for other nodes.
+/// XEP-0050 §2.2: disco#info for the command list or the command. Returns `None` for other nodes.
 pub(super) fn command_info(node: &str) -> Option<Element> {
     let identity = match node {
         ns::COMMANDS => Identity::new("automation", "command-list"),

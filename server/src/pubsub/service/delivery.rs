@@ -19,7 +19,7 @@ use crate::sessions::federation::Outbound;
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::{Entry, SessionHandle};
 
-/// Copies under way at once: those that are stored wait for their commit together.
+/// Copies delivered concurrently, so that stored ones share commits.
 const AT_ONCE: usize = 256;
 
 /// One notification and its addressees, which are referred to by index.
@@ -163,14 +163,14 @@ impl<'a> Batch<'a> {
             if let Some(error) = &refused {
                 tracing::debug!(%to, condition = ?error.condition, "a notice was not taken");
             }
-            // All else is said of who it is for.
+            // Other errors are about the recipient, so a retry would not help.
             return refused
                 .is_none_or(|error| error.condition != StanzaCondition::ResourceConstraint);
         }
         let (peers, slot) = (&shared.sessions.peers, self.slot(to));
         let stay = peers.enter_slot(slot).ok();
         if shared.remote_domains.has(to) {
-            // Who is there, its own server knows.
+            // Only the remote server knows whether the recipient is online.
             let stanza = copy.rewrite().to(to.clone()).build();
             if stay.is_some() {
                 let _ = (shared.remote_domains).deliver_locally(Outbound::fleeting(stanza));
@@ -228,7 +228,7 @@ impl Shared {
         }
     }
 
-    /// Tells who is there now, at its home.
+    /// Notifies the current sessions of an address whose home is this member.
     async fn notify_here(&self, to: &Jid, message: &Stanza) {
         let Some(service) = message.from() else {
             return;

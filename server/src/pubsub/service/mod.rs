@@ -19,13 +19,13 @@ mod requests;
 pub use homes::NodePlacement;
 pub use requests::{PubsubParts, PubsubServices};
 
-/// What the owners of a stored node call it.
+/// The title in a node's stored configuration.
 pub fn title_of(config: &[u8]) -> String {
     let config: Option<NodeConfig> = serde_json::from_slice(config).ok();
     config.map(|config| config.title).unwrap_or_default()
 }
 
-/// What subscribers are told of a node that an administrator deletes.
+/// The stored notification for a node that an administrator deletes.
 pub fn farewell(service: &BareJid, node: &str) -> Vec<u8> {
     pubsub::farewell(service, &token(), node)
 }

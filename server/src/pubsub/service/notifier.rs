@@ -15,15 +15,15 @@ use super::requests::{PubsubServices, Shared};
 use crate::cluster::slots::{Slot, View};
 use crate::xep::pep::token;
 
-/// Nodes whose subscribers are told at once.
+/// The maximum number of nodes that are served concurrently.
 const NODES_AT_ONCE: usize = 16;
-/// Pages that a node has told when the next one has its turn.
+/// The pages that one node sends before the next node gets its turn.
 const PAGES_PER_TURN: usize = 4;
 /// The number of nodes that one query lists. A search ends once it has found as many nodes of this process.
 const NODES_PER_QUERY: usize = 4_096;
-/// What a crash has cut off goes on after this time: by then clients are there again to hear it.
+/// Notifications that a crash interrupted continue after this delay, so that clients have time to reconnect.
 const FIRST_PAUSE: Duration = Duration::from_secs(10);
-/// Before another try where storage fails.
+/// The delay before a retry.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// How often pending notifications are checked for if nothing wakes the task.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
@@ -31,12 +31,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(60);
 const SHORT_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 impl PubsubServices {
-    /// Has subscribers told, until the server stops. On a single server, call it once the sessions of the last run are restored.
+    /// Starts the background task. On a single server, call it once the sessions of the last run are restored.
     pub fn start(&self) {
         self.0.tasks.spawn(run(self.0.clone()));
     }
 
-    /// Ends that between two pages; the next start goes on.
+    /// Stops the task between two pages. The next start continues from there.
     pub async fn close(&self) {
         self.0.closing.cancel();
         self.0.tasks.close();
@@ -168,7 +168,7 @@ async fn view_changed(views: &mut Option<watch::Receiver<Arc<View>>>) {
     std::future::pending().await
 }
 
-/// Tells subscribers of a node what they do not know yet, for one turn.
+/// Sends a node's pending notifications for one turn.
 async fn tell(shared: Arc<Shared>, node: PubsubUntold) {
     for _ in 0..PAGES_PER_TURN {
         let Some(page) = shared.begin_page(&node).filter(|page| !page.must_end()) else {

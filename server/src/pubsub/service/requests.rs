@@ -36,20 +36,20 @@ use crate::xep::pep::{LAST_ITEMS_NODES, Pep, token};
 use crate::xep::{self, Access, Answer, Request, Route, handler};
 
 const TARGET: Target = Target::Component(Component::Pubsub);
-/// Affiliations of one node: its owners get them in one answer.
+/// The maximum affiliations of one node. They must fit in one answer.
 const AFFILIATIONS_MAX: u32 = 2_000;
-/// Subscriptions to one node of an account and its resources.
+/// The maximum subscriptions of an account and its resources to one node.
 const PER_SUBSCRIBER: u32 = 10;
 
-/// What the services are built over.
+/// The dependencies of the services.
 pub struct PubsubParts {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: ConfigWatch,
-    /// Has the engine, which accounts share with the services.
+    /// Owns the engine, which PEP shares with the services.
     pub pep: Arc<Pep>,
     /// Bound sessions.
     pub sessions: Arc<Sessions>,
-    /// Account facts.
+    /// The account cache.
     pub facts: Arc<AccountCache>,
     /// Rosters.
     pub rosters: Arc<Rosters>,
@@ -57,13 +57,13 @@ pub struct PubsubParts {
     pub delivery: Arc<LocalDelivery>,
     /// The archive writer.
     pub writer: Writer,
-    /// Other servers.
+    /// Federation.
     pub remote_domains: Arc<RemoteDomains>,
     /// Group chats, which subscribe to ban lists.
     pub rooms: Rooms,
 }
 
-/// What all services share.
+/// The state shared by the services of all hosts.
 pub struct Shared {
     pub(super) config: ConfigWatch,
     pub(super) pep: Arc<Pep>,
@@ -72,12 +72,12 @@ pub struct Shared {
     pub(super) remote_domains: Arc<RemoteDomains>,
     pub(super) post: Post,
     pub(super) rooms: Rooms,
-    /// Subscribers are to be told something.
+    /// Wakes the notifier when notifications have been queued.
     pub(super) news: Notify,
     pub(super) placement: watch::Sender<NodePlacement>,
     /// The slot of each page of notifications that is being sent.
     pub(super) pages: Mutex<Vec<Slot>>,
-    /// The server stops.
+    /// Cancelled at shutdown.
     pub(super) closing: CancellationToken,
     pub(super) tasks: TaskTracker,
 }
@@ -86,7 +86,7 @@ pub struct Shared {
 #[derive(Clone)]
 pub struct PubsubServices(pub(super) Arc<Shared>);
 
-/// The configuration of a new node. Who comes online asks for what it has missed.
+/// The configuration of a new node. A client that comes online must retrieve the items that it missed.
 fn defaults() -> NodeConfig {
     NodeConfig {
         access_model: pubsub::AccessModel::Open,
@@ -97,7 +97,7 @@ fn defaults() -> NodeConfig {
 }
 
 impl PubsubServices {
-    /// Services over these parts.
+    /// Creates the services. [`Self::start`] starts their notifier.
     pub fn new(parts: PubsubParts) -> PubsubServices {
         let PubsubParts {
             config,
@@ -146,12 +146,12 @@ impl PubsubServices {
         }))
     }
 
-    /// Hears of presence. It keeps nothing alive, as rooms do not.
+    /// The services' presence watcher. Like that of rooms, it holds only a weak reference.
     pub fn watcher(&self) -> Arc<dyn PresenceWatcher> {
         Arc::new(Watcher(Arc::downgrade(&self.0)))
     }
 
-    /// What the services answer.
+    /// The IQ routes of the services.
     pub fn routes(&self) -> Vec<Route> {
         let route = |ns, name| Route {
             target: TARGET,
@@ -176,7 +176,7 @@ impl PubsubServices {
         ]
     }
 
-    /// A message to a service: an owner's word on a subscription request (§8.6). Whoever sends anything else is told.
+    /// Handles an owner's answer to a subscription request (§8.6). Any other message gets an error.
     pub fn message(
         &self,
         from: &Arc<SessionHandle>,
@@ -194,10 +194,10 @@ impl PubsubServices {
 }
 
 impl Shared {
-    /// What holds at a service where `from` asks.
+    /// The rights and limits for a request by `from` to this service.
     fn authority(&self, service: &str, from: &Jid, session: Option<&SessionHandle>) -> Authority {
         let config = self.config.borrow();
-        let (none, asker) = (Host::default(), from.bare());
+        let (none, requester) = (Host::default(), from.bare());
         let host = Component::of(&config, service).map_or(&none, |(_, host)| host);
         let admins = admins(host);
         let is_account = session.is_some_and(|session| session.account.is_some());
@@ -206,13 +206,13 @@ impl Shared {
             NodeMakers::Accounts => is_account && from.domain() == host.name,
             NodeMakers::Admins => false,
         };
-        let component = config.component(asker.as_str());
-        let is_trusted =
-            admins.contains(&asker) || component.is_some_and(|one| config.trusts(one, &host.name));
+        let component = config.component(requester.as_str());
+        let is_trusted = admins.contains(&requester)
+            || component.is_some_and(|one| config.trusts(one, &host.name));
         Authority {
             manages: is_trusted.then(|| host.name.clone()),
             sole_owner: None,
-            may_create: may_create || admins.contains(&asker),
+            may_create: may_create || admins.contains(&requester),
             admins,
             defaults: defaults(),
             limits: Limits {
@@ -311,7 +311,7 @@ impl Shared {
         Ok(())
     }
 
-    /// The service beside an account, where its host has one.
+    /// The pubsub service of an account's host, if it is enabled.
     fn service_of(&self, account: &BareJid) -> Option<BareJid> {
         let config = self.config.borrow();
         let host = config.host(account.domain())?;
@@ -320,7 +320,7 @@ impl Shared {
     }
 }
 
-/// Who may do all that owners may.
+/// The host's administrators, who have owner rights on every node.
 pub(super) fn admins(host: &Host) -> Vec<BareJid> {
     let admins = host.admins.iter().map(|jid| BareJid::parse(jid));
     admins.filter_map(Result::ok).collect()

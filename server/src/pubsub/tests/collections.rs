@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use super::fan_out::{DOMAIN, Heard, ask, item, tell};
 use super::*;
 
-/// Subscribes to a node, a collection's items being wanted from however far below.
+/// Subscribes to a node. For a collection, this includes items at any depth.
 async fn subscribe(service: &Service, node: &str, jid: &str, subid: &str) {
     let storage = &service.engine.storage;
     let found = storage.pubsub_node(DOMAIN, node).await;
@@ -36,7 +36,7 @@ async fn who_hears_by_several_subscriptions_hears_once() {
         let create = format!("<create node='{node}'/>{}", submit("configure", fields));
         ask(&service, "juliet@a/x", &create).await.expect("made");
     }
-    // All by the top, every second one by the node too: more than a page of each.
+    // All subscribe to the top collection, and half also to the node. Each has more than one page of subscribers.
     let subscribers = (0..SUBSCRIBERS).map(async |number| {
         let jid = format!("s{number}@a");
         subscribe(&service, "top", &jid, "far").await;

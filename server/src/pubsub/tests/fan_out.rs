@@ -14,18 +14,18 @@ use crate::pubsub::fan_out::note;
 
 pub(super) const DOMAIN: &str = "pubsub.capulet.lit";
 
-/// Who was told what.
+/// A carrier that records notifications.
 #[derive(Default)]
 pub(super) struct Heard {
     told: Mutex<Vec<(String, String)>>,
-    /// Who cannot be told at once, each time it is named here.
+    /// Each entry makes one delivery to that address fail.
     busy: Mutex<Vec<String>>,
-    /// There is no second try.
+    /// Simulates a shutdown, so that nothing is retried.
     stops: bool,
 }
 
 impl Heard {
-    /// Who was told what, in its order.
+    /// The recipients and their events, in order.
     pub(super) fn told(self) -> Vec<(String, String)> {
         self.told.into_inner()
     }
@@ -66,7 +66,7 @@ impl Carrier for Heard {
     }
 }
 
-/// Has something done for who asks the service, where everybody may make nodes and all items together have 100 bytes.
+/// Runs `what` as a request by `from` to a service that lets anyone create nodes and has a quota of 100 bytes.
 async fn asking<T>(service: &Service, from: &str, what: impl AsyncFnOnce(&Call<'_>) -> T) -> T {
     let (domain, from) = (bare(DOMAIN), Jid::parse(from).expect("test input"));
     let token = service.token();
@@ -152,7 +152,7 @@ async fn everybody_is_told_once_in_one_order_also_where_it_was_cut_off() {
     assert!(tell(&service, nodes[0].id, &heard).await);
     let told = heard.told.lock().len();
     assert!((1..SUBSCRIBERS).contains(&told), "a page");
-    // Nothing is remembered but what is stored: so it is after a crash.
+    // Only the stored progress is used, as after a crash.
     while tell(&service, nodes[0].id, &heard).await {}
     let untold = service.engine.untold(0, 9).await.expect("nodes");
     assert!(untold.is_empty());
@@ -308,7 +308,7 @@ async fn bytes_of_a_service_are_counted() {
     assert_eq!(refusal(over).0, StanzaCondition::ResourceConstraint);
     let retract = "<retract node='n'><item id='0'/></retract>";
     ask(&service, "juliet@a/x", retract).await.expect("gone");
-    // What has gone is known once the items are added up again.
+    // Freed space is noticed when the total is read again.
     service.now.fetch_add(10_000_000, Ordering::Relaxed);
     ask(&service, "juliet@a/x", &item("next"))
         .await

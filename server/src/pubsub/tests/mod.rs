@@ -41,7 +41,7 @@ impl Drop for Scratch {
     }
 }
 
-/// The account's contacts, and who is online wanting which nodes.
+/// The account's contacts, and the online resources with their `+notify` nodes.
 #[derive(Default)]
 struct World {
     contacts: Vec<Contact>,
@@ -256,7 +256,7 @@ fn refusal<T: std::fmt::Debug>(result: Result<T, StanzaError>) -> (StanzaConditi
     (error.condition, name)
 }
 
-/// Who is told, sorted, and the event's XML, by message.
+/// The sorted recipients and the event's XML for each notification.
 fn told(answer: &Answer) -> Vec<(Vec<String>, String)> {
     let each = answer.notices.iter().map(|notice| {
         let mut to: Vec<String> = notice
@@ -271,7 +271,7 @@ fn told(answer: &Answer) -> Vec<(Vec<String>, String)> {
     each.collect()
 }
 
-/// Everybody who is told anything.
+/// The recipients of all notifications.
 fn audience(answer: &Answer) -> Vec<String> {
     let mut all: Vec<String> = told(answer).into_iter().flat_map(|(to, _)| to).collect();
     all.sort();

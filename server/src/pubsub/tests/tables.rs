@@ -19,7 +19,7 @@ const AFFILIATIONS: [Affiliation; 6] = [
     Affiliation::Outcast,
 ];
 
-/// With which stanza error each condition of the specification comes (§6.1.3, §6.5.9).
+/// The stanza error for each pubsub condition (§6.1.3, §6.5.9).
 const ERRORS: [(&str, StanzaCondition, ErrorType); 5] = [
     (
         "presence-subscription-required",
@@ -48,7 +48,7 @@ const ERRORS: [(&str, StanzaCondition, ErrorType); 5] = [
     ),
 ];
 
-/// Nodes of an account, or of a service where juliet makes them.
+/// A PEP or standalone service whose nodes Juliet creates.
 struct Nodes {
     service: Service,
     is_public: bool,
@@ -64,7 +64,7 @@ impl Nodes {
         bare(if self.is_public { DOMAIN } else { OWNER })
     }
 
-    /// What comes back: the state of a subscription, `result`, or the condition of the error.
+    /// Sends a request. Returns the subscription state, `result`, or the error condition.
     async fn ask(&self, from: &BareJid, ns: &str, set: bool, inner: &str) -> String {
         let (domain, from) = (self.domain(), from.with_resource("r").expect("a JID"));
         let (from, token) = (from.to_jid(), self.service.token());
@@ -107,7 +107,7 @@ impl Nodes {
         assert_eq!(done, "result");
     }
 
-    /// Whatever has led to it.
+    /// Stores a subscription in this state directly, without access checks.
     async fn subscribe(&self, node: &str, who: &BareJid, state: &str) {
         let (storage, domain) = (&self.service.engine.storage, self.domain());
         let found = storage.pubsub_node(domain.as_str(), node).await;
@@ -162,7 +162,7 @@ fn outcome(result: Result<Answer, StanzaError>) -> String {
     (*name).to_owned()
 }
 
-/// What somebody gets for doing something at a node of its own, where one item is juliet's and one its own.
+/// The outcome of an action on a new node that has one item by Juliet and one by `who`.
 async fn does(nodes: &Nodes, privilege: &str, who: &BareJid, affiliation: Affiliation) -> String {
     let node = format!("{privilege}-{}", affiliation.as_str());
     nodes
@@ -170,7 +170,7 @@ async fn does(nodes: &Nodes, privilege: &str, who: &BareJid, affiliation: Affili
         .await;
     let juliet = bare(OWNER);
     assert_eq!(nodes.publishes(&node, &juliet, "juliets").await, "result");
-    // Whatever it is now, it has published before.
+    // The entity publishes before it gets the affiliation under test.
     nodes
         .affiliate(&node, &[(who.clone(), Affiliation::Publisher)])
         .await;
@@ -195,8 +195,8 @@ async fn does(nodes: &Nodes, privilege: &str, who: &BareJid, affiliation: Affili
 
 #[tokio::test]
 async fn table_1_privileges_of_affiliations() {
-    // Owner, publisher, publish-only, member, none, outcast, where subscribers have to be approved. What the table lets
-    // publishers purge they may delete; to purge the node is a use case of owners, whom §14.2 lets nobody else stand in for.
+    // The columns are owner, publisher, publish-only, member, none and outcast, on an `authorize` node. The table lets publishers
+    // purge, but purging is an owner use case (§14.2), so they can only delete items.
     let no = "forbidden";
     let table = [
         (
@@ -239,10 +239,10 @@ async fn table_1_privileges_of_affiliations() {
     println!("table 1 of XEP-0060: {cells} cells");
 }
 
-/// What somebody is to juliet.
+/// The possible relations to Juliet's roster.
 const ROSTER: [&str; 3] = ["stranger", "contact", "friend"];
 
-/// Everybody that there can be, by what it is to a node and to juliet.
+/// An entity for each combination of affiliation, subscription state and roster relation.
 fn everybody(is_public: bool) -> Vec<(BareJid, Affiliation, &'static str, &'static str)> {
     let mut all = Vec::new();
     for affiliation in AFFILIATIONS {
@@ -260,7 +260,7 @@ fn everybody(is_public: bool) -> Vec<(BareJid, Affiliation, &'static str, &'stat
     all
 }
 
-/// §4.5, §6.1, §6.5: what who has no affiliation gets for retrieving items and for subscribing.
+/// §4.5, §6.1, §6.5: the expected outcomes of retrieving and subscribing without an affiliation.
 fn without_affiliation(model: &str, state: &str, roster: &str) -> [&'static str; 2] {
     let open = ["result", "subscribed"];
     match (model, state, roster) {
