@@ -102,14 +102,14 @@ impl Standing {
     }
 
     /// Banned, or blocked by the account whose node it is.
-    pub fn is_shut_out(&self) -> bool {
+    pub fn is_banned(&self) -> bool {
         self.affiliation == Affiliation::Outcast
             || (self.blocked && self.affiliation != Affiliation::Owner)
     }
 
     /// XEP-0060 §6.1: the state that a new subscription gets.
     pub fn may_subscribe(&self, config: &NodeConfig) -> Result<SubscriptionState, Problem> {
-        if self.is_shut_out() || self.affiliation == Affiliation::PublishOnly {
+        if self.is_banned() || self.affiliation == Affiliation::PublishOnly {
             return Err(Problem::Forbidden);
         }
         if !config.subscribe {
@@ -138,9 +138,13 @@ impl Standing {
 
     /// The state that a subscription should have now. It ends if the entity may not read the node, and stays pending only while
     /// it still needs approval (§8.7).
-    pub fn settles(&self, config: &NodeConfig, state: SubscriptionState) -> SubscriptionState {
+    pub fn current_state(
+        &self,
+        config: &NodeConfig,
+        state: SubscriptionState,
+    ) -> SubscriptionState {
         let is_decided =
-            config.access_model != AccessModel::Authorize || self.is_listed() || self.is_shut_out();
+            config.access_model != AccessModel::Authorize || self.is_listed() || self.is_banned();
         match state {
             SubscriptionState::Pending if !is_decided => state,
             SubscriptionState::Pending | SubscriptionState::Subscribed => {
@@ -155,7 +159,7 @@ impl Standing {
 
     /// XEP-0060 §6.5.1: retrieving items.
     pub fn may_retrieve(&self, config: &NodeConfig) -> Result<(), Problem> {
-        if self.is_shut_out() || self.affiliation == Affiliation::PublishOnly {
+        if self.is_banned() || self.affiliation == Affiliation::PublishOnly {
             return Err(Problem::Forbidden);
         }
         if self.is_listed() {
@@ -170,7 +174,7 @@ impl Standing {
     }
 
     /// §6.5.9.1 and §6.5.9.2: a requester with several subscriptions must name one of them.
-    pub fn identifies(&self, subid: Option<&str>) -> Result<(), Problem> {
+    pub fn check_subid(&self, subid: Option<&str>) -> Result<(), Problem> {
         match subid {
             Some(id) if !self.subids.iter().any(|own| own == id) => Err(Problem::InvalidSubid),
             None if self.subids.len() > 1 => Err(Problem::SubidRequired),
@@ -188,7 +192,7 @@ impl Standing {
 
     /// XEP-0060 §7.1: publishing.
     pub fn may_publish(&self, config: &NodeConfig) -> Result<(), Problem> {
-        if self.is_shut_out() {
+        if self.is_banned() {
             return Err(Problem::Forbidden);
         }
         let named = matches!(
@@ -209,7 +213,7 @@ impl Standing {
     }
 
     /// Whether it may replace and remove items whoever published them.
-    pub fn has_every_item(&self) -> bool {
+    pub fn may_change_any_item(&self) -> bool {
         matches!(
             self.affiliation,
             Affiliation::Owner | Affiliation::Publisher
@@ -218,7 +222,7 @@ impl Standing {
 
     /// XEP-0060 §7.2: retracting an item. `own` means that the entity published it.
     pub fn may_retract(&self, config: &NodeConfig, own: bool) -> Result<(), Problem> {
-        if self.has_every_item() || (own && self.may_publish(config).is_ok()) {
+        if self.may_change_any_item() || (own && self.may_publish(config).is_ok()) {
             Ok(())
         } else {
             Err(Problem::Forbidden)
@@ -388,7 +392,7 @@ mod tests {
             (Affiliation::None, AccessModel::Open, Subscribed),
             (Affiliation::None, AccessModel::Whitelist, None),
         ] {
-            let settled = waits(affiliation).settles(&node(model), Pending);
+            let settled = waits(affiliation).current_state(&node(model), Pending);
             assert_eq!(settled, state, "{affiliation:?} {model:?}");
         }
         let open = waits(Affiliation::None).may_subscribe(&node(AccessModel::Open));

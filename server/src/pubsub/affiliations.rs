@@ -11,7 +11,7 @@ use eider_xmpp::payload::pubsub::Change;
 use super::access::Affiliation;
 use super::config::NodeConfig;
 use super::dispatch::{Node, relation, stored, wanted};
-use super::publish::kept;
+use super::publish::retention;
 use super::{Answer, Call, Engine, Problem};
 
 fn entry(namespace: &'static str, jid: Option<&str>, affiliation: &str) -> Element {
@@ -138,7 +138,9 @@ impl Engine {
         if count_after(&before, &relations) > most.max(before.len()) {
             return Err(Problem::NotAcceptable);
         }
-        let node = self.unasked(call, node, &before, &relations).await?;
+        let node = self
+            .reset_roster_owner(call, node, &before, &relations)
+            .await?;
         let changed = self.storage.pubsub_affiliate(service, node.id, &relations);
         changed.await.map_err(|error| match error {
             // The node would have no owner.
@@ -147,14 +149,14 @@ impl Engine {
         })?;
         let mut answer = Answer::default();
         for (jid, _) in &wanted {
-            self.settle(call, &node, &jid.bare(), &mut answer).await?;
+            self.recheck(call, &node, &jid.bare(), &mut answer).await?;
         }
         Ok(answer)
     }
 
     /// Clears `roster_of` if these changes make that address an owner again. Its current holder has not agreed to have their
     /// roster used for access checks.
-    async fn unasked(
+    async fn reset_roster_owner(
         &self,
         call: &Call<'_>,
         node: Node,
@@ -175,7 +177,7 @@ impl Engine {
             ..node.config.clone()
         };
         let (service, bytes) = (call.service.as_str(), stored(&config));
-        let keep = kept(call, &config);
+        let keep = retention(call, &config);
         let written = self.storage.pubsub_configure(
             service,
             node.id,

@@ -43,16 +43,16 @@ impl Authority {
     /// Translates the name of a PEP limit to the one that applies to this service.
     pub fn limit(&self, of_accounts: &'static str) -> &'static str {
         match of_accounts {
-            "pep_items" if self.is_public() => "pubsub_items",
-            "pep_nodes" if self.is_public() => "pubsub_per_account",
-            "pep_bytes" if self.is_public() => "pubsub_bytes",
-            "pep_subscriptions" if self.is_public() => "pubsub_subscriptions",
+            "pep_items" if self.is_standalone() => "pubsub_items",
+            "pep_nodes" if self.is_standalone() => "pubsub_per_account",
+            "pep_bytes" if self.is_standalone() => "pubsub_bytes",
+            "pep_subscriptions" if self.is_standalone() => "pubsub_subscriptions",
             other => other,
         }
     }
 
     /// Whether this is a standalone service. Its subscriptions have ids, and are notified in pages because there can be many.
-    pub fn is_public(&self) -> bool {
+    pub fn is_standalone(&self) -> bool {
         self.sole_owner.is_none()
     }
 }

@@ -49,15 +49,16 @@ impl Engine {
             if found.state != SubscriptionState::Pending.as_str() {
                 continue;
             }
-            let state = match allow {
-                true => SubscriptionState::Subscribed,
-                false => SubscriptionState::None,
+            let state = if allow {
+                SubscriptionState::Subscribed
+            } else {
+                SubscriptionState::None
             };
             let changed = self
                 .set_state(call, &node, found, state, &mut answer)
                 .await?;
             if let Some(changed) = changed.filter(|_| allow) {
-                self.tell_subscribed(call, &node, &changed, &mut answer)
+                self.notify_subscribed(call, &node, &changed, &mut answer)
                     .await?;
             }
         }

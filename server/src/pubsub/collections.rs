@@ -54,7 +54,7 @@ impl Engine {
         call: &Call<'_>,
         node: &Node,
     ) -> Result<Option<Place>, Problem> {
-        if !call.authority.is_public() {
+        if !call.authority.is_standalone() {
             return Ok(None);
         }
         let mut place = Place::default();
@@ -153,7 +153,7 @@ impl Engine {
         let items = shown
             .iter()
             .map(|node| listed(service, &node.name, &node.config.title));
-        let set = asked.map(|_| paging::notation(shown, name_of, range.start, visible.len()));
+        let set = asked.map(|_| paging::result_set(shown, name_of, range.start, visible.len()));
         Ok(Element::new("query", ns::DISCO_ITEMS)
             .with_attr("node", collection.name.as_str())
             .with_children(items)

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 mod fields;
 
-use fields::OF_COLLECTIONS;
+use fields::COLLECTION_FIELDS;
 pub use fields::{FIELDS, Field, Kind, METADATA, NODE_TYPE, field};
 
 /// Defines an enum whose variants have fixed spellings in the protocol.
@@ -295,11 +295,11 @@ impl NodeConfig {
     pub fn fields(&self) -> impl Iterator<Item = &'static Field> {
         let is_collection = self.is_collection();
         let fields = FIELDS.iter();
-        fields.filter(move |field| !is_collection || OF_COLLECTIONS.contains(&field.var))
+        fields.filter(move |field| !is_collection || COLLECTION_FIELDS.contains(&field.var))
     }
 
     /// Whether access depends on a roster.
-    pub fn asks_roster(&self) -> bool {
+    pub fn uses_roster(&self) -> bool {
         matches!(
             self.access_model,
             AccessModel::Presence | AccessModel::Roster

@@ -114,7 +114,7 @@ pub const SERVICE_FEATURES: [&str; 46] = [
 /// The maximum page size of a standalone service's node list.
 const PAGE: u32 = 100;
 /// Nodes read by one query for such a page. This many can also have their access checked, which takes several queries each.
-const LOOKED_AT: u32 = 300;
+const NODES_PER_QUERY: u32 = 300;
 /// The most queries for the nodes of one page.
 const READS_MAX: usize = 40;
 
@@ -230,9 +230,9 @@ impl Engine {
         for _ in 0..READS_MAX {
             let read = self
                 .storage
-                .pubsub_nodes(service, after.as_deref(), LOOKED_AT)
+                .pubsub_nodes(service, after.as_deref(), NODES_PER_QUERY)
                 .await?;
-            let is_end = read.len() < LOOKED_AT as usize;
+            let is_end = read.len() < NODES_PER_QUERY as usize;
             after = read.last().map(|node| node.node.clone());
             for stored in read {
                 let node = Node::read(stored)?;
@@ -244,7 +244,7 @@ impl Engine {
                 if node.collection.is_none() && !is_closed {
                     found.push(node);
                 }
-                if found.len() == LOOKED_AT as usize {
+                if found.len() == NODES_PER_QUERY as usize {
                     return Ok((found, last));
                 }
             }
@@ -292,7 +292,8 @@ impl Engine {
                 .with_attr("jid", service)
                 .with_attr("name", item.id.as_str())
         });
-        let set = asked.map(|_| paging::notation(shown, |item| &item.id, range.start, found.len()));
+        let set =
+            asked.map(|_| paging::result_set(shown, |item| &item.id, range.start, found.len()));
         Ok(Element::new("query", ns::DISCO_ITEMS)
             .with_attr("node", name)
             .with_children(items)

@@ -251,7 +251,7 @@ impl Engine {
         }
         let contact = match &call.authority.sole_owner {
             Some(owner) => self.audience.contact(owner, &bare).await?,
-            None if node.config.asks_roster() => {
+            None if node.config.uses_roster() => {
                 let mut owners = self.owners(call, &node.name).await?;
                 owners.extend(call.authority.admins.iter().cloned());
                 self.contact_of(&owners, &node.config, &bare).await?
@@ -300,15 +300,16 @@ impl Engine {
         config: &NodeConfig,
         entity: &BareJid,
     ) -> Result<Contact, Problem> {
-        let asked = config.roster_of.as_deref().filter(|_| config.asks_roster());
+        let asked = config.roster_of.as_deref().filter(|_| config.uses_roster());
         let asked = owners.iter().find(|owner| asked == Some(owner.as_str()));
         let found = match asked {
             Some(owner) => self.audience.contact(owner, entity).await?,
             None => Contact::stranger(entity),
         };
-        Ok(match found.blocked {
-            true => Contact::stranger(entity),
-            false => found,
+        Ok(if found.blocked {
+            Contact::stranger(entity)
+        } else {
+            found
         })
     }
 }

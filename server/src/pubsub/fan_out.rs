@@ -25,17 +25,17 @@ use super::{Engine, Problem};
 /// Subscribers that are checked at once, so that changes of their subscriptions share commits.
 const AT_ONCE: usize = 256;
 /// The maximum attempts to notify a subscriber. The count restarts if the database is unavailable after the last one.
-const TRIES: usize = 600;
+const ATTEMPTS_MAX: usize = 600;
 
 /// Delivers notifications to subscribers.
 pub trait Carrier: Send + Sync {
-    /// Delivers a message without `to` to subscribers, with `only_there` only to those who are online. Completes when each copy
+    /// Delivers a message without `to` to subscribers, with `only_online` only to those who are online. Completes when each copy
     /// is stored, delivered or given up. Returns the indices of those whose copy cannot be accepted now, but may be later.
     fn carry<'a>(
         &'a self,
         to: &'a [Addressee],
         message: &'a Stanza,
-        only_there: bool,
+        only_online: bool,
     ) -> BoxFuture<'a, Vec<usize>>;
 
     /// Waits before a retry. Returns false if there must be none, because the server is stopping or the node is moving.
@@ -76,7 +76,7 @@ struct Event<'a> {
     /// It is about items, not about a node.
     is_of_items: bool,
     /// The node is deleted.
-    is_end: bool,
+    is_deletion: bool,
     /// A subscriber without an affiliation keeps its subscription, whoever it is.
     admits_all: bool,
     now: Timestamp,
@@ -103,7 +103,7 @@ fn admits_all(config: &NodeConfig) -> bool {
         subscription,
         ..Standing::stranger()
     };
-    !config.asks_roster() && stranger.settles(config, subscription) == subscription
+    !config.uses_roster() && stranger.current_state(config, subscription) == subscription
 }
 
 impl Engine {
@@ -111,7 +111,7 @@ impl Engine {
     ///
     /// # Errors
     /// If the database fails.
-    pub async fn untold(
+    pub async fn pending_nodes(
         &self,
         after: i64,
         most: u32,
@@ -120,7 +120,7 @@ impl Engine {
     }
 
     /// Notifies the next page of a node's subscribers. Returns false if no event is pending, or if the page was interrupted.
-    pub async fn tell_page(
+    pub async fn notify_page(
         &self,
         node: i64,
         carrier: &dyn Carrier,
@@ -132,7 +132,7 @@ impl Engine {
         };
         let message = Stanza::parse_stored(event.message.clone()).ok();
         let Some(mut subject) = self.subject(&event, message.as_ref()).await? else {
-            note(carrier, || self.storage.pubsub_told(node, event.seq, None)).await;
+            store_progress(carrier, || self.storage.pubsub_told(node, event.seq, None)).await;
             return Ok(true);
         };
         let progress = Progress::parse(&event.told);
@@ -146,30 +146,36 @@ impl Engine {
         }
         let admins = carrier.admins(&event.service);
         subject.owners.extend(admins.iter().cloned());
-        let says = |names: &[&str]| message.as_ref().is_some_and(|message| says(message, names));
+        let has_event = |names: &[&str]| {
+            message
+                .as_ref()
+                .is_some_and(|message| has_event(message, names))
+        };
         let what = Event {
             admits_all: admits_all(&subject.config),
             subject,
             admins,
-            is_of_items: says(&["items", "purge"]),
-            is_end: says(&["delete"]),
+            is_of_items: has_event(&["items", "purge"]),
+            is_deletion: has_event(&["delete"]),
             message,
             now,
             event: &event,
         };
-        let left = self.tell_all(&what, &page, &progress, carrier, token).await;
+        let left = self
+            .notify_with_retries(&what, &page, &progress, carrier, token)
+            .await;
         let told = progress.after(page.iter().map(Recipient::jid), &left);
         let is_done = is_last && left.is_empty();
         if is_done || told != event.told {
             let up_to = (!is_done).then_some(told.as_str());
             let store = || self.storage.pubsub_told(node, event.seq, up_to);
-            note(carrier, store).await;
+            store_progress(carrier, store).await;
         }
         Ok(left.is_empty())
     }
 
     /// Notifies a page, with retries. Returns the subscribers who are left if the server stops or the node moves.
-    async fn tell_all<'p>(
+    async fn notify_with_retries<'p>(
         &self,
         what: &Event<'_>,
         page: &'p [Recipient],
@@ -179,16 +185,16 @@ impl Engine {
     ) -> BTreeSet<&'p str> {
         let mut left: Vec<&'p [Recipient]> = page.chunk_by(|a, b| a.jid() == b.jid()).collect();
         left.retain(|own| !progress.includes(own[0].jid()));
-        let mut tries = 0;
-        while tries < TRIES {
-            let failed = self.tell_once(what, &left, carrier, token).await;
+        let mut attempts = 0;
+        while attempts < ATTEMPTS_MAX {
+            let failed = self.notify_once(what, &left, carrier, token).await;
             left = failed.into_iter().map(|index| left[index]).collect();
             if left.is_empty() || !carrier.pause().await {
                 return left.into_iter().map(|own| own[0].jid()).collect();
             }
-            tries += 1;
-            if tries == TRIES && !self.can_note(what.event).await {
-                tries = 0;
+            attempts += 1;
+            if attempts == ATTEMPTS_MAX && !self.is_writable(what.event).await {
+                attempts = 0;
             }
         }
         let service = &what.event.service;
@@ -201,14 +207,14 @@ impl Engine {
     }
 
     /// Tests whether the database accepts writes, by storing the unchanged progress.
-    async fn can_note(&self, event: &PubsubEvent) -> bool {
+    async fn is_writable(&self, event: &PubsubEvent) -> bool {
         let told = Some(event.told.as_str());
         let same = self.storage.pubsub_told(event.node.id, event.seq, told);
         same.await.is_ok()
     }
 
     /// Notifies these subscribers, each given by its subscriptions. Returns the indices of those that are worth another try.
-    async fn tell_once(
+    async fn notify_once(
         &self,
         what: &Event<'_>,
         subscribers: &[&[Recipient]],
@@ -250,8 +256,8 @@ impl Engine {
             }
         }
         if let Some(message) = &what.message {
-            let only_there = what.subject.config.presence_based_delivery;
-            let refused = carrier.carry(&to, message, only_there).await;
+            let only_online = what.subject.config.presence_based_delivery;
+            let refused = carrier.carry(&to, message, only_online).await;
             failed.extend(refused.into_iter().map(|at| indices[at]));
         }
         failed
@@ -268,8 +274,11 @@ impl Engine {
     ) -> Result<Option<Addressee>, Problem> {
         let mut wanted: Vec<&Recipient> = Vec::new();
         for recipient in own {
-            let is_told = match recipient.steps {
-                0 => self.settled(what, recipient, &jid, carrier, token).await?,
+            let is_notified = match recipient.steps {
+                0 => {
+                    self.is_notified_directly(what, recipient, &jid, carrier, token)
+                        .await?
+                }
                 _ => {
                     self.is_notified_by_collection(what, recipient, &jid.bare())
                         .await?
@@ -278,13 +287,13 @@ impl Engine {
             let is_repeated = wanted
                 .iter()
                 .any(|one| is_same(&one.subscription, &recipient.subscription));
-            wanted.extend((is_told && !is_repeated).then_some(recipient));
+            wanted.extend((is_notified && !is_repeated).then_some(recipient));
         }
         Ok((!wanted.is_empty()).then(|| Addressee::by(jid, &wanted)))
     }
 
     /// Updates the state of a subscription to the node itself. Returns whether the subscription gets the event.
-    async fn settled(
+    async fn is_notified_directly(
         &self,
         what: &Event<'_>,
         recipient: &Recipient,
@@ -302,7 +311,7 @@ impl Engine {
         Ok(match state {
             SubscriptionState::Subscribed => Options::of(subscription).deliver,
             // §8.4.2: applicants are notified when the node is deleted.
-            SubscriptionState::Pending => what.is_end,
+            SubscriptionState::Pending => what.is_deletion,
             SubscriptionState::None | SubscriptionState::Unconfigured => false,
         })
     }
@@ -342,7 +351,7 @@ impl Engine {
             return Ok(SubscriptionState::None);
         }
         let standing = self.standing_of(what, state, entity).await?;
-        Ok(standing.settles(&what.subject.config, state))
+        Ok(standing.current_state(&what.subject.config, state))
     }
 
     /// A subscriber's rights on the node that the event is about.
@@ -394,7 +403,7 @@ impl Engine {
 }
 
 /// Stores an event's progress. It retries until the server stops or the node moves, so that the page is not sent again.
-pub(super) async fn note<'s>(
+pub(super) async fn store_progress<'s>(
     carrier: &dyn Carrier,
     store: impl Fn() -> BoxFuture<'s, Result<(), eider_storage::Error>>,
 ) {
@@ -411,7 +420,7 @@ pub(super) async fn note<'s>(
 }
 
 /// Whether the message's `<event/>` has a child with one of these names.
-fn says(message: &Stanza, names: &[&str]) -> bool {
+fn has_event(message: &Stanza, names: &[&str]) -> bool {
     let event = message.child("event", ns::PUBSUB_EVENT);
     event.is_some_and(|event| names.iter().any(|name| event.has(name, ns::PUBSUB_EVENT)))
 }

@@ -14,7 +14,7 @@ use super::Problem;
 use super::collections::{CHILDREN, COLLECTION, Place};
 use super::config::{Field, Kind, METADATA, NODE_TYPE, NodeConfig, Submitted};
 use super::dispatch::Node;
-use super::subscriptions::{Options, Told};
+use super::subscriptions::{Options, SubscriptionType};
 
 const ALLOW: &str = "pubsub#allow";
 /// The field that names a node.
@@ -22,7 +22,7 @@ pub const NODE: &str = "pubsub#node";
 const SUBSCRIBER: &str = "pubsub#subscriber_jid";
 const SUBID: &str = "pubsub#subid";
 /// XEP-0248 §6.1: options of a subscription to a collection.
-pub(super) const TOLD: &str = "pubsub#subscription_type";
+pub(super) const SUBSCRIPTION_TYPE: &str = "pubsub#subscription_type";
 pub(super) const DEPTH: &str = "pubsub#subscription_depth";
 /// The options of `pubsub#language`.
 const LANGUAGES: &str =
@@ -193,14 +193,14 @@ pub(super) fn subscription_options(options: &Options, is_collection: bool) -> El
     if !is_collection {
         return form.to_element();
     }
-    let told = FormField::new(TOLD, FieldKind::ListSingle)
+    let told = FormField::new(SUBSCRIPTION_TYPE, FieldKind::ListSingle)
         .label("Notify about items, nodes or all")
         .value(options.told.as_str());
     let depth = options.depth.map(|depth| depth.to_string());
     let depth = FormField::new(DEPTH, FieldKind::TextSingle)
         .label("Depth of the subscription (a number of levels or 'all')")
         .value(depth.as_deref().unwrap_or("all"));
-    let told = Told::WORDS
+    let told = SubscriptionType::WORDS
         .iter()
         .fold(told, |told, word| told.option(*word));
     form.with(told).with(depth).to_element()

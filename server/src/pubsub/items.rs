@@ -23,7 +23,7 @@ impl Engine {
     pub(super) async fn items(&self, call: &Call<'_>, request: &Items) -> Result<Answer, Problem> {
         let (node, standing) = self.node(call, &request.node).await?;
         standing.may_retrieve(&node.config)?;
-        match standing.identifies(request.subid.as_deref()) {
+        match standing.check_subid(request.subid.as_deref()) {
             // A client that has merely repeated its request does not know that it has several.
             Err(Problem::SubidRequired) if self.subscribed_alike(call, &node.name).await? => {}
             other => other?,
@@ -73,7 +73,7 @@ impl Engine {
         let range = fitting(&found, &page)?;
         let (start, shown) = (unread + range.start, &found[range]);
         let set = (request.set.is_some() || shown.len() < found.len())
-            .then(|| paging::notation(shown, |item| &item.id, start, unread + found.len()));
+            .then(|| paging::result_set(shown, |item| &item.id, start, unread + found.len()));
         let ids: Vec<String> = shown.iter().map(|head| head.id.clone()).collect();
         let shown = self
             .storage

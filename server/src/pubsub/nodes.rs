@@ -12,7 +12,7 @@ use super::config::{AccessModel, NODE_TYPE, NodeConfig, SendLast};
 use super::dispatch::{Node, checked_name, stored};
 use super::form;
 use super::notify::{event_message, last_item_message, message, push, queued};
-use super::publish::kept;
+use super::publish::retention;
 use super::{Answer, Call, Engine, Problem, fan_out};
 
 impl Engine {
@@ -31,23 +31,29 @@ impl Engine {
             None => Vec::new(),
         };
         let config = call.authority.defaults.submit(&form::submitted(&fields))?;
-        let config = answered_for(call, config);
+        let config = with_roster_owner(call, config);
         let (name, instant) = match name {
             Some(name) => (name, false),
             None => ((call.token)(), true),
         };
         checked_name(&name)?;
-        self.make(call, &name, &config).await?;
-        self.put(call, &name, &fields).await?;
+        self.create_node(call, &name, &config).await?;
+        self.place_new_node(call, &name, &fields).await?;
         let created = Element::new("create", ns::PUBSUB).with_attr("node", name);
-        Ok(match instant {
-            true => Answer::showing(ns::PUBSUB, [created]),
-            false => Answer::default(),
+        Ok(if instant {
+            Answer::showing(ns::PUBSUB, [created])
+        } else {
+            Answer::default()
         })
     }
 
     /// XEP-0248 §7.2.1: gives a new node the parent and children in its form. Deletes the node if that fails.
-    async fn put(&self, call: &Call<'_>, name: &str, fields: &form::Fields) -> Result<(), Problem> {
+    async fn place_new_node(
+        &self,
+        call: &Call<'_>,
+        name: &str,
+        fields: &form::Fields,
+    ) -> Result<(), Problem> {
         if !fields
             .iter()
             .any(|(var, _)| [COLLECTION, CHILDREN].contains(&&**var))
@@ -76,7 +82,7 @@ impl Engine {
         moves: &[PubsubMove],
     ) -> Result<(), Problem> {
         let (service, bytes) = (call.service.as_str(), stored(&node.config));
-        let (version, keep) = (node.version, kept(call, &node.config));
+        let (version, keep) = (node.version, retention(call, &node.config));
         let along = PubsubAlong { news, moves };
         let written = self
             .storage
@@ -93,9 +99,10 @@ impl Engine {
 
     /// XEP-0248 §7.1.3.1: an account has no collections.
     pub(super) fn checked_type(call: &Call<'_>, config: &NodeConfig) -> Result<(), Problem> {
-        match config.is_collection() && !call.authority.is_public() {
-            true => Err(Problem::Unsupported("collections")),
-            false => Ok(()),
+        if config.is_collection() && !call.authority.is_standalone() {
+            Err(Problem::Unsupported("collections"))
+        } else {
+            Ok(())
         }
     }
 
@@ -132,7 +139,7 @@ impl Engine {
         }
         let access_changed = config.changes_access(&before.config);
         if access_changed {
-            config = answered_for(call, config);
+            config = with_roster_owner(call, config);
         }
         let is_changed = config != before.config;
         let node = Node { config, ..before };
@@ -141,7 +148,7 @@ impl Engine {
             return Ok(Answer::default());
         }
         let config = &node.config;
-        let told = config.notify_config.then(|| {
+        let notification = config.notify_config.then(|| {
             let mut changed =
                 Element::new("configuration", ns::PUBSUB_EVENT).with_attr("node", name);
             if config.deliver_payloads {
@@ -150,24 +157,29 @@ impl Engine {
             message(call, config, changed)
         });
         // Queue an event even without a message: processing it removes subscribers who have lost access.
-        let news = queued(call, config, told.as_ref())
-            .or_else(|| call.authority.is_public().then(Vec::new));
+        let news = queued(call, config, notification.as_ref())
+            .or_else(|| call.authority.is_standalone().then(Vec::new));
         self.write(call, &node, news.as_deref(), &moves).await?;
         let mut answer = Answer::default();
         if access_changed {
-            self.settle_all(call, &node, &mut answer).await?;
+            self.recheck_all(call, &node, &mut answer).await?;
         }
-        if let Some(told) = told {
-            push(&mut answer, self.recipients(call, &node).await?.all(), told);
+        if let Some(notification) = notification {
+            push(
+                &mut answer,
+                self.recipients(call, &node).await?.all(),
+                notification,
+            );
         }
         if access_changed {
-            self.show_to_new(call, &node, &mut answer).await?;
+            self.send_last_after_opening(call, &node, &mut answer)
+                .await?;
         }
         Ok(answer)
     }
 
     /// §12.2, fifth case: after a node was opened, sends its last item to those who now have access.
-    async fn show_to_new(
+    async fn send_last_after_opening(
         &self,
         call: &Call<'_>,
         node: &Node,
@@ -189,8 +201,8 @@ impl Engine {
         };
         let mut to = self.recipients(call, node).await?.all();
         to.retain(|jid| jid.bare() != *call.service);
-        let told = last_item_message(call.service, &(call.token)(), node, item);
-        push(answer, to, told);
+        let notification = last_item_message(call.service, &(call.token)(), node, item);
+        push(answer, to, notification);
         Ok(())
     }
 
@@ -204,7 +216,7 @@ impl Engine {
         let node = self.owned(call, name).await?;
         let mut to = self.recipients(call, &node).await?.all();
         to.extend(self.waiting(call, name).await?);
-        let told = node.config.notify_delete.then(|| {
+        let notification = node.config.notify_delete.then(|| {
             let redirect = redirect
                 .map(|uri| Element::new("redirect", ns::PUBSUB_EVENT).with_attr("uri", uri));
             let deleted = Element::new("delete", ns::PUBSUB_EVENT)
@@ -212,7 +224,7 @@ impl Engine {
                 .with_children(redirect);
             message(call, &node.config, deleted)
         });
-        let news = queued(call, &node.config, told.as_ref());
+        let news = queued(call, &node.config, notification.as_ref());
         let deleted = self
             .storage
             .pubsub_delete(call.service.as_str(), node.id, news.as_deref());
@@ -220,18 +232,18 @@ impl Engine {
             return Err(Problem::NotFound);
         }
         let mut answer = Answer::default();
-        if let Some(told) = told {
-            push(&mut answer, to, told);
+        if let Some(notification) = notification {
+            push(&mut answer, to, notification);
         }
         Ok(answer)
     }
 }
 
 /// On a standalone service, makes the requester's roster the one that controls access.
-pub(super) fn answered_for(call: &Call<'_>, config: NodeConfig) -> NodeConfig {
+pub(super) fn with_roster_owner(call: &Call<'_>, config: NodeConfig) -> NodeConfig {
     let requester = || call.from.bare_str().to_owned();
     NodeConfig {
-        roster_of: call.authority.is_public().then(requester),
+        roster_of: call.authority.is_standalone().then(requester),
         ..config
     }
 }
@@ -255,7 +267,7 @@ pub(super) fn default_configuration(
     let wanted: Vec<_> = wanted.into_iter().collect();
     let config = call.authority.defaults.submit(&wanted)?;
     Engine::checked_type(call, &config)?;
-    let place = call.authority.is_public().then(Place::default);
+    let place = call.authority.is_standalone().then(Place::default);
     let form = form::configuration(&config, place.as_ref(), groups);
     let default = Element::new("default", ns::PUBSUB_OWNER).with_child(form);
     Ok(Answer::showing(ns::PUBSUB_OWNER, [default]))

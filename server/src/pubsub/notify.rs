@@ -24,14 +24,14 @@ const MAX_WANTED_NODES: usize = 256;
 #[derive(Debug, Default)]
 pub(super) struct Recipients {
     /// The resources of the account and its presence subscribers, who may know which resource published (XEP-0163 §4.3.1).
-    pub close: Vec<Jid>,
+    pub trusted: Vec<Jid>,
     /// Everybody else.
     pub others: Vec<Jid>,
 }
 
 impl Recipients {
     pub(super) fn all(self) -> Vec<Jid> {
-        let mut all = self.close;
+        let mut all = self.trusted;
         all.extend(self.others);
         all
     }
@@ -67,10 +67,10 @@ pub(super) fn message(call: &Call<'_>, config: &NodeConfig, event: Element) -> E
 pub(super) fn queued(
     call: &Call<'_>,
     config: &NodeConfig,
-    told: Option<&Element>,
+    notification: Option<&Element>,
 ) -> Option<Vec<u8>> {
-    let is_told = call.authority.is_public() && config.deliver_notifications;
-    told.filter(|_| is_told).map(stored)
+    let is_queued = call.authority.is_standalone() && config.deliver_notifications;
+    notification.filter(|_| is_queued).map(stored)
 }
 
 /// A message of this type with an `<event/>` in it.
@@ -106,10 +106,10 @@ pub(super) fn push_published(
     publisher: &Jid,
     message: Element,
 ) {
-    if !recipients.close.is_empty() {
+    if !recipients.trusted.is_empty() {
         let message = message.clone().with_child(reply_to(publisher));
         answer.notices.push(Notice {
-            to: recipients.close,
+            to: recipients.trusted,
             message,
         });
     }
@@ -132,7 +132,7 @@ impl Engine {
     ) -> Result<Recipients, Problem> {
         let mut found = Recipients::default();
         let (service, name, config) = (call.service, node.name.as_str(), &node.config);
-        if call.authority.is_public() || !config.deliver_notifications {
+        if call.authority.is_standalone() || !config.deliver_notifications {
             return Ok(found);
         }
         let affiliations = self
@@ -147,7 +147,7 @@ impl Engine {
         let mut reached = HashSet::new();
         for resource in interested(self.audience.resources(service, name).await) {
             seen.insert(resource.clone());
-            found.close.push(resource);
+            found.trusted.push(resource);
         }
         let mut contacts = self.audience.contacts(service).await?;
         contacts.retain(|contact| {
@@ -165,7 +165,7 @@ impl Engine {
             }
             for resource in resources {
                 if seen.insert(resource.clone()) {
-                    found.close.push(resource);
+                    found.trusted.push(resource);
                 }
             }
         }

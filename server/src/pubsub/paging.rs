@@ -58,7 +58,7 @@ pub(super) fn range<T>(
 }
 
 /// The result's `<set/>` for a page that begins at index `start` of `count` entries.
-pub(super) fn notation<T>(
+pub(super) fn result_set<T>(
     shown: &[T],
     id: impl Fn(&T) -> &str,
     start: usize,

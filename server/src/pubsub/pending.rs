@@ -22,7 +22,7 @@ impl Engine {
     ///
     /// # Errors
     /// `forbidden` if the requester owns no node at all.
-    pub async fn deciding(&self, call: &Call<'_>) -> Result<Element, Problem> {
+    pub async fn pending_nodes_form(&self, call: &Call<'_>) -> Result<Element, Problem> {
         let (service, requester) = (call.service.as_str(), call.from.bare());
         let own = self
             .storage
@@ -43,7 +43,7 @@ impl Engine {
 
     /// A PEP node's pending subscribers, to notify of its deletion (§8.4.2). A standalone service finds them during fan-out.
     pub(super) async fn waiting(&self, call: &Call<'_>, name: &str) -> Result<Vec<Jid>, Problem> {
-        if call.authority.is_public() {
+        if call.authority.is_standalone() {
             return Ok(Vec::new());
         }
         let service = call.service.as_str();

@@ -14,7 +14,7 @@ use super::config::{Amount, NodeConfig, NodeFull};
 use super::dispatch::{Node, checked_name, stored};
 use super::fan_out::{self, expiry};
 use super::form;
-use super::nodes::answered_for;
+use super::nodes::with_roster_owner;
 use super::notify::{
     event_message, item_element, items_event, message, push, push_published, queued,
 };
@@ -56,28 +56,30 @@ impl Engine {
             }
             item_element(&shown, config, ns::PUBSUB_EVENT)
         });
-        let told = message(call, config, items_event(name, content));
+        let notification = message(call, config, items_event(name, content));
         if let Some(item) = &item {
             let id = item.id.as_str();
             result = result.with_child(Element::new("item", ns::PUBSUB).with_attr("id", id));
         }
-        let any = standing.has_every_item();
-        let trimmed = self.keep(call, &node, item.as_ref(), any, &told).await?;
+        let any = standing.may_change_any_item();
+        let trimmed = self
+            .store_item(call, &node, item.as_ref(), any, &notification)
+            .await?;
         self.publishes.inc();
         let mut answer = Answer::showing(ns::PUBSUB, [result]);
         let recipients = self.recipients(call, &node).await?;
-        let retracted = tells_trimmed(config).filter(|()| !trimmed.is_empty());
+        let retracted = notifies_trimmed(config).filter(|()| !trimmed.is_empty());
         let retracted = retracted.map(|()| retraction(call, &node)(&trimmed));
         let everybody: Vec<Jid> = match retracted {
             Some(_) => recipients
-                .close
+                .trusted
                 .iter()
                 .chain(&recipients.others)
                 .cloned()
                 .collect(),
             None => Vec::new(),
         };
-        push_published(&mut answer, recipients, call.from, told);
+        push_published(&mut answer, recipients, call.from, notification);
         if let Some(retracted) = retracted {
             push(&mut answer, everybody, retracted);
         }
@@ -107,7 +109,10 @@ impl Engine {
             }
             let defaults = &call.authority.defaults;
             let config = defaults.created_with(&fields).map_err(precondition)?;
-            match self.make(call, name, &answered_for(call, config)).await {
+            match self
+                .create_node(call, name, &with_roster_owner(call, config))
+                .await
+            {
                 Ok(()) | Err(Problem::Exists) => {}
                 Err(other) => return Err(other),
             }
@@ -116,7 +121,7 @@ impl Engine {
     }
 
     /// Creates a node with this configuration.
-    pub(super) async fn make(
+    pub(super) async fn create_node(
         &self,
         call: &Call<'_>,
         name: &str,
@@ -125,7 +130,7 @@ impl Engine {
         Self::checked_type(call, config)?;
         let (service, bytes) = (call.service.as_str(), stored(config));
         let (most, now) = (call.authority.limits.max_nodes, call.now);
-        let created = if call.authority.is_public() {
+        let created = if call.authority.is_standalone() {
             let owner = call.from.bare();
             let storage = &self.storage;
             storage
@@ -181,23 +186,23 @@ impl Engine {
 
     /// Stores the item, if the node persists items, and its queued notification. With `any`, it may replace another publisher's
     /// item. Returns the ids of the items that were removed to make room.
-    async fn keep(
+    async fn store_item(
         &self,
         call: &Call<'_>,
         node: &Node,
         item: Option<&PubsubItem>,
         any: bool,
-        told: &Element,
+        notification: &Element,
     ) -> Result<Vec<String>, Problem> {
         let (service, config) = (call.service.as_str(), &node.config);
         let expiry = expiry(config, call.now).filter(|_| item.is_some());
-        let told = told.clone().with_children(expiry);
-        let news = queued(call, config, Some(&told));
-        let keep = kept(call, config);
+        let notification = notification.clone().with_children(expiry);
+        let news = queued(call, config, Some(&notification));
+        let keep = retention(call, config);
         let Some(item) = item.filter(|_| keep.items > 0) else {
             if let Some(news) = news {
-                let is_told = self.storage.pubsub_tell(service, node.id, &news).await?;
-                return is_told.then(Vec::new).ok_or(Problem::NotFound);
+                let is_queued = self.storage.pubsub_tell(service, node.id, &news).await?;
+                return is_queued.then(Vec::new).ok_or(Problem::NotFound);
             }
             return Ok(Vec::new());
         };
@@ -213,7 +218,7 @@ impl Engine {
         }
         let news = news.map(|news| PubsubNews {
             message: news.into(),
-            retraction: tells_trimmed(config).map(|()| {
+            retraction: notifies_trimmed(config).map(|()| {
                 let retraction = retraction(call, node);
                 Arc::new(move |ids: &[String]| fan_out::stored(&retraction(ids)).into())
                     as Retraction
@@ -232,7 +237,7 @@ impl Engine {
             Ok(written) => Ok(written.ok_or(Problem::NotFound)?.trimmed),
             // The id is that of somebody else's item.
             Err(eider_storage::Error::Conflict(_)) => Err(Problem::Forbidden),
-            Err(eider_storage::Error::Full(_)) if !call.authority.is_public() => {
+            Err(eider_storage::Error::Full(_)) if !call.authority.is_standalone() => {
                 Err(Problem::TooManyBytes)
             }
             Err(error) => Err(error.into()),
@@ -242,16 +247,17 @@ impl Engine {
     /// Charges the item to a standalone service's quota. Returns the limit for storage to enforce, which only PEP needs.
     async fn take_space(&self, call: &Call<'_>, item: &PubsubItem) -> Result<u64, Problem> {
         let most = call.authority.limits.max_bytes;
-        if !call.authority.is_public() {
+        if !call.authority.is_standalone() {
             return Ok(most);
         }
         let wanted = (item.payload.len() as u64, most);
         let taken = self
             .space
             .take(&*self.storage, call.service, wanted, call.now);
-        match taken.await? {
-            true => Ok(u64::MAX),
-            false => Err(Problem::TooManyBytes),
+        if taken.await? {
+            Ok(u64::MAX)
+        } else {
+            Err(Problem::TooManyBytes)
         }
     }
 
@@ -276,11 +282,11 @@ impl Engine {
             let own = publisher.is_ok_and(|publisher| publisher == call.from.bare());
             standing.may_retract(&node.config, own)?;
         }
-        let told = (notify || node.config.notify_retract).then(|| {
+        let notification = (notify || node.config.notify_retract).then(|| {
             let there: Vec<String> = items.into_iter().map(|item| item.id).collect();
             retraction(call, &node)(&there)
         });
-        let news = queued(call, &node.config, told.as_ref());
+        let news = queued(call, &node.config, notification.as_ref());
         let gone = self
             .storage
             .pubsub_retract(service, node.id, ids, news.as_deref());
@@ -288,8 +294,12 @@ impl Engine {
             return Err(Problem::NotFound);
         }
         let mut answer = Answer::default();
-        if let Some(told) = told {
-            push(&mut answer, self.recipients(call, &node).await?.all(), told);
+        if let Some(notification) = notification {
+            push(
+                &mut answer,
+                self.recipients(call, &node).await?.all(),
+                notification,
+            );
         }
         Ok(answer)
     }
@@ -300,17 +310,21 @@ impl Engine {
         if !node.config.persist_items {
             return Err(Problem::Unsupported("persistent-items"));
         }
-        let told = node.config.notify_retract.then(|| {
+        let notification = node.config.notify_retract.then(|| {
             let purged = Element::new("purge", ns::PUBSUB_EVENT).with_attr("node", name);
             message(call, &node.config, purged)
         });
-        let news = queued(call, &node.config, told.as_ref());
+        let news = queued(call, &node.config, notification.as_ref());
         self.storage
             .pubsub_purge(call.service.as_str(), node.id, news.as_deref())
             .await?;
         let mut answer = Answer::default();
-        if let Some(told) = told {
-            push(&mut answer, self.recipients(call, &node).await?.all(), told);
+        if let Some(notification) = notification {
+            push(
+                &mut answer,
+                self.recipients(call, &node).await?.all(),
+                notification,
+            );
         }
         Ok(answer)
     }
@@ -328,11 +342,12 @@ fn precondition(error: super::config::Error) -> Problem {
 }
 
 /// The node's retention limits.
-pub(super) fn kept(call: &Call<'_>, config: &NodeConfig) -> PubsubKeep {
+pub(super) fn retention(call: &Call<'_>, config: &NodeConfig) -> PubsubKeep {
     PubsubKeep {
-        items: match config.persist_items {
-            true => config.max_items.or_max(call.authority.limits.max_items),
-            false => 0,
+        items: if config.persist_items {
+            config.max_items.or_max(call.authority.limits.max_items)
+        } else {
+            0
         },
         seconds: match config.item_expire {
             Amount::Max => None,
@@ -361,7 +376,7 @@ fn retraction(
 }
 
 /// §7.1.2.5: whether subscribers are notified of items removed to make room. A single-item node only replaces its item.
-fn tells_trimmed(config: &NodeConfig) -> Option<()> {
+fn notifies_trimmed(config: &NodeConfig) -> Option<()> {
     let tells = config.notify_retract
         && config.publish_node_full == NodeFull::RetractOldest
         && config.max_items != Amount::Of(1);

@@ -12,7 +12,7 @@ use eider_xmpp::payload::rsm::Page;
 
 use super::access::SubscriptionState;
 use super::dispatch::{Node, relation, wanted};
-use super::subscriptions::{distinct, entry, has_ended, meant, state_message, subid};
+use super::subscriptions::{distinct, entry, has_ended, select_rows, state_message, subid};
 use super::{Answer, Call, Engine, Notice, Problem, paging};
 
 /// The maximum subscriptions in one answer. It is exceeded to include all those of the last JID.
@@ -85,7 +85,7 @@ impl Engine {
         {
             let mut found = self.subscriptions_at(call, name, &jid).await?;
             if let Some(id) = &change.subid {
-                found = meant(found, Some(id.as_str())).unwrap_or_default();
+                found = select_rows(found, Some(id.as_str())).unwrap_or_default();
             }
             match state {
                 _ if !found.is_empty() => {}
@@ -218,13 +218,13 @@ impl Engine {
 
     /// XEP-0163 §7.1: rechecks all subscriptions of a PEP node after its access rules have changed. A standalone service does
     /// this during the next fan-out.
-    pub(super) async fn settle_all(
+    pub(super) async fn recheck_all(
         &self,
         call: &Call<'_>,
         node: &Node,
         answer: &mut Answer,
     ) -> Result<(), Problem> {
-        if call.authority.is_public() {
+        if call.authority.is_standalone() {
             return Ok(());
         }
         let service = call.service.as_str();
@@ -233,12 +233,12 @@ impl Engine {
             .pubsub_subscriptions(service, Some(&node.name), None)
             .await?
         {
-            self.settle_one(call, node, found, answer).await?;
+            self.recheck_one(call, node, found, answer).await?;
         }
         Ok(())
     }
 
-    async fn settle_one(
+    async fn recheck_one(
         &self,
         call: &Call<'_>,
         node: &Node,
@@ -252,14 +252,14 @@ impl Engine {
             return Ok(());
         };
         let standing = self.standing(call, node, &jid).await?;
-        let state = standing.settles(&node.config, state);
+        let state = standing.current_state(&node.config, state);
         self.set_state(call, node, subscription, state, answer)
             .await
             .map(drop)
     }
 
     /// Rechecks an entity's subscriptions after its affiliation has changed.
-    pub(super) async fn settle(
+    pub(super) async fn recheck(
         &self,
         call: &Call<'_>,
         node: &Node,
@@ -272,7 +272,7 @@ impl Engine {
             .pubsub_subscriptions_of(service, Some(&node.name), entity.as_str())
             .await?
         {
-            self.settle_one(call, node, found, answer).await?;
+            self.recheck_one(call, node, found, answer).await?;
         }
         Ok(())
     }
@@ -294,7 +294,7 @@ impl Engine {
             let Some(node) = self.find(call.service, &found.node).await? else {
                 continue;
             };
-            self.settle_one(call, &node, found, &mut answer).await?;
+            self.recheck_one(call, &node, found, &mut answer).await?;
         }
         Ok(answer)
     }

@@ -17,7 +17,7 @@ use super::{Answer, Call, Engine, Problem};
 
 words! {
     /// XEP-0248 §6.1: which events of its nodes a subscription to a collection gets.
-    Told {
+    SubscriptionType {
         /// Events about items.
         Items = "items",
         /// Events about the nodes and their configuration.
@@ -34,7 +34,7 @@ pub(super) struct Options {
     /// Notifications are wanted.
     pub deliver: bool,
     /// The subscription type, for a collection.
-    pub told: Told,
+    pub told: SubscriptionType,
     /// How many levels below a collection are included. `None` means all.
     pub depth: Option<u32>,
     /// §12.19: when the subscription expires, if ever.
@@ -46,7 +46,7 @@ impl Default for Options {
     fn default() -> Self {
         Options {
             deliver: true,
-            told: Told::Nodes,
+            told: SubscriptionType::Nodes,
             depth: Some(1),
             ends_at: None,
         }
@@ -104,9 +104,9 @@ impl Options {
     /// Whether these options include an item or node event that occurs `steps` levels below the collection.
     pub(super) fn covers(&self, is_of_items: bool, steps: u32) -> bool {
         let is_wanted = match self.told {
-            Told::All => true,
-            Told::Items => is_of_items,
-            Told::Nodes => !is_of_items,
+            SubscriptionType::All => true,
+            SubscriptionType::Items => is_of_items,
+            SubscriptionType::Nodes => !is_of_items,
         };
         is_wanted && self.depth.is_none_or(|depth| steps <= depth)
     }
@@ -117,14 +117,15 @@ impl Options {
     }
 
     /// Returns the subscription with these options.
-    fn put_on(&self, subscription: PubsubRelation) -> PubsubRelation {
+    fn apply_to(&self, subscription: PubsubRelation) -> PubsubRelation {
         let lasting = Options {
             ends_at: None,
             ..self.clone()
         };
-        let stored = match lasting == Options::default() {
-            true => Vec::new(),
-            false => serde_json::to_vec(self).expect("options have only plain fields"),
+        let stored = if lasting == Options::default() {
+            Vec::new()
+        } else {
+            serde_json::to_vec(self).expect("options have only plain fields")
         };
         PubsubRelation {
             options: Bytes::from(stored),
@@ -147,8 +148,10 @@ impl Options {
         let (mut next, is_collection) = (self.clone(), node.config.is_collection());
         for (var, values) in &fields {
             match var.as_str() {
-                form::TOLD if is_collection => {
-                    let told = values.first().and_then(|word| Told::from_word(word));
+                form::SUBSCRIPTION_TYPE if is_collection => {
+                    let told = values
+                        .first()
+                        .and_then(|word| SubscriptionType::from_word(word));
                     next.told = told.ok_or(Problem::InvalidOptions)?;
                 }
                 form::DEPTH if is_collection => next.depth = depth(values)?,
@@ -215,7 +218,7 @@ pub(super) fn distinct<'a>(
 }
 
 /// §6.2.3: the rows of the subscription that a request refers to. There is at least one.
-pub(super) fn meant(
+pub(super) fn select_rows(
     mut found: Vec<PubsubRelation>,
     subid: Option<&str>,
 ) -> Result<Vec<PubsubRelation>, Problem> {
@@ -319,7 +322,7 @@ impl Engine {
         let (node, standing) = self.node(call, name).await?;
         let state = standing.may_subscribe(&node.config)?;
         let mut found = self.subscriptions_at(call, name, &jid).await?;
-        let has_ids = call.authority.is_public();
+        let has_ids = call.authority.is_standalone();
         let kept = found.first().filter(|_| form.is_none() || !has_ids);
         let mut options = kept.map_or(Options::default(), Options::of);
         if let Some(form) = form {
@@ -332,7 +335,7 @@ impl Engine {
         let before = (!found.is_empty()).then(|| found.remove(0));
         // The answer names the id that remains.
         self.remove_subscriptions(call, &node, &found).await?;
-        let subscription = options.put_on(PubsubRelation {
+        let subscription = options.apply_to(PubsubRelation {
             subid: match &before {
                 Some(before) => before.subid.clone(),
                 None => subid(call),
@@ -357,14 +360,14 @@ impl Engine {
         }
         let mut answer = Answer::showing(ns::PUBSUB, [entry(ns::PUBSUB, &subscription)]);
         if is_new {
-            self.tell_subscribed(call, &node, &subscription, &mut answer)
+            self.notify_subscribed(call, &node, &subscription, &mut answer)
                 .await?;
         }
         Ok(answer)
     }
 
     /// Asks the owners to approve a new subscription, or notifies them and sends the last item to the subscriber.
-    pub(super) async fn tell_subscribed(
+    pub(super) async fn notify_subscribed(
         &self,
         call: &Call<'_>,
         node: &Node,
@@ -374,7 +377,7 @@ impl Engine {
         if subscription.state == SubscriptionState::Pending.as_str() {
             return self.ask_owners(call, subscription, answer).await;
         }
-        self.tell_owners(call, node, subscription, answer).await?;
+        self.notify_owners(call, node, subscription, answer).await?;
         let to = Jid::parse(&subscription.jid).into_iter().collect();
         self.welcome(call, node, to, answer).await
     }
@@ -405,7 +408,7 @@ impl Engine {
     }
 
     /// Notifies the owners of a subscription's new state, if `notify_sub` is set.
-    async fn tell_owners(
+    async fn notify_owners(
         &self,
         call: &Call<'_>,
         node: &Node,
@@ -429,12 +432,12 @@ impl Engine {
     ) -> Result<Answer, Problem> {
         let jid = own_jid(call, jid, Problem::Forbidden)?;
         let node = self.existing(call.service, name).await?;
-        let mut rows = meant(self.subscriptions_at(call, name, &jid).await?, subid)?;
+        let mut rows = select_rows(self.subscriptions_at(call, name, &jid).await?, subid)?;
         self.remove_subscriptions(call, &node, &rows).await?;
         let mut gone = rows.swap_remove(0);
         gone.state = SubscriptionState::None.as_str().to_owned();
         let mut answer = Answer::default();
-        self.tell_owners(call, &node, &gone, &mut answer).await?;
+        self.notify_owners(call, &node, &gone, &mut answer).await?;
         Ok(answer)
     }
 
@@ -448,7 +451,7 @@ impl Engine {
     ) -> Result<Answer, Problem> {
         let jid = own_jid(call, jid, Problem::Forbidden)?;
         let node = self.existing(call.service, name).await?;
-        let rows = meant(self.subscriptions_at(call, name, &jid).await?, subid)?;
+        let rows = select_rows(self.subscriptions_at(call, name, &jid).await?, subid)?;
         let options = Options::of(&rows[0]);
         let Some(form) = form else {
             let shown = Element::new("options", ns::PUBSUB)
@@ -466,7 +469,7 @@ impl Engine {
         };
         for subscription in rows {
             let (service, state) = (call.service.as_str(), subscription.state.clone());
-            let next = next.put_on(subscription);
+            let next = next.apply_to(subscription);
             let changed = self
                 .storage
                 .pubsub_resubscribe(service, node.id, &next, &state);
@@ -526,8 +529,9 @@ impl Engine {
 
 /// The id for a new subscription. It is empty for PEP, where a JID has only one.
 pub(super) fn subid(call: &Call<'_>) -> String {
-    match call.authority.is_public() {
-        true => (call.token)(),
-        false => String::new(),
+    if call.authority.is_standalone() {
+        (call.token)()
+    } else {
+        String::new()
     }
 }

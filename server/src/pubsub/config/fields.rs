@@ -57,7 +57,7 @@ pub const METADATA: &[&str] = &[
 pub const NODE_TYPE: &str = "pubsub#node_type";
 
 /// XEP-0248 §7.2.1: the fields of a collection. Item notifications are configured on the leaf nodes.
-pub const OF_COLLECTIONS: &[&str] = &[
+pub const COLLECTION_FIELDS: &[&str] = &[
     "pubsub#title",
     "pubsub#description",
     "pubsub#language",

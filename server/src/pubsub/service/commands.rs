@@ -53,7 +53,7 @@ impl Shared {
         let call = self.call(&request.to, &request.from, session, true);
         let engine = self.pep.engine();
         let Some(form) = form else {
-            return match engine.deciding(&call).await {
+            return match engine.pending_nodes_form(&call).await {
                 Ok(form) => reply("executing", &[Action::Complete], Some(form), None),
                 Err(problem) => refused(&problem),
             };
@@ -75,7 +75,7 @@ impl Shared {
 
     /// XEP-0050 §2.2: lists the command if the requester has owner rights on any node.
     pub(super) async fn command_list(&self, call: &Call<'_>) -> Result<Element, Problem> {
-        let may_use = match self.pep.engine().deciding(call).await {
+        let may_use = match self.pep.engine().pending_nodes_form(call).await {
             Ok(_) => true,
             Err(Problem::Forbidden) => false,
             Err(problem) => return Err(problem),

@@ -73,11 +73,11 @@ impl Carrier for Page<'_> {
         &'a self,
         to: &'a [Addressee],
         message: &'a Stanza,
-        only_there: bool,
+        only_online: bool,
     ) -> BoxFuture<'a, Vec<usize>> {
         Box::pin(async move {
             let peers = &self.shared.sessions.peers;
-            let batch = Batch::new(self.shared, to, message, only_there);
+            let batch = Batch::new(self.shared, to, message, only_online);
             let (own, parts) = divide(&batch, batch.admit());
             let mut asked = Vec::new();
             for (run, part) in parts {
@@ -88,7 +88,7 @@ impl Carrier for Page<'_> {
                 let notices = messages::Notices {
                     stanza: message.clone(),
                     to: part.to,
-                    only_online: only_there,
+                    only_online,
                 };
                 asked.push((part.indices, peers.ask_directly(run, &notices)));
             }

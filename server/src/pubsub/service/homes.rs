@@ -85,9 +85,10 @@ impl Shared {
             _ if peers.has_older_member() => self.news.notify_one(),
             Queued::At(node) => {
                 let slot = peers.slot_of_node(service, node);
-                match peers.serves(slot) {
-                    true => self.news.notify_one(),
-                    false => peers.send(slot, &messages::NoticesPending {}, drop),
+                if peers.serves(slot) {
+                    self.news.notify_one();
+                } else {
+                    peers.send(slot, &messages::NoticesPending {}, drop);
                 }
             }
             Queued::Anywhere => {

@@ -22,7 +22,7 @@ const PAGES_PER_TURN: usize = 4;
 /// The number of nodes that one query lists. A search ends once it has found as many nodes of this process.
 const NODES_PER_QUERY: usize = 4_096;
 /// Notifications that a crash interrupted continue after this delay, so that clients have time to reconnect.
-const FIRST_PAUSE: Duration = Duration::from_secs(10);
+const RECOVERY_DELAY: Duration = Duration::from_secs(10);
 /// The delay before a retry.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// How often pending notifications are checked for if nothing wakes the task.
@@ -51,7 +51,7 @@ struct Schedule {
     due: VecDeque<PubsubUntold>,
     /// Those that have their turn, by task.
     busy: HashMap<Id, i64>,
-    telling: JoinSet<()>,
+    turns: JoinSet<()>,
     /// Those that a crash has interrupted, with the time at which they continue.
     paused: HashMap<i64, Instant>,
     /// The next search continues after the node with this number.
@@ -68,7 +68,7 @@ impl Schedule {
                 return true;
             };
             let number = node.id;
-            let task = self.telling.spawn(tell(shared.clone(), node));
+            let task = self.turns.spawn(run_turn(shared.clone(), node));
             self.busy.insert(task.id(), number);
         }
         false
@@ -92,24 +92,27 @@ impl Schedule {
     ) -> Result<(), eider_storage::Error> {
         let mut may_wrap = self.after > 0;
         loop {
-            let untold = shared
+            let pending = shared
                 .pep
                 .engine()
-                .untold(self.after, NODES_PER_QUERY as u32);
-            let untold = untold.await?;
-            let is_last = untold.len() < NODES_PER_QUERY;
-            self.after = untold.last().filter(|_| !is_last).map_or(0, |last| last.id);
+                .pending_nodes(self.after, NODES_PER_QUERY as u32);
+            let pending = pending.await?;
+            let is_last = pending.len() < NODES_PER_QUERY;
+            self.after = pending
+                .last()
+                .filter(|_| !is_last)
+                .map_or(0, |last| last.id);
             let views = shared.sessions.peers.views();
             let view: Option<Arc<View>> = views.map(|views| views.borrow().clone());
             let view = view.or_else(|| self.searched.clone()).unwrap_or_default();
-            for node in untold {
+            for node in pending {
                 let is_known = self.paused.contains_key(&node.id)
                     || self.busy.values().any(|busy| *busy == node.id);
                 let Some(slot) = shared.own_slot(&node, placement).filter(|_| !is_known) else {
                     continue;
                 };
                 if self.paused.len() < NODES_PER_QUERY && self.is_inherited(shared, &view, slot) {
-                    self.paused.insert(node.id, Instant::now() + FIRST_PAUSE);
+                    self.paused.insert(node.id, Instant::now() + RECOVERY_DELAY);
                 } else {
                     self.due.push_back(node);
                 }
@@ -145,8 +148,8 @@ async fn run(shared: Arc<Shared>) {
         let next = next.fold(Instant::now() + interval, Instant::min);
         tokio::select! {
             () = shared.news.notified() => {}
-            Some(told) = schedule.telling.join_next_with_id() => {
-                let task = told.map_or_else(|panic| panic.id(), |(id, ())| id);
+            Some(outcome) = schedule.turns.join_next_with_id() => {
+                let task = outcome.map_or_else(|panic| panic.id(), |(id, ())| id);
                 schedule.busy.remove(&task);
             }
             // Slots may have come here, or a member may have died before it could wake this one.
@@ -156,7 +159,7 @@ async fn run(shared: Arc<Shared>) {
             () = shared.closing.cancelled() => {}
         }
     }
-    while schedule.telling.join_next().await.is_some() {}
+    while schedule.turns.join_next().await.is_some() {}
 }
 
 async fn view_changed(views: &mut Option<watch::Receiver<Arc<View>>>) {
@@ -169,15 +172,15 @@ async fn view_changed(views: &mut Option<watch::Receiver<Arc<View>>>) {
 }
 
 /// Sends a node's pending notifications for one turn.
-async fn tell(shared: Arc<Shared>, node: PubsubUntold) {
+async fn run_turn(shared: Arc<Shared>, node: PubsubUntold) {
     for _ in 0..PAGES_PER_TURN {
         let Some(page) = shared.begin_page(&node).filter(|page| !page.must_end()) else {
             break;
         };
         let (engine, now) = (shared.pep.engine(), crate::clock::timestamp());
-        let told = engine.tell_page(node.id, &page, now, &token).await;
+        let outcome = engine.notify_page(node.id, &page, now, &token).await;
         drop(page);
-        match told {
+        match outcome {
             Ok(true) => {}
             Ok(false) => break,
             Err(error) => {

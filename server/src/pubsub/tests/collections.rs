@@ -47,7 +47,7 @@ async fn who_hears_by_several_subscriptions_hears_once() {
     join_all(subscribers).await;
     ask(&service, "juliet@a/x", &item("1")).await.expect("told");
     let heard = Heard::default();
-    for node in service.engine.untold(0, 9).await.expect("nodes") {
+    for node in service.engine.pending_nodes(0, 9).await.expect("nodes") {
         while tell(&service, node.id, &heard).await {}
     }
     let mut told = heard.told();

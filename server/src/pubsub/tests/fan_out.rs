@@ -108,7 +108,9 @@ pub(super) fn item(id: &str) -> String {
 
 pub(super) async fn tell(service: &Service, node: i64, heard: &Heard) -> bool {
     let token = service.token();
-    let told = service.engine.tell_page(node, heard, service.now(), &token);
+    let told = service
+        .engine
+        .notify_page(node, heard, service.now(), &token);
     told.await.expect("told")
 }
 
@@ -143,7 +145,7 @@ async fn everybody_is_told_once_in_one_order_also_where_it_was_cut_off() {
         let answer = ask(&service, from, &item(id)).await.expect("published");
         assert!(answer.notices.is_empty(), "the publisher waits for nobody");
     }
-    let nodes = service.engine.untold(0, 9).await.expect("nodes");
+    let nodes = service.engine.pending_nodes(0, 9).await.expect("nodes");
     let busy = (0..SUBSCRIBERS).step_by(7);
     let heard = Heard {
         busy: Mutex::new(busy.map(|number| format!("s{number}@a")).collect()),
@@ -154,7 +156,7 @@ async fn everybody_is_told_once_in_one_order_also_where_it_was_cut_off() {
     assert!((1..SUBSCRIBERS).contains(&told), "a page");
     // Only the stored progress is used, as after a crash.
     while tell(&service, nodes[0].id, &heard).await {}
-    let untold = service.engine.untold(0, 9).await.expect("nodes");
+    let untold = service.engine.pending_nodes(0, 9).await.expect("nodes");
     assert!(untold.is_empty());
     let mut by_subscriber: HashMap<String, Vec<String>> = HashMap::new();
     for (to, event) in heard.told.into_inner() {
@@ -183,7 +185,7 @@ async fn a_stop_neither_skips_nor_repeats_a_subscriber() {
     ask(&service, "juliet@a/x", &item("1"))
         .await
         .expect("published");
-    let node = service.engine.untold(0, 9).await.expect("nodes")[0].id;
+    let node = service.engine.pending_nodes(0, 9).await.expect("nodes")[0].id;
     let cut_off = Heard {
         busy: Mutex::new(vec!["c@d".into()]),
         stops: true,

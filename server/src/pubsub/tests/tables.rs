@@ -69,13 +69,14 @@ impl Nodes {
         let (domain, from) = (self.domain(), from.with_resource("r").expect("a JID"));
         let (from, token) = (from.to_jid(), self.service.token());
         let of_account = Authority::of_account(&domain, &from, Limits::default());
-        let authority = match self.is_public {
-            false => of_account,
-            true => Authority {
+        let authority = if self.is_public {
+            Authority {
                 sole_owner: None,
                 may_create: from.bare() == bare(OWNER),
                 ..of_account
-            },
+            }
+        } else {
+            of_account
         };
         let call = Call {
             service: &domain,
