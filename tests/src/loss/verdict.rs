@@ -202,9 +202,8 @@ pub async fn verdict(
         ..Verdict::default()
     };
     verdict.count(record);
-    for finding in phones {
-        verdict.undelivered += verdict.find(finding.clone());
-    }
+    verdict.undelivered += phones.len();
+    verdict.findings.extend_from_slice(phones);
     for (account, resource, message) in record.all_repeated() {
         verdict.find(format!(
             "again at account {account}, resource {resource}: {message:?}"
