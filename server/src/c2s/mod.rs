@@ -7,6 +7,7 @@ pub mod catch_up;
 pub mod inbox;
 pub mod late;
 pub mod mirrors;
+pub mod remote_rooms;
 pub mod saved;
 pub mod saver;
 pub mod session;

@@ -201,7 +201,7 @@ impl Session {
         about.resumable.store(true, Ordering::Relaxed);
         session.wait();
         if restored.mirrored.is_some() {
-            session.check_archive();
+            session.check_failover();
         }
         session.begin_mirror();
         // Messages that arrived during the shutdown are owed, but are not in the saved queue.

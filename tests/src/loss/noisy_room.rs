@@ -58,8 +58,9 @@ async fn serve(listener: (Ipv4Addr, u16), phones: &[Arc<Phone>], round: &mut u32
             );
             client.send(message.as_bytes()).await?;
         }
+        // Stanzas of one sender are handled in order.
         let ping = format!(
-            "<iq type='get' id='{body}' from='{DOMAIN}' to='{HOST}'><ping xmlns='urn:xmpp:ping'/></iq>"
+            "<iq type='get' id='{body}' from='{ROOM}' to='{HOST}'><ping xmlns='urn:xmpp:ping'/></iq>"
         );
         client.send(ping.as_bytes()).await?;
         loop {

@@ -21,9 +21,13 @@ use super::{occupant, rooms};
 use crate::load::connection::Management;
 use crate::load::wire::{attribute, contains};
 
-/// The first phone connects whenever it is woken. The second has no reception until its queue has overflowed. The third is not in
-/// the noisy room, and sleeps through most faults.
 const PHONES: u32 = 3;
+/// The first phone connects whenever it is woken.
+const PROMPT: u32 = 0;
+/// The second has no reception until its queue has overflowed.
+const UNREACHABLE: u32 = 1;
+/// The third is not in the noisy room, and sleeps through most faults.
+const QUIET: u32 = 2;
 /// More than a session's queue holds by default.
 const OVERFLOW_BYTES: usize = 640 * 1024;
 const QUIET_SLEEP: Duration = Duration::from_secs(10);
@@ -86,7 +90,7 @@ impl Phone {
 
     /// Whether the noisy room sends to it.
     pub fn is_in_noisy_room(&self) -> bool {
-        self.index < 2 && self.session.lock().ready_at.is_some()
+        self.index != QUIET && self.session.lock().ready_at.is_some()
     }
 
     fn note(&self, stanza: &[u8]) {
@@ -134,10 +138,14 @@ impl Phone {
             "<iq type='set' id='push'><enable xmlns='urn:xmpp:push:0' jid='{DOMAIN}' node='{}'/></iq>",
             self.jid
         );
-        for stanza in [enable, join(ROOM, self.account), join(room, self.account)] {
+        for stanza in [enable, join(room, self.account)] {
             channel.connection.push_stanza(&stanza);
         }
-        let mut missing = BTreeSet::from(["push", "carbons", "public", "joined"]);
+        let mut missing = BTreeSet::from(["push", "carbons", "joined"]);
+        if self.index != QUIET {
+            channel.connection.push_stanza(&join(ROOM, self.account));
+            missing.insert("public");
+        }
         let mut has_failed = false;
         let is_answered = listen_until(channel, |stanza| {
             has_failed |= attribute(stanza, "type") == Some("error");
@@ -176,7 +184,7 @@ impl Phone {
         report.checked += expected.len();
         session.expected.retain(|body| !expected.contains(body));
         // Only the noise can have woken the first phone.
-        if (self.index == 0 && session.is_woken) || self.index == 2 {
+        if (self.index == PROMPT && session.is_woken) || self.index == QUIET {
             self.is_tested.store(true, Ordering::Relaxed);
         }
         true
@@ -190,11 +198,13 @@ impl Phone {
             sleep(POLL_INTERVAL).await;
             let session = self.session.lock();
             let has_overflowed = session.noise_bytes > OVERFLOW_BYTES;
-            self.is_tested
-                .fetch_or(self.index == 1 && has_overflowed, Ordering::Relaxed);
+            self.is_tested.fetch_or(
+                self.index == UNREACHABLE && has_overflowed,
+                Ordering::Relaxed,
+            );
             let returns = match self.index {
-                0 => session.is_woken || has_overflowed,
-                1 => has_overflowed,
+                PROMPT => session.is_woken || has_overflowed,
+                UNREACHABLE => has_overflowed,
                 _ => began.elapsed() > QUIET_SLEEP,
             };
             if returns {

@@ -13,27 +13,30 @@ use super::push::{play, until_killed};
 
 const CONFIG: &str = "limits = { stanza_bytes = 65536, session_queue_bytes = 65536 }\n[federation]\n\
                       [[components]]\nname = 'push.localhost'\nsecret = 'pencil'\n";
-const ACCOUNTS: [&str; 3] = ["romeo", "juliet", "nurse"];
-/// The home dies at the fourth message for Juliet, between its commit and its carbon copy.
-const KILL_POINT: &str = "push-due:4";
+const ACCOUNTS: [&str; 4] = ["romeo", "juliet", "nurse", "tybalt"];
+/// The home dies at the eighth message for Juliet, between its commit and its carbon copy.
+const KILL_POINT: &str = "push-due:8";
 
 const BEFORE: &str = "
-define sleeps $who
+define sleeps $who $presence
     $who logs in with sm, carbons
     $who sends
+        $presence
         <iq type='set' id='e'><enable xmlns='urn:xmpp:push:0' jid='push.localhost' node='phone'/></iq>
     $who finds
         <iq type='result' id='e'/>
     $who drops
+push.localhost/a connects as component
 nurse/phone logs in with sm
 nurse/phone drops
 romeo/desktop logs in
 romeo/desktop sends 3 times
     <message type='headline' to='{nurse}'><body>{repeat 30000 x}</body></message>
 everyone settles
-sleeps romeo/phone
-sleeps juliet/phone
-romeo/desktop sends 3 times
+sleeps romeo/phone <presence/>
+sleeps juliet/phone <presence/>
+sleeps tybalt/phone <presence to='hall@push.localhost/Tybalt'><x xmlns='http://jabber.org/protocol/muc'/></presence>
+romeo/desktop sends 7 times
     <message type='chat' to='{juliet}'><body>Good night</body></message>
 everyone settles
 romeo/desktop sends
@@ -53,6 +56,7 @@ define is-refused $name
         <failed xmlns='urn:xmpp:sm:3'>...</failed>
 is-refused romeo
 is-refused nurse
+is-refused tybalt
 ";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -74,7 +78,9 @@ async fn a_mirror_that_lacks_a_message_is_not_resumed() -> Result<()> {
         remote: None,
         way: Default::default(),
         turns: 0,
-        values: [("host".to_owned(), "localhost".to_owned())].into(),
+        values: [("host", "localhost"), ("push.localhost", "push.localhost")]
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .into(),
         clients: BTreeMap::new(),
         exchange: Exchange::default(),
     };

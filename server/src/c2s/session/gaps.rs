@@ -7,6 +7,7 @@ use eider_xmpp::ns;
 
 use super::{Move, Session};
 use crate::c2s::archive_check::ArchiveCheck;
+use crate::c2s::remote_rooms;
 use crate::sessions::mailbox::{Delivery, Gap, Queued};
 
 /// The session's own knowledge of its gaps.
@@ -55,8 +56,12 @@ impl Session {
         Move::None
     }
 
-    /// Starts to look for messages that the failed home stored, but did not send to the mirror.
-    pub(super) fn check_archive(&mut self) {
+    /// Starts to look for messages that the failed home accepted, but did not send to the mirror.
+    pub(super) fn check_failover(&mut self) {
+        remote_rooms::assume_missed(&self.parts, &self.handle, |_| true);
+        if self.handle.mailbox.gap().is_some() {
+            return;
+        }
         let sm = self.sm.as_deref();
         self.gaps.check = sm.and_then(|sm| ArchiveCheck::start(&self.parts, &self.handle, sm));
     }

@@ -19,6 +19,7 @@ use crate::admin::reload::Reloader;
 use crate::admin::socket::Starting;
 use crate::c2s::anonymous::Anonymous;
 use crate::c2s::mirrors::Mirrors;
+use crate::c2s::remote_rooms;
 use crate::c2s::session::SessionParts;
 use crate::cluster::peers::{Arrival, Push, Taker, messages};
 use crate::cluster::slots::{NOBODY, Run, Slot, Slots, View};
@@ -153,6 +154,11 @@ impl Dispatcher {
         let moved = Slot::of_domains().filter(|slot| homes.contains(slot));
         self.parts.presence.gap_in(moved.filter(has_ended));
         if !died.is_empty() {
+            let sessions = &self.parts.sessions;
+            let is_affected = |domain: &str| died.contains(&sessions.peers.slot_of_domain(domain));
+            for session in sessions.all() {
+                remote_rooms::assume_missed(&self.parts, &session, is_affected);
+            }
             self.parts.router.rooms().visitors_have_missed(died);
         }
     }
