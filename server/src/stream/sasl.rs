@@ -298,7 +298,8 @@ impl Negotiation<'_> {
             None => None,
         };
         let answer = answer.ok_or_else(|| stream_error(StreamCondition::NotAuthorized))?;
-        if !answer.is_error() && answer.has("query", ns::REGISTER) {
+        // The error for a wrong CAPTCHA contains a form too.
+        if answer.has("query", ns::REGISTER) {
             self.has_form.store(true, Ordering::Relaxed);
         }
         let text = String::from_utf8_lossy(answer.as_bytes()).into_owned();
