@@ -43,7 +43,7 @@ impl Presence {
         };
         self.check_lists(from, &own, kind, to)?;
         let is_remote = matches!(destination, Destination::Remote);
-        self.push.note_directed(from, to, stanza).await;
+        self.push.note_directed(&own.facts, from, to, stanza).await;
         match kind {
             PresenceType::Probe if matches!(destination, Destination::Component(..)) => {
                 return Ok(());
@@ -274,12 +274,20 @@ pub(super) fn enqueue(entry: &Entry, facts: Option<&CachedAccount>, delivery: &D
                     .is_some_and(|facts| facts.denies(Some(&**handle), from, Traffic::PresenceIn))
         };
         if gets && !is_denied() {
-            if kind == Ok(PresenceType::Unavailable) && delivery.origin == Origin::Direct {
+            if delivery.origin == Origin::Direct
+                && (kind == Ok(PresenceType::Unavailable) || is_nick_conflict(stanza))
+            {
                 handle.remove_directed(from);
             }
             let _ = handle.mailbox.push(delivery.clone());
         }
     }
+}
+
+/// Whether a room has refused a nickname because it is another person's (XEP-0045 §7.2.8).
+fn is_nick_conflict(presence: &Stanza) -> bool {
+    let error = presence.child("error", ns::CLIENT);
+    presence.is_error() && error.is_some_and(|error| error.has("conflict", ns::STANZA_ERRORS))
 }
 
 fn reply(about: &Jid, to: &SessionHandle, kind: Option<&str>, id: Option<&str>) -> Stanza {

@@ -15,6 +15,7 @@ use eider_xmpp::stanza::{PresenceType, Stanza};
 
 use super::Push;
 use super::room_list;
+use crate::account::cache::Known;
 use crate::sessions::SessionHandle;
 
 /// The name of the list in private XML.
@@ -30,8 +31,13 @@ pub(super) async fn read(storage: &dyn Storage, id: AccountId) -> Result<Vec<Str
 impl Push {
     /// Examines a session's directed presence before it takes effect. Leaving counts only for the last device with push in the
     /// room, because desktop clients also leave their rooms when they quit.
-    pub async fn note_directed(&self, session: &SessionHandle, to: &Jid, presence: &Stanza) {
-        let known = self.accounts.cached(session.bare.as_str()).flatten();
+    pub async fn note_directed(
+        &self,
+        known: &Known,
+        session: &SessionHandle,
+        to: &Jid,
+        presence: &Stanza,
+    ) {
         let Some(devices) = known.as_ref().and_then(|known| known.push.as_deref()) else {
             return;
         };
@@ -43,7 +49,10 @@ impl Push {
             if all.iter().filter(|one| is_phone_in_room(one)).count() <= 1 {
                 self.note_rooms(session, &rooms, &[]).await;
             }
-        } else if presence.has("x", ns::MUC) && devices.left.contains(room) {
+        } else if kind == Ok(PresenceType::Available)
+            && presence.has("x", ns::MUC)
+            && devices.awaits_join(room)
+        {
             self.note_rooms(session, &[], &rooms).await;
         }
     }
@@ -110,9 +119,10 @@ impl Push {
         let (mut after, mut rejoined) = (left.to_vec(), before.clone());
         after.retain(|room| !before.contains(room));
         rejoined.retain(|room| joined.contains(room));
-        if !rejoined.is_empty() {
-            self.forget_omitted(&session.bare, id, &rejoined).await?;
-        } else if after.is_empty() {
+        if !joined.is_empty() {
+            self.forget_omitted(session, id, joined, &rejoined).await?;
+        }
+        if rejoined.is_empty() && after.is_empty() {
             return Ok(());
         }
         after.extend(before.into_iter().filter(|room| !rejoined.contains(room)));

@@ -11,7 +11,8 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::push::{Enable, Notify, RoomSetting};
 
-use super::{departures, omitted_rooms};
+use super::departures;
+use super::omitted_rooms::Omitted;
 use crate::sessions::SessionHandle;
 
 /// The most bookmarks whose notification settings are read.
@@ -23,8 +24,7 @@ pub struct Device {
     pub(super) id: i64,
     pub(super) resource: String,
     pub(super) settings: Enable,
-    /// The rooms that it has muted by leaving them out of its filter.
-    pub(super) omitted: Vec<String>,
+    pub(super) omitted: Omitted,
     pub(super) enabled_at: Timestamp,
     /// How many notifications in a row its app server has refused.
     pub(super) refusals: AtomicU32,
@@ -56,7 +56,7 @@ pub struct Devices {
     /// The account's bookmarks, by room.
     pub(super) rooms: HashMap<BareJid, Bookmarked>,
     /// The rooms that the user has left and not joined since.
-    pub(super) left: HashSet<String>,
+    left: HashSet<String>,
 }
 
 /// The parts of a bookmark that affect notifications.
@@ -99,6 +99,12 @@ impl Devices {
         self.left.contains(room) && self.rooms.get(room).is_none_or(|one| !one.autojoin)
     }
 
+    /// Whether joining this room has to be recorded.
+    pub(super) fn awaits_join(&self, room: &str) -> bool {
+        let mut absent = self.all.iter().flat_map(|one| &one.omitted.absent);
+        self.left.contains(room) || absent.any(|one| one == room)
+    }
+
     /// Whether a session belongs to one of the devices.
     pub(super) fn has(&self, session: &SessionHandle) -> bool {
         let resource = session.full.resource();
@@ -118,7 +124,7 @@ fn device(stored: PushRegistration) -> Option<Arc<Device>> {
         id: stored.device,
         resource: stored.resource,
         settings: Enable::parse(&request).ok()?,
-        omitted: omitted_rooms::read(&request),
+        omitted: Omitted::read(&request),
         enabled_at: stored.enabled_at,
         refusals: stored.refusals.into(),
     }))

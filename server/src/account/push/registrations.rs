@@ -8,8 +8,9 @@ use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::push::Enable;
 
+use super::Push;
 use super::devices::{Device, device_id};
-use super::{Push, omitted_rooms};
+use super::omitted_rooms::Omitted;
 use crate::account::cache::Known;
 use crate::sessions::SessionHandle;
 use crate::sessions::control::Control;
@@ -54,7 +55,7 @@ impl Push {
             self.note_rooms(session, &[], &joined).await;
         }
         let previous = devices.iter().find(|one| one.id == device).map(Arc::as_ref);
-        let omitted = omitted_rooms::find(request, settings, previous, joined);
+        let omitted = Omitted::find(request, settings, previous, joined);
         let is_same = |device: &Device| {
             device.resource == resource
                 && device.settings == *settings
@@ -68,7 +69,7 @@ impl Push {
         let registration = PushRegistration {
             device,
             resource: resource.to_owned(),
-            request: omitted_rooms::write(request.clone(), &omitted),
+            request: omitted.write(request.clone()),
             enabled_at: crate::clock::timestamp(),
             refusals: 0,
         };

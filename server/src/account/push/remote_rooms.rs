@@ -19,14 +19,15 @@ impl Push {
         if !has_status("110") || !self.remote_domains.has(from) {
             return;
         }
+        let is_available = presence.presence_type() == Ok(PresenceType::Available);
         // The room has assigned another nickname, as gateways do. The user's own messages will come from that one.
-        if has_status("210") && session.has_directed(from.bare_str()) {
+        if is_available && has_status("210") && session.has_directed(from.bare_str()) {
             session.remove_directed_account(from.bare_str());
             session.add_directed(from.clone(), usize::MAX);
         }
         let item = x.child("item", ns::MUC_USER);
-        let is_public = presence.presence_type() == Ok(PresenceType::Available)
-            && item.and_then(|item| item.attr("affiliation")) == Some("none");
+        let is_public =
+            is_available && item.and_then(|item| item.attr("affiliation")) == Some("none");
         let before = session.push.public_rooms();
         let mut rooms = before.clone();
         rooms.retain(|room| room != from.bare_str());

@@ -130,7 +130,12 @@ impl Wake {
             stanza.from()?,
             stanza.message_type() == MessageType::Groupchat,
         );
-        if (is_group || stanza.has("x", ns::MUC_USER)) && is_own_occupant(account, &bound, from) {
+        let is_own = if is_group {
+            is_own_occupant(account, &bound, from)
+        } else {
+            stanza.has("x", ns::MUC_USER) && is_only_nick(&bound, from)
+        };
+        if is_own {
             return None;
         }
         if !is_group {
@@ -207,6 +212,13 @@ fn is_own_occupant(
         .filter_map(|one| one.settings.rooms.get(room));
     let mut settings = rules.chain(devices.rooms.get(room).map(|one| &one.setting));
     settings.any(|setting| setting.nick.as_deref() == Some(nick))
+}
+
+/// Whether the user has asked a room for this nickname and no other. Of several, a local room may have refused one.
+fn is_only_nick(sessions: &[Arc<SessionHandle>], occupant: &Jid) -> bool {
+    let mut asked: Vec<Jid> = sessions.iter().flat_map(|one| one.directed()).collect();
+    asked.retain(|to| !to.is_bare() && to.bare_str() == occupant.bare_str());
+    !asked.is_empty() && asked.iter().all(|to| to == occupant)
 }
 
 /// The room's message inside a mention notification (XEP-0452 §3.2).
@@ -286,7 +298,7 @@ fn follows(
     room: &InRoom,
 ) -> bool {
     let address = stanza.from().map(Jid::bare_str).unwrap_or_default();
-    if device.omitted.iter().any(|omitted| omitted == address) {
+    if device.omitted.contains(address) {
         return false;
     }
     let bookmarked = devices.rooms.get(address).map(|one| &one.setting);
