@@ -12,13 +12,14 @@ const ARGUMENTS: [&str; 16] = [
     "owner", "remove", "room", "sender", "service", "to",
 ];
 /// Operations with an address in another place, and the JSON pointer to it.
-const OTHER_PLACES: [(&str, &str); 6] = [
+const OTHER_PLACES: [(&str, &str); 7] = [
     ("archive-messages", "/with"),
     ("cluster-homes", "/names"),
     ("cluster-pin", "/name"),
     ("component-add", "/component/name"),
     ("component-add", "/component/further_names"),
     ("component-remove", "/name"),
+    ("user-rebind", "/target"),
 ];
 
 /// Parses a JID or an `xmpp:` URI (RFC 5122 §2.2), with or without surrounding space.
