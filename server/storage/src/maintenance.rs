@@ -9,6 +9,17 @@ use crate::{AccountId, Error, Timestamp};
 /// The most steps of removing archives that share one transaction of a sweep. A small archive takes two.
 pub(crate) const SWEEP_REMOVAL_STEPS: u32 = 32;
 
+/// The statements of both engines that delete some expired reservations of room names and strangers. `$1` is a day ago, and
+/// strangers are kept for six more days. These run last instead of in every step, because reservations have no index by time.
+pub(crate) const SWEEP_EXPIRED: [&str; 3] = [
+    "DELETE FROM meta WHERE key IN
+     (SELECT 'room_destroyed_by/' || name || '@' || service FROM room_gone WHERE until < $1 ORDER BY service, name LIMIT 500)",
+    "DELETE FROM room_gone WHERE until < $1 AND (service, name) IN
+     (SELECT service, name FROM room_gone WHERE until < $1 ORDER BY service, name LIMIT 500)",
+    "DELETE FROM stranger WHERE at < $1 - 6 * 86400000000 AND (account, jid) IN
+     (SELECT account, jid FROM stranger WHERE at < $1 - 6 * 86400000000 LIMIT 500)",
+];
+
 /// What `eider check` wants to know of a database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Description {
@@ -142,7 +153,8 @@ pub trait Maintenance {
     async fn prepare_ahead(&self, now: Timestamp) -> Result<(), Error>;
 
     /// Deletes some of what removed accounts, rooms and nodes have left, and of the resend keys and reservations of room names
-    /// that are older than `resend_keys_before`. Returns the number of deleted rows, which is 0 only if nothing is left.
+    /// that are older than `resend_keys_before`, and of expired strangers. Returns the number of deleted rows, which is 0 only if
+    /// nothing is left.
     async fn sweep(&self, resend_keys_before: Timestamp) -> Result<u64, Error>;
 
     /// Every account's key after `after`, for walks in bounded steps.

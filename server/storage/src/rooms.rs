@@ -101,14 +101,6 @@ impl RoomGone {
     }
 }
 
-/// The statements of both engines that delete some of the [`RoomGone`] records that expired before `$1`.
-pub(crate) const SWEEP_GONE: [&str; 2] = [
-    "DELETE FROM meta WHERE key IN
-     (SELECT 'room_destroyed_by/' || name || '@' || service FROM room_gone WHERE until < $1 ORDER BY service, name LIMIT 500)",
-    "DELETE FROM room_gone WHERE until < $1 AND (service, name) IN
-     (SELECT service, name FROM room_gone WHERE until < $1 ORDER BY service, name LIMIT 500)",
-];
-
 /// What there is under an address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RoomFound {

@@ -12,7 +12,7 @@ use super::pool::Lease;
 use super::pubsub_changes::remove_node_step;
 use super::statement::month_of;
 use super::{Postgres, get, lock, members, scalar, tables};
-use crate::maintenance::SWEEP_REMOVAL_STEPS;
+use crate::maintenance::{SWEEP_EXPIRED, SWEEP_REMOVAL_STEPS};
 use crate::{
     AccountId, Description, Error, Maintenance, PoolState, Progress, TableCount, Timestamp,
     UpkeepTurn,
@@ -224,9 +224,8 @@ async fn sweep(lease: &mut Lease, resend_keys_before: Timestamp) -> Result<u64, 
         .await?;
     gone += scalar::<i64>(swept)?.unwrap_or(0) as u64;
     gone += remove_node_step(lease, None).await?;
-    // These have no index, so they run last instead of in every step.
     if gone == 0 {
-        for sql in crate::rooms::SWEEP_GONE {
+        for sql in SWEEP_EXPIRED {
             let statement = sqlx::query(sql).bind(resend_keys_before.0);
             gone += lease.execute(statement).await?;
         }

@@ -10,7 +10,7 @@ use super::accounts::remove_step;
 use super::pubsub_changes::remove_node_step;
 use super::{Sqlite, all, error, execute, migrate, optional, tables};
 use crate::backup_file::BackupFile;
-use crate::maintenance::SWEEP_REMOVAL_STEPS;
+use crate::maintenance::{SWEEP_EXPIRED, SWEEP_REMOVAL_STEPS};
 use crate::meter::Meter;
 use crate::{
     AccountId, Description, Error, Finding, Maintenance, PoolState, Progress, TableCount,
@@ -132,9 +132,8 @@ impl Maintenance for Sqlite {
             let sql = "DELETE FROM resend_key_log WHERE at < ?1";
             gone += execute(connection, sql, [resend_keys_before.0])? as u64;
             gone += sweep_archives(connection)? + remove_node_step(connection, None)?;
-            // These have no index, so they run last instead of in every step.
             if gone == 0 {
-                for sql in crate::rooms::SWEEP_GONE {
+                for sql in SWEEP_EXPIRED {
                     gone += execute(connection, sql, [resend_keys_before.0])? as u64;
                 }
             }

@@ -127,6 +127,17 @@ pub async fn a_sweep_reaches_every_destroyed_room(bench: &mut Bench) {
     }
 }
 
+pub async fn a_sweep_forgets_occupants_who_were_strangers(bench: &mut Bench) {
+    let s = &bench.storage;
+    let eve = super::account(s, "eve").await;
+    let approach = super::account_status::approach(eve, "hall@rooms.example.org/Anna");
+    s.stranger_approach(&approach).await.unwrap();
+    for (seconds, left) in [(6 * 86_400, 1), (6 * 86_400 + 1, 0)] {
+        while s.sweep(at(seconds)).await.unwrap() > 0 {}
+        assert_eq!(s.stranger_list(eve, "", 9).await.unwrap().len(), left);
+    }
+}
+
 fn occupant(jid: &str) -> RoomOccupant {
     RoomOccupant {
         jid: jid.into(),
