@@ -16,13 +16,13 @@ use crate::commands::{refused, run};
 const PEER: &str = "peer@far.example/x";
 
 /// A logged-in client, with the address of the proxy that it was given.
-struct User {
+pub struct User {
     client: Client,
     proxy: SocketAddr,
 }
 
 impl User {
-    async fn log_in(server: &Server, name: &str) -> Result<User> {
+    pub async fn log_in(server: &Server, name: &str) -> Result<User> {
         let mut client = Client::log_in(Way::Direct, server, (name, PASSWORD), "phone").await?;
         let query = format!("<query xmlns='{BYTESTREAMS}'/>");
         let iq = format!("<iq type='get' id='address' to='proxy.localhost'>{query}</iq>");
@@ -62,7 +62,7 @@ impl User {
         Ok(())
     }
 
-    async fn open(&mut self, sid: &str) -> Result<[TcpStream; 2]> {
+    pub async fn open(&mut self, sid: &str) -> Result<[TcpStream; 2]> {
         let sockets = [self.connect(sid).await?, self.connect(sid).await?];
         self.activate(sid).await?;
         Ok(sockets)

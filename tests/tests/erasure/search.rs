@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::postgres::Postgres;
-use eider_tests::harness::{Kind, Server, repository};
+use eider_tests::harness::{Kind, Server, Slapd, Webhook, repository};
 use eider_tests::scripts::client::{Client, PATIENCE, Way};
 use eider_tests::scripts::run::PASSWORD;
 use eider_tests::scripts::{self, parse};
@@ -15,9 +15,12 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::commands::run;
+use crate::file_proxy;
 use crate::uploads::bench::{Browser, slot};
 
 const USER: &str = "philomela-0";
+/// She has a registered account, an imported one, and one from a directory.
+const HOSTS: [&str; 3] = ["localhost", "other.localhost", "school.localhost"];
 /// Her user name, nickname, resource and text.
 const TRACES: [&str; 4] = ["philomela", "nightingale", "tapestry", "unmistakable"];
 
@@ -127,9 +130,38 @@ impl Database {
     }
 }
 
+/// Does what a script cannot: an upload, a transfer through the proxy, and creating an API token in the console.
+async fn use_other_protocols(server: &Server) -> Result<Client> {
+    let mut client = Client::log_in(Way::Direct, server, (USER, PASSWORD), "tapestry2").await?;
+    let upload = slot(&mut client, "unmistakable.jpg", 3, "image/jpeg").await?;
+    Browser::new(server, None)?
+        .exchange(&upload, b"jpg")
+        .await?;
+    let mut sender = file_proxy::User::log_in(server, USER).await?;
+    sender.open("unmistakable").await?;
+
+    let login = format!("account={USER}@localhost&password={PASSWORD}");
+    let answer = server.http("POST", "/console/login", &[], &login).await?;
+    let cookie = answer.cookie()?;
+    let headers = [("cookie", cookie.as_str())];
+    let form = "name=unmistakable&scopes=all&hosts=localhost";
+    let answer = server
+        .http("POST", "/console/run/token-add", &headers, form)
+        .await?;
+    ensure!(answer.status == 200, "{answer:?}");
+    Ok(client)
+}
+
 async fn erase_and_search(postgres: Option<Postgres>) -> Result<()> {
     let directory = repository().join("tests/tests/erasure");
-    let script = parse::load(&directory.join("life.script"))?.remove(0);
+    let slapd = Slapd::start("")?;
+    slapd.add_user(USER, PASSWORD)?;
+    // It never answers, so its events stay queued.
+    let hook = Webhook::start().await?;
+    let text = std::fs::read_to_string(directory.join("life.script"))?
+        .replace("{ldap}", &slapd.options().trim().replace('\n', ", "))
+        .replace("{files}", &directory.to_string_lossy());
+    let script = parse::parse("life", &text)?.remove(0);
     let mut expected: Expected =
         toml::from_str(&std::fs::read_to_string(directory.join("remains.toml"))?)?;
     let manual = std::fs::read_to_string(repository().join("docs/erasure.md"))?;
@@ -138,6 +170,7 @@ async fn erase_and_search(postgres: Option<Postgres>) -> Result<()> {
         ensure!(listed.contains(&one.manual), "not listed: {}", one.manual);
     }
     let mut config = script.config.clone();
+    config += &hook.section("crm", "events = ['message', 'room_message', 'account']");
     if let Some(postgres) = &postgres {
         let url = postgres.database("eider")?;
         config += &format!("\n[storage]\nengine = 'postgres'\ndsn = '{url}'");
@@ -150,18 +183,16 @@ async fn erase_and_search(postgres: Option<Postgres>) -> Result<()> {
         None => Database::Sqlite(rusqlite::Connection::open(file)?),
     };
     scripts::run::run(&script, &server, 0).await?;
-    let mut client = Client::log_in(Way::Direct, &server, (USER, PASSWORD), "tapestry2").await?;
-    let upload = slot(&mut client, "unmistakable.jpg", 3, "image/jpeg").await?;
-    Browser::new(&server, None)?
-        .exchange(&upload, b"jpg")
-        .await?;
+    let _online = use_other_protocols(&server).await?;
 
     let before = database.search(&[])?;
     let mut unused = expected.used;
     unused.retain(|place| !before.iter().any(|one| one.starts_with(place.as_str())));
     ensure!(unused.is_empty(), "nothing to erase in {unused:?}");
-    let erase = format!("user erase {USER}@localhost --room-messages");
-    run(&server, &erase, "").await?;
+    for host in HOSTS {
+        let erase = format!("user erase {USER}@{host} --room-messages");
+        run(&server, &erase, "").await?;
+    }
     let erased = Instant::now();
     loop {
         let is_late = erased.elapsed() > 2 * PATIENCE;
