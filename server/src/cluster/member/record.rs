@@ -20,7 +20,7 @@ use crate::admin::accounts::date;
 use crate::calls::Calls;
 use crate::clock;
 use crate::cluster::KeeperElection;
-use crate::cluster::peers::FeatureLevel;
+use crate::cluster::peers::{FeatureLevel, Peers};
 use crate::config::{Config, ConfigWatch};
 use crate::lifecycle::Readiness;
 use crate::stream::StreamParts;
@@ -43,6 +43,7 @@ const CLOCK_TOLERANCE_MS: u64 = 100;
 /// The sources of this member's record.
 struct OwnRecord {
     store: Store,
+    peers: Peers,
     /// The database's clock is the reference for the clock offset.
     members: Arc<Members>,
     config: ConfigWatch,
@@ -60,6 +61,7 @@ pub(super) fn keep(member: &Member, members: &Arc<Members>, streams: &StreamPart
     calls.join(move || all(&store).filter_map(|about| about.turn).collect());
     let mut record = OwnRecord {
         store: member.store.clone(),
+        peers: member.peers.clone(),
         calls,
         members: members.clone(),
         config: streams.config.clone(),
@@ -178,6 +180,8 @@ impl OwnRecord {
             let links_change = async {
                 loop {
                     sleep(LINK_POLL_INTERVAL).await;
+                    // The common level rises only if it is read while all members are up.
+                    let _ = self.peers.all_support(FeatureLevel::default());
                     if unreachable(&self.store, &self.election) != told.unheard {
                         break;
                     }
