@@ -12,6 +12,8 @@ const BLOCKED: &str =
     "<blocklist xmlns='urn:xmpp:blocking'><item jid='pest@example.net'/></blocklist>";
 const OFFLINE: &str = "<offline-messages><message xmlns='jabber:client' from='zoe@example.net/a' type='chat'><body>unread</body>\
     <stanza-id xmlns='urn:xmpp:sid:0' by='anna@localhost' id='m1'/></message></offline-messages>";
+/// Marks a `user` as part of Eider's own export.
+const STATUS: &str = "<account xmlns='urn:eider:export:0'/>";
 const MNESIA: &str = "--\n-- Mnesia table: passwd\n--\nINSERT INTO users(username, password) VALUES ('anna', 'pencil');\n";
 const ARCHIVE: &str = "-- PostgreSQL database dump\nCOPY public.archive (username, timestamp, peer, xml) FROM stdin;\n\
     anna\t1709632800000000\tzoe@example.net\t<message from='zoe@example.net' type='chat'><body>hi</body></message>\n\\.\n\
@@ -55,7 +57,8 @@ fn second_path(server: &Server, content: &str) -> Result<String> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_partial_file_removes_only_from_the_lists_that_it_has() -> Result<()> {
     let server = Server::plan(Kind::Eider, "")?;
-    let (bert, whole) = (user("bert", BLOCKED), roster(120) + BLOCKED + OFFLINE);
+    let bert = user("bert", &[STATUS, BLOCKED].concat());
+    let whole = roster(120) + BLOCKED + OFFLINE;
     import(
         &server,
         &document(&[user("anna", &whole), bert.clone()]),
@@ -76,12 +79,12 @@ async fn a_partial_file_removes_only_from_the_lists_that_it_has() -> Result<()> 
     server.run()?;
     // Another path's block lists say nothing about Anna's, but those of her own path do.
     let (anna, other) = (
-        user("anna", ""),
-        second_path(&server, &document(&[user("bert", BLOCKED)]))?,
+        user("anna", STATUS),
+        second_path(&server, &document(std::slice::from_ref(&bert)))?,
     );
     removes(
         &server,
-        &document(&[user("anna", OFFLINE)]),
+        &document(&[user("anna", &[STATUS, OFFLINE].concat())]),
         &[other.as_str()],
         &[],
     )?;
@@ -98,6 +101,31 @@ async fn a_partial_file_removes_only_from_the_lists_that_it_has() -> Result<()> 
         &["offline message m1"],
     )?;
     Client::log_in(Way::Direct, &server, ("anna", "pencil"), "desk").await?;
+    Ok(())
+}
+
+#[test]
+fn a_password_does_not_make_a_file_complete() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let part = |name: &str| {
+        format!(
+            "<query xmlns='jabber:iq:private'><x xmlns='{name}'>1</x></query>\
+             <pubsub xmlns='http://jabber.org/protocol/pubsub#owner'><configure node='{name}'/></pubsub>\
+             <pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='{name}'>\
+             <item id='1'><x xmlns='{name}'/></item></items></pubsub>"
+        )
+    };
+    let whole = part("urn:a") + &part("urn:b") + BLOCKED;
+    import(&server, &document(&[user("anna", &whole)]), &[])?;
+    let partial = document(&[user("anna", &part("urn:a")), user("bert", BLOCKED)]);
+    removes(&server, &partial, &[], &[])?;
+    let absent = [
+        "blocked address pest@example.net",
+        "PEP item 1 of urn:b",
+        "PEP node urn:b",
+        "private XML x in urn:b",
+    ];
+    removes(&server, &partial, &["--complete"], &absent)?;
     Ok(())
 }
 
@@ -126,7 +154,7 @@ fn a_refused_record_keeps_its_earlier_version() -> Result<()> {
         )])
     };
     import(&server, &card("Anna"), &[])?;
-    let report = removes(&server, &card(&"a".repeat(1_000_000)), &[], &[])?;
+    let report = removes(&server, &card(&"a".repeat(1_000_000)), &["--complete"], &[])?;
     ensure!(report.has("skipped", "vcard_bytes"), "{report:?}");
     Ok(())
 }

@@ -48,15 +48,13 @@ impl Reader<'_> {
             let reason = format!("a credential of {name:?} is left out: {problem}");
             self.sink.skip(place, host, Kind::Other, &reason)?;
         }
-        let has_credentials = account.has_credentials();
         self.sink.record(place, &owner, Record::Account(account))?;
+        // Only Eider and Tigase write a status, and they export whole accounts. In other files, any part may be left out.
         if has_status {
-            self.sink.covers(&owner, &[Kind::Account])?;
-        } else if !has_credentials {
-            // For example a file that a client has exported.
-            self.sink.excerpt(&owner)?;
+            self.sink.covers(&owner, &[Kind::Account])
+        } else {
+            self.sink.excerpt(&owner)
         }
-        Ok(())
     }
 
     fn user_data(
