@@ -475,8 +475,7 @@ impl Router {
         if delivery.debt.is_some() || delivery.origin != crate::sessions::mailbox::Origin::Direct {
             return;
         }
-        let unavailable = StanzaError::new(StanzaCondition::ServiceUnavailable);
-        self.delivery.bounce(&delivery.stanza, &unavailable);
+        self.delivery.bounce_undelivered(&delivery.stanza);
     }
 
     /// Reports the requests that wait for an answer, and the tables of the rooms.

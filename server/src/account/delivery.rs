@@ -182,8 +182,7 @@ impl LocalDelivery {
             self.sent_carbons(&message.from, &message.stanza, stored(true));
         }
         if bounced {
-            let unavailable = StanzaError::new(StanzaCondition::ServiceUnavailable);
-            self.bounce(&message.stanza, &unavailable);
+            self.bounce_undelivered(&message.stanza);
         } else if let Some(notification) = &message.notification {
             self.reply(notification.clone());
         }
@@ -253,6 +252,17 @@ impl LocalDelivery {
         if let Some(reply) = bounces.then(|| error_reply(stanza, error)).flatten() {
             self.reply(reply);
         }
+    }
+
+    /// Tells the sender that no session took a stanza.
+    pub fn bounce_undelivered(&self, stanza: &Stanza) {
+        // A room removes an occupant who answers a private message with `service-unavailable`, but forwards a temporary error.
+        let condition = if stanza.has("x", ns::MUC_USER) && !is_groupchat(stanza) {
+            StanzaCondition::ResourceConstraint
+        } else {
+            StanzaCondition::ServiceUnavailable
+        };
+        self.bounce(stanza, &StanzaError::new(condition));
     }
 
     /// Sends the server's reply to a stanza to its sender, wherever that is. It is not stored.
@@ -379,11 +389,16 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
             // The mailbox is full, so the session will read the message from storage.
             Err(Refused::Owed) => {
                 taken = true;
-                leavers.extend(handle.takes_messages().then_some(handle.key));
+                if handle.takes_messages() {
+                    leavers.push(handle.key);
+                } else {
+                    // This session reads no owed messages.
+                    handle.mailbox.add_gap(Gap::State);
+                }
             }
             // An error would make a remote room remove the occupant. This client will read the room's archive instead.
             Err(Refused::Full) if !handle.has_stream() || handle.can_hibernate() => {
-                taken |= is_from_room(stanza);
+                taken |= is_groupchat(stanza);
             }
             Err(Refused::Full | Refused::Closed) => {}
         }
@@ -404,9 +419,9 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
     taken
 }
 
-/// Whether a message is a room's broadcast, or a private message from one of its occupants.
-pub fn is_from_room(message: &Stanza) -> bool {
-    message.message_type() == MessageType::Groupchat || message.has("x", ns::MUC_USER)
+/// Whether a message is a room's broadcast.
+pub fn is_groupchat(message: &Stanza) -> bool {
+    message.message_type() == MessageType::Groupchat
 }
 
 type Targets = SmallVec<[Arc<SessionHandle>; 2]>;

@@ -9,7 +9,7 @@ use eider_xmpp::error::{StreamCondition, StreamError};
 use tokio::time::Instant;
 
 use super::{Session, SessionParts};
-use crate::account::delivery::is_from_room;
+use crate::account::delivery::is_groupchat;
 use crate::c2s::bind;
 use crate::c2s::saved::Saved;
 use crate::cluster::peers::messages::{self, Moving};
@@ -335,7 +335,7 @@ async fn leave(parts: &SessionParts, handle: &Arc<SessionHandle>, mut untaken: V
     }
     if handle.mailbox.gap().is_some() {
         // The client is about to join its rooms again, and an error from its address could make a room remove it.
-        untaken.retain(|delivery| !is_from_room(&delivery.stanza));
+        untaken.retain(|delivery| !is_groupchat(&delivery.stanza));
     }
     for delivery in &untaken {
         parts.router.undelivered(delivery);

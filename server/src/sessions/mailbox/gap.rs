@@ -67,6 +67,10 @@ fn is_replaced_by_last_item(message: &Stanza) -> bool {
 /// Whether a message is more than a chat state, or the carbon copy of one. Unknown payloads count as content.
 fn has_content(message: &Stanza) -> bool {
     message.children().any(|child| {
+        if child.ns == ns::MUC_USER {
+            // An empty element only marks a private message.
+            return child.element().first_child().is_some();
+        }
         if child.ns != ns::CARBONS {
             return is_content(&child.ns, child.name);
         }
@@ -103,9 +107,8 @@ impl Inner {
 
     /// Handles a stanza for a closed mailbox. `Ok` means that it is queued as usual, for [`Mailbox::close_for_restart`].
     pub(super) fn admit_late(&mut self, delivery: &Delivery) -> Result<(), Refused> {
-        let is_direct_message =
-            delivery.origin == Origin::Direct && delivery.stanza.kind() == Kind::Message;
-        if !self.keeps_late || !(is_direct_message || delivery.gap_if_dropped().is_some()) {
+        let is_message = delivery.stanza.kind() == Kind::Message && !delivery.is_repeated_by_room();
+        if !self.keeps_late || !(is_message || delivery.gap_if_dropped().is_some()) {
             return Err(Refused::Closed);
         }
         // Owed messages stay in storage, from where the restored session reads them in order.

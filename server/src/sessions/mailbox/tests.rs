@@ -84,6 +84,16 @@ fn of(xml: &str) -> Delivery {
 }
 
 #[test]
+fn a_pep_event_for_a_saved_session_is_kept() {
+    let mailbox = Mailbox::new(LIMIT_BYTES);
+    mailbox.close_for_restart();
+    let event =
+        "<message from='a@b'><event xmlns='http://jabber.org/protocol/pubsub#event'/></message>";
+    assert_eq!(mailbox.push(of(event)), Ok(()));
+    assert_eq!(mailbox.close().stanzas.len(), 1);
+}
+
+#[test]
 fn dropped_presence_and_events_are_known_when_there_is_room() {
     let mailbox = Mailbox::new(LIMIT_BYTES);
     let gone = |number: usize| {
