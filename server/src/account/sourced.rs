@@ -16,10 +16,11 @@ use futures_util::future::BoxFuture;
 
 use crate::account::cache::AccountCache;
 use crate::account::changes::{Account, AccountChanges, Change, Error, NewAccount};
+use crate::cluster::peers::FeatureLevel;
 use crate::config::ConfigWatch;
 use crate::config::sources::SourceKind;
 use crate::sources::{AccountSources, Fault, Found, HostSource, Person, Sender, Steps};
-use crate::stream::{NoAccount, SourceAccounts};
+use crate::stream::{Kick, NoAccount, SourceAccounts};
 
 /// Tells an administrator what to do about [`binding::Binding::Mismatch`].
 pub const MISMATCH: &str = "the account belongs to an earlier user of this name in the source; \
@@ -175,10 +176,19 @@ impl SourcedAccounts {
 
     async fn change(&self, account: &BareJid, change: Change) -> Result<(), Error> {
         let (config, what) = (self.config.borrow().clone(), change.done());
-        let changing = self
-            .changes
-            .change(config, Account::of(account), change, None);
-        changing.await?;
+        let changes = &self.changes;
+        if matches!(change, Change::Update(StatusUpdate::Suspend))
+            && !changes.sessions.peers.all_support(FeatureLevel::V0_2)
+        {
+            // An older home does not know this change, so it is only asked to close the sessions.
+            let changed = changes.change_for_member(config, account, change).await;
+            changes.kick(account.as_str(), Kick::Administrator).await;
+            changed?;
+        } else {
+            changes
+                .change(config, Account::of(account), change, None)
+                .await?;
+        }
         tracing::info!(%account, "{what}");
         Ok(())
     }
@@ -197,8 +207,19 @@ impl SourcedAccounts {
             login = self.read(account).await?;
         }
         let login = login.ok_or_else(missing)?;
+        // A web service's check has no id if its lookup has failed, which must not give away a former user's account.
+        let mut person = person.clone();
+        if source.kind == SourceKind::Http && person.id.is_none() && login.disabled {
+            let (name, steps) = (account.localpart().unwrap_or_default(), Steps::default());
+            let found = source.look_up(name, &steps).await;
+            if let Found::Exists(shown) | Found::Disabled(shown) =
+                found.map_err(|fault| Error::Failed(fault.0))?
+            {
+                person = shown;
+            }
+        }
         let is_own = self
-            .claim(login.id, &login.status, source.kind, person)
+            .claim(login.id, &login.status, source.kind, &person)
             .await;
         if !is_own.map_err(|fault| Error::Failed(fault.0))? {
             tracing::warn!(%account, "login refused: {MISMATCH}");

@@ -54,6 +54,8 @@ pub struct Person {
     pub id: Option<String>,
     /// Changes when the password is set or a lockout is lifted, as far as the source shows that.
     pub password_version: String,
+    /// Whether the source shows a lockout that can expire without a change of `password_version`.
+    pub may_be_locked: bool,
     /// The full name, if the source has one.
     pub display_name: Option<String>,
     /// The person's SCRAM keys, at most one set for each hash.

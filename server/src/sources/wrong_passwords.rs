@@ -8,7 +8,7 @@ use quick_cache::sync::Cache;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
-use super::{Checked, Fault, Found, HostSource, Steps};
+use super::{Checked, Fault, Found, HostSource, Person, Steps};
 use crate::config::sources::SourceKind;
 
 /// The most names that are remembered for one host, and the most passwords for one name.
@@ -52,6 +52,18 @@ impl Refused {
             None => is_repeat && self.at.elapsed() < HOUR,
         }
     }
+}
+
+/// The index in [`HOLD_MINUTES`] after another refusal. Holds stay short if the password can become right unnoticed.
+fn next_step(last: Option<usize>, person: &Person) -> usize {
+    let highest = if person.may_be_locked {
+        1
+    } else if person.password_version.trim().is_empty() {
+        2
+    } else {
+        HOLD_MINUTES.len() - 1
+    };
+    last.map_or(0, |last| last + usize::from(last < highest))
 }
 
 /// The wrong passwords of one name.
@@ -131,11 +143,11 @@ impl HostSource {
             .find(|one| one.password == hash)
             .copied();
         if let Some(earlier) = earlier {
-            if earlier.is_held(is_repeat) && earlier.entry == self.entry_hash(name).await? {
+            if earlier.is_held(is_repeat) && earlier.entry == self.entry(name).await?.0 {
                 return Ok(Checked::Wrong);
             }
         } else if is_repeat {
-            let entry = self.entry_hash(name).await?;
+            let (entry, _) = self.entry(name).await?;
             history.remember(hash, entry, None);
             return Ok(Checked::Wrong);
         }
@@ -146,9 +158,8 @@ impl HostSource {
         let checked = self.check(name, password, &steps).await?;
         if checked == Checked::Wrong {
             history.sent.extend((limit > 0).then(Instant::now));
-            let entry = self.entry_hash(name).await.unwrap_or_default();
-            let last = earlier.and_then(|one| one.step);
-            let step = last.map_or(0, |last| (last + 1).min(HOLD_MINUTES.len() - 1));
+            let (entry, person) = self.entry(name).await.unwrap_or_default();
+            let step = next_step(earlier.and_then(|one| one.step), &person);
             history.remember(hash, entry, Some(step));
         } else {
             history.sent.clear();
@@ -157,13 +168,37 @@ impl HostSource {
         Ok(checked)
     }
 
-    /// Changes when the user is created, enabled, unlocked or given a new password. A lookup counts towards no lockout.
-    async fn entry_hash(&self, name: &str) -> Result<u64, Fault> {
+    /// Looks a user up, which counts towards no lockout. The hash changes when the user is created, enabled, unlocked or given a
+    /// new password.
+    async fn entry(&self, name: &str) -> Result<(u64, Person), Fault> {
         let steps = Steps::default();
-        let state = match self.look_up(name, &steps).await? {
-            Found::Exists(person) => Some((person.id, person.password_version)),
-            _ => None,
+        let Found::Exists(person) = self.look_up(name, &steps).await? else {
+            return Ok((0, Person::default()));
         };
-        Ok(self.wrong.hasher.hash_one(state))
+        let hash = self
+            .wrong
+            .hasher
+            .hash_one((&person.id, &person.password_version));
+        Ok((hash, person))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn holds_stay_short_if_a_password_can_become_right_unnoticed() {
+        for (version, may_be_locked, minutes) in
+            [("1", false, 1_440), (" ", false, 60), ("1", true, 10)]
+        {
+            let person = Person {
+                password_version: version.to_owned(),
+                may_be_locked,
+                ..Person::default()
+            };
+            let step = (0..9).fold(0, |last, _| next_step(Some(last), &person));
+            assert_eq!(HOLD_MINUTES[step], minutes);
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! What holds for every kind of account source, tested with OpenLDAP.
 
+mod active_directory;
 mod admins;
 mod first_contact;
 mod lockout;

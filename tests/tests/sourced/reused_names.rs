@@ -1,7 +1,8 @@
 //! Accounts and groups belong to one entry of the source, and not to its name.
 
 use anyhow::{Result, ensure};
-use eider_tests::harness::{Kind, Server, Slapd};
+use eider_tests::harness::postgres::Postgres;
+use eider_tests::harness::{Cluster, Kind, Server, Slapd, free_port};
 use eider_tests::scripts::run::PASSWORD;
 
 use super::{
@@ -53,19 +54,82 @@ async fn a_new_entry_gets_the_account_only_by_command() -> Result<()> {
     scenario(&slapd, [&server; 3]).await
 }
 
-#[tokio::test]
-async fn accounts_bind_at_their_next_lookup_and_a_mismatch_deletes_nothing() -> Result<()> {
-    let server = Server::plan(Kind::Eider, "")?;
-    let file = server.directory.join("people");
+/// Gives the servers an SQL source with anna, bert and zoe, who have no ids yet.
+fn use_table(servers: &[&Server]) -> Result<rusqlite::Connection> {
+    let file = servers[0].directory.join("people");
     let table = rusqlite::Connection::open(&file)?;
     table.execute_batch("CREATE TABLE people (name, id); INSERT INTO people (name) VALUES ('anna'), ('bert'), ('zoe')")?;
     let query = format!(
         "SELECT '{BCRYPT_OF_PENCIL}' AS password, id AS permanent_id FROM people WHERE name = $1"
     );
-    server.change_config(&format!(
-        "[[hosts]]\nname = 'localhost'\n[hosts.source]\nkind = 'sql'\nrecheck_seconds = 1\n\
-         sql = {{ path = {file:?}, query = {query:?} }}"
-    ))?;
+    for server in servers {
+        server.change_config(&format!(
+            "[[hosts]]\nname = 'localhost'\n[hosts.source]\nkind = 'sql'\nrecheck_seconds = 1\n\
+             sql = {{ path = {file:?}, query = {query:?} }}"
+        ))?;
+    }
+    Ok(table)
+}
+
+/// With `EIDER_OLDER`, the member that is not the keeper has that version.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_mismatch_deletes_nothing_in_a_cluster() -> Result<()> {
+    let cluster = Cluster::plan(Postgres::start(&["fsync=off"])?.into(), 2, "")?;
+    let server = &*cluster.members[0];
+    let table = use_table(&[server, &*cluster.members[1]])?;
+    table.execute_batch("UPDATE people SET id = rowid")?;
+    for member in [0, 1] {
+        cluster.run(&[member])?;
+        cluster.agreed()?;
+    }
+    cluster.spread()?;
+    let (anna, token) = with_token(server).await?;
+    let clients = [
+        anna,
+        online(server, "bert").await?,
+        online(server, "zoe").await?,
+    ];
+    table.execute_batch("UPDATE people SET id = id + 10")?;
+    for mut client in clients {
+        ended(&mut client).await?;
+    }
+    assert_eq!(token_login(server, &token).await?, "failure");
+    run(server, "user rebind anna@localhost", "").await?;
+    assert_eq!(token_login(server, &token).await?, "success");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_failed_lookup_does_not_give_away_a_former_users_account() -> Result<()> {
+    const EXISTS: &str = r#"{"exists":true}"#;
+    let (of_anna, current) = tokio::sync::watch::channel(EXISTS);
+    let router = axum::Router::new().fallback(move |uri: axum::http::Uri| {
+        let is_anna = uri.to_string().contains("user=anna");
+        let body: &'static str = if is_anna { *current.borrow() } else { EXISTS };
+        async move { body }
+    });
+    let listener = tokio::net::TcpListener::bind(("127.0.0.1", free_port()?)).await?;
+    let url = format!("http://{}/", listener.local_addr()?);
+    tokio::spawn(async move { axum::serve(listener, router).await });
+    let config = format!(
+        "[[hosts]]\nname = 'localhost'\n[hosts.source]\nkind = 'http'\nrecheck_seconds = 1\ntimeout_ms = 20000\n\
+         http = {{ url = '{url}', lookup_url = '{url}', lookup_token = 'secret' }}"
+    );
+    let server = Server::start(Kind::Eider, &config)?;
+    online(&server, "bert").await?;
+    let mut anna = online(&server, "anna").await?;
+    of_anna.send_replace(r#"{"exists":false}"#);
+    ended(&mut anna).await?;
+    of_anna.send_replace("broken");
+    failure(&server, "anna", PASSWORD).await?;
+    of_anna.send_replace(r#"{"exists":true,"permanent_id":2}"#);
+    is_shut_out(&server, "anna").await
+}
+
+#[tokio::test]
+async fn accounts_bind_at_their_next_lookup_and_a_mismatch_deletes_nothing() -> Result<()> {
+    let server = Server::plan(Kind::Eider, "")?;
+    let table = use_table(&[&server])?;
     server.run()?;
     let (mut anna, token) = with_token(&server).await?;
     let (mut bert, mut zoe) = (

@@ -14,7 +14,6 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{MISMATCH, SourcedAccounts, stored_kind, welcome};
 use crate::account::changes::Change;
-use crate::cluster::peers::FeatureLevel;
 use crate::config::Config;
 use crate::config::sources::SourceSettings;
 use crate::sources::{Fault, Found, HostSource, Source, Steps};
@@ -186,11 +185,7 @@ impl SourcedAccounts {
     }
 
     async fn update(&self, account: &AccountSummary, updates: Vec<StatusUpdate>) {
-        let peers = &self.changes.sessions.peers;
-        for mut update in updates {
-            if update == StatusUpdate::Suspend && !peers.all_support(FeatureLevel::V0_2) {
-                update = StatusUpdate::DisabledBySource(true);
-            }
+        for update in updates {
             let Ok(jid) = BareJid::new(Some(&account.localpart), &account.host) else {
                 return;
             };

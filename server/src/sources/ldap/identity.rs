@@ -7,11 +7,14 @@ use super::search::values;
 /// Active Directory, 389 Directory Server and RFC 4530. `entryUUID` is last, because old entries of 389 can gain it later.
 pub(super) const ID_ATTRIBUTES: [&str; 3] = ["objectGUID", "nsUniqueId", "entryUUID"];
 /// These change with the password or a lockout, but not with each failed bind.
-pub(super) const PASSWORD_ATTRIBUTES: [&str; 4] = [
+pub(super) const PASSWORD_ATTRIBUTES: [&str; 6] = [
     "pwdChangedTime",
     "pwdLastSet",
     "krbLastPwdChange",
     "lockoutTime",
+    // Unlike `lockoutTime`, this also changes when a lockout expires.
+    "msDS-User-Account-Control-Computed",
+    "accountUnlockTime",
 ];
 
 /// The permanent id of an entry, if the service account can read one.
@@ -38,4 +41,11 @@ pub(super) fn password_version(entry: &SearchEntry) -> String {
         .into_iter()
         .chain(["pwdAccountLockedTime"]);
     Vec::from_iter(names.map(|name| values(entry, name).concat())).join(" ")
+}
+
+/// OpenLDAP and 389 Directory Server keep these attributes after a lockout has expired.
+pub(super) fn may_be_locked(entry: &SearchEntry) -> bool {
+    ["pwdAccountLockedTime", "accountUnlockTime"]
+        .iter()
+        .any(|name| !values(entry, name).is_empty())
 }

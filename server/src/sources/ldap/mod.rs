@@ -123,6 +123,7 @@ impl Directory {
             let person = Person {
                 id: identity::id(&entry),
                 password_version: identity::password_version(&entry),
+                may_be_locked: identity::may_be_locked(&entry),
                 ..Person::named(display_name.map(String::as_str))
             };
             (entry.dn, disabled_by.is_some(), person)
