@@ -1,6 +1,7 @@
 //! Detects messages that a client resends after a failed resumption, so that occupants do not see them twice. Only the sender
 //! gets the original reflection again, because its client is waiting for one.
 
+use std::collections::HashMap;
 use std::hash::BuildHasher as _;
 
 use eider_storage::{ArchiveFilter, ArchivedRow, Direction, Error, PageRequest, Position};
@@ -71,6 +72,18 @@ pub fn sayer(ask: &Ask, failed: &[Resumable]) -> Sayer {
     (ask.from.key, failed.first().copied())
 }
 
+/// Cuts the lists to an equal share of `limit` if together they exceed it. No list is dropped, because the room would have to
+/// read it again for its sender's next message.
+fn share_limit<K, T>(lists: &mut HashMap<K, Vec<T>>, limit: usize) {
+    if lists.values().map(Vec::len).sum::<usize>() > limit {
+        let share = limit / lists.len();
+        for list in lists.values_mut() {
+            list.truncate(share);
+            list.shrink_to_fit();
+        }
+    }
+}
+
 impl Task {
     /// The archive position of the original, if this message is a duplicate. Each original is recognised once.
     pub(super) async fn said_before(
@@ -81,11 +94,11 @@ impl Task {
         let session = sayer(ask, failed);
         if !self.earlier.contains_key(&session) {
             let earlier = self.read_earlier(ask, failed).await?;
-            let remembered: usize = self.earlier.values().map(Vec::len).sum();
-            if self.earlier.len() == CLIENTS_MAX || remembered + earlier.len() > REMEMBERED_MAX {
+            if self.earlier.len() == CLIENTS_MAX {
                 self.earlier.clear();
             }
             self.earlier.insert(session, earlier);
+            share_limit(&mut self.earlier, REMEMBERED_MAX);
         }
         let earlier = self.earlier.entry(session).or_default();
         if earlier.is_empty() {
@@ -97,10 +110,11 @@ impl Task {
         );
         let is_original =
             |one: &Earlier| new.is(&one.sent) || (origin.is_some() && one.retracted == origin);
-        let found = earlier.iter().position(is_original);
-        Ok(found.map(|at| earlier.swap_remove(at).position))
+        let found = earlier.iter().rposition(is_original);
+        Ok(found.map(|at| earlier.remove(at).position))
     }
 
+    /// The sender's recent messages, newest first.
     async fn read_earlier(&self, ask: &Ask, failed: &[Resumable]) -> Result<Vec<Earlier>, Error> {
         let Known::Room(room) = &self.known else {
             return Ok(Vec::new());
@@ -113,7 +127,7 @@ impl Task {
         let (storage, mut request, mut earlier) = (&self.shared.storage, NEWEST, Vec::new());
         for _ in 0..PAGES_MAX {
             let page = storage.archive_query(room.id(), &own, &request).await?;
-            let rows = page.rows.iter();
+            let rows = page.rows.iter().rev();
             earlier.extend(rows.filter_map(|row| Earlier::of(row, &self.jid, failed)));
             request.anchor = page.rows.first().map(|row| row.pos);
             if page.complete || request.anchor.is_none() {
@@ -153,5 +167,20 @@ impl Task {
             None => out.refuse(ask, &unconfirmed()),
         }
         out
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_sender_keeps_its_newest_messages_at_the_limit() {
+        let mut lists = HashMap::from([("bot", vec![5, 4, 3, 2]), ("user", vec![1])]);
+        share_limit(&mut lists, 5);
+        assert_eq!(lists["bot"], [5, 4, 3, 2]);
+        share_limit(&mut lists, 4);
+        assert_eq!(lists["bot"], [5, 4]);
+        assert_eq!(lists["user"], [1]);
     }
 }
