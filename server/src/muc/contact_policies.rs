@@ -25,8 +25,21 @@ use crate::errors::storage_error;
 
 /// The occupants are checked this often even if no account has changed, in case a change coincided with the last check.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(30);
+/// After an account has changed, the occupants are checked before the next message, whose broadcast visits them all anyway.
+/// Other stanzas cause a check at most this often, because accounts change all the time on a large server.
+const RECHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
 const REASON: &str =
     "a contact policy on this server does not allow you to share this room with one of its users";
+
+/// The last check of all occupants of a room.
+#[derive(Clone, Copy)]
+pub struct PolicyCheck {
+    /// The account cache's version.
+    version: u64,
+    at: Instant,
+    /// Whether no occupant had a policy. A join then need not visit the occupants.
+    found_none: bool,
+}
 
 impl Shared {
     /// An occupant's account, if it has a contact policy. An occupant whose home has failed is checked when it returns.
@@ -72,6 +85,13 @@ impl Shared {
             return Ok(Some(leaving));
         };
         let own = self.account(&user.bare).await?;
+        let own = own.filter(|own| own.has_policy());
+        if own.is_none()
+            && room.occupants.is_mixed()
+            && room.policies_checked.is_some_and(|last| last.found_none)
+        {
+            return Ok(Some(leaving));
+        }
         for (key, occupant) in room.occupants.iter() {
             let (theirs, jid) = (
                 self.with_policy(occupant).await?,
@@ -89,8 +109,8 @@ impl Shared {
         Ok(Some(leaving))
     }
 
-    /// The keys of the occupants whose policy excludes another occupant.
-    async fn in_conflict(&self, room: &Room) -> Result<Vec<String>, Error> {
+    /// The keys of the occupants whose policy excludes another occupant, or `None` if nobody has a policy.
+    async fn in_conflict(&self, room: &Room) -> Result<Option<Vec<String>>, Error> {
         let (mut keys, mut domains) = (Vec::new(), BTreeMap::<&str, &Jid>::new());
         for (key, occupant) in room.occupants.iter() {
             let Some(account) = self.with_policy(occupant).await? else {
@@ -105,14 +125,14 @@ impl Shared {
                 keys.push(key.clone());
             }
         }
-        Ok(keys)
+        Ok((!domains.is_empty()).then_some(keys))
     }
 }
 
 impl Task {
     /// Applies contact policies and the users' lists before the room handles an event. Returns the reply if they stop it.
     pub(super) async fn screen(&mut self, event: &Event) -> Option<Effects> {
-        if matches!(event, Event::Received(..) | Event::Tick) && self.begin_recheck() {
+        if self.is_recheck_due(event) {
             Box::pin(self.recheck_policies()).await;
         }
         let (Event::Received(ask, _), Known::Room(room)) = (event, &self.known) else {
@@ -135,35 +155,51 @@ impl Task {
     }
 
     async fn check_admission(&mut self, ask: &Ask) -> Result<(), StanzaError> {
-        let Known::Room(room) = &self.known else {
+        let Known::Room(room) = &mut self.known else {
             return Ok(());
         };
         let leaving = self.shared.admit(room, ask).await;
         let leaving = leaving.map_err(|error| storage_error(&error))?;
         let leaving = leaving.ok_or_else(|| refuse(StanzaCondition::NotAllowed).text(REASON))?;
+        let own = self.shared.facts.cached(ask.from.bare.as_str()).flatten();
+        if !room.occupants.is_mixed() || own.is_some_and(|own| own.has_policy()) {
+            room.policies_checked = None;
+        }
         self.remove_for_policy(leaving).await;
         Ok(())
     }
 
-    /// Whether the occupants must be checked again. If so, the check is recorded.
-    fn begin_recheck(&mut self) -> bool {
-        let room = match &mut self.known {
+    fn is_recheck_due(&self, event: &Event) -> bool {
+        let room = match &self.known {
             Known::Room(room) if room.occupants.is_mixed() => room,
             _ => return false,
         };
-        let version = self.shared.facts.version();
-        let is_outdated =
-            |(seen, at): (u64, Instant)| seen != version || at.elapsed() >= RECHECK_INTERVAL;
-        let is_due = room.policies_checked.is_none_or(is_outdated);
-        if is_due {
-            room.policies_checked = Some((version, Instant::now()));
-        }
-        is_due
+        let is_message = match event {
+            Event::Received(ask, _) => ask.stanza.kind() == Kind::Message,
+            Event::Tick => false,
+            _ => return false,
+        };
+        room.policies_checked.is_none_or(|last| {
+            if last.version == self.shared.facts.version() {
+                last.at.elapsed() >= RECHECK_INTERVAL
+            } else {
+                is_message || last.at.elapsed() >= RECHECK_INTERVAL_MIN
+            }
+        })
     }
 
     async fn recheck_policies(&mut self) {
-        if let Known::Room(room) = &self.known {
-            let keys = self.shared.in_conflict(room).await.unwrap_or_default();
+        let Known::Room(room) = &mut self.known else {
+            return;
+        };
+        let version = self.shared.facts.version();
+        let keys = self.shared.in_conflict(room).await;
+        room.policies_checked = Some(PolicyCheck {
+            version,
+            at: Instant::now(),
+            found_none: matches!(keys, Ok(None)),
+        });
+        if let Ok(Some(keys)) = keys {
             self.remove_for_policy(keys).await;
         }
     }

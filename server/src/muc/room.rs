@@ -18,12 +18,12 @@ use eider_xmpp::payload::muc::{Affiliation, Role};
 use eider_xmpp::payload::{hints, occupant_id, stanza_id};
 use eider_xmpp::stanza::{Fragment, Kind, Stanza, error_reply, iq_result};
 use smallvec::SmallVec;
-use tokio::time::Instant;
 
 use super::affiliation::Affiliations;
 use super::blocking::Parties;
 use super::change::{Change, Lasting};
 use super::config::RoomConfig;
+use super::contact_policies::PolicyCheck;
 use super::granted_roles::Granted;
 use super::history::{History, delayed};
 use super::iq::Passed;
@@ -257,8 +257,8 @@ pub struct Room {
     pub(super) whispered: Whispered,
     /// When the cached presences were last dropped.
     rested_at: Timestamp,
-    /// The account cache's version and the time when the occupants' contact policies were last checked.
-    pub(super) policies_checked: Option<(u64, Instant)>,
+    /// `None` if the occupants' contact policies must be checked before the next stanza.
+    pub(super) policies_checked: Option<PolicyCheck>,
     pub(super) pace: Pace,
     pub(super) bounds: Bounds,
     pub(super) ids: Arc<Ids>,
