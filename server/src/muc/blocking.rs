@@ -4,7 +4,7 @@
 //! A list applies to a real JID only if the list's owner may know that JID. Otherwise the owner could identify an anonymous
 //! occupant by blocking one candidate after another.
 
-use eider_storage::Error;
+use eider_storage::{Error, Timestamp};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::blocking::blocked_error;
@@ -20,6 +20,7 @@ use super::refuse;
 use super::room::{Ask, Room};
 use super::service::Shared;
 use crate::account::cache::{CachedAccount, Known};
+use crate::account::push::{InRoom, Mentions, Wake};
 use crate::config::Feature;
 use crate::errors::{separated, storage_error};
 use crate::xep::request_kind;
@@ -159,22 +160,29 @@ impl Shared {
         account.excludes(&sender.real) || self.lists_deny(account, recipient, sender, traffic)
     }
 
-    /// Whether a groupchat message must not wake an account: its policy excludes the sender, or its lists stop the mention.
-    pub(super) fn refuses_push(
+    /// The devices of an account that a groupchat message wakes. A sender whom its policy excludes wakes none. If its lists stop
+    /// the sender, the message counts as one that mentions nobody.
+    pub(super) fn wake(
         &self,
         room: &Room,
         account: &CachedAccount,
         message: &Stanza,
-        is_mentioned: bool,
-    ) -> bool {
-        if !is_mentioned && !account.has_policy() {
-            return false;
+        mut place: InRoom,
+        at: Timestamp,
+    ) -> Option<Wake> {
+        let wake = Wake::for_room(account, message, &place, at)?;
+        if (account.blocks_anybody() || account.privacy.is_some() || self.facts.barriers.is_used())
+            && let Some(parties) = room.parties_of_mention(message, account.bare())
+            && self.recipient_refuses(account, &parties, Traffic::Message)
+        {
+            if account.excludes(&parties.sender.real) {
+                return None;
+            }
+            place.is_mentioned = false;
+            place.mentions = Mentions::of(&Stanza::empty(Kind::Message));
+            return Wake::for_room(account, message, &place, at);
         }
-        let parties = room.parties_of_mention(message, account.bare());
-        parties.is_some_and(|parties| {
-            account.excludes(&parties.sender.real)
-                || (is_mentioned && self.recipient_refuses(account, &parties, Traffic::Message))
-        })
+        Some(wake)
     }
 
     /// Whether the recipient accepts the sender's stanza.

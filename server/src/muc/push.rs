@@ -155,9 +155,7 @@ fn select(shared: &Shared, push: &Arc<Push>, room: &Room, message: &Stanza) -> V
             mentions: mentions.clone(),
         };
         match shared.facts.cached(account.as_str()) {
-            Some(Some(known)) if shared.refuses_push(room, &known, message, place.is_mentioned) => {
-            }
-            Some(Some(known)) => wakes.extend(Wake::for_room(&known, message, &place, at)),
+            Some(Some(known)) => wakes.extend(shared.wake(room, &known, message, place, at)),
             Some(None) => {}
             None => uncached.push((account.clone(), place)),
         }
