@@ -14,14 +14,13 @@ use super::task::{Job, What};
 use crate::config::Host;
 use crate::spec::Component;
 
-/// Within this time clients of a server that was killed enter again.
+/// Leaves clients time to rejoin after a crash.
 const FIRST_SWEEP_DELAY: Duration = Duration::from_secs(5 * 60);
-/// Between two looks.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60 * 60);
-/// Rooms read in one step.
+/// Rooms per query.
 const PAGE: u32 = 100;
 
-/// Looks at temporary rooms now and then, until the server stops.
+/// Sweeps periodically until the server stops.
 pub async fn run(shared: Arc<Shared>) {
     let mut pause = FIRST_SWEEP_DELAY;
     loop {
@@ -37,7 +36,7 @@ pub async fn run(shared: Arc<Shared>) {
     }
 }
 
-/// Has every temporary room look whether anybody is inside: else it ends.
+/// Sends a tick to every temporary room, which destroys the empty ones.
 pub async fn sweep(shared: &Arc<Shared>) -> Result<(), eider_storage::Error> {
     let config = shared.config.borrow().clone();
     let hosts = config.hosts.iter();

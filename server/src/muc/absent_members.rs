@@ -10,19 +10,19 @@ use eider_xmpp::stanza::Stanza;
 use super::room::{Effect, Effects, Notification, Room};
 use super::task::{Known, Task};
 
-/// Hears of each message that a room keeps or shows to who enters later.
+/// Is called for each message that belongs in a room's archive or history.
 pub trait WhoWasAway: Send + Sync {
-    /// Must not wait: the room goes on only after it. What is returned the room posts, in its order, and the message counts
-    /// as handled once that is stored.
+    /// Returns the notifications to send, in order. The message counts as handled once they are stored. This runs in the room's
+    /// task, so it must not block.
     fn said(&self, missed: &Missed<'_>) -> Vec<Notification>;
 }
 
-/// A message, and who was not there to hear it. Nothing is looked up before it is asked for: rooms have thousands of members.
+/// A message that absent members have missed. They are looked up on demand, because a room can have thousands.
 pub struct Missed<'a> {
     pub(super) room: &'a Room,
-    /// The message as everybody inside got it.
+    /// The message as the occupants received it.
     pub message: &'a Stanza,
-    /// When it was said.
+    /// When it was sent.
     pub at: Timestamp,
 }
 
@@ -32,7 +32,7 @@ impl<'a> Missed<'a> {
         &self.room.jid
     }
 
-    /// The absent members that the message mentions, of whatever server.
+    /// The absent members, local or remote, that the message mentions.
     pub fn mentioned(&self) -> BTreeSet<&'a str> {
         let mut mentioned = self.room.mentioned(self.message);
         self.remove_present(&mut mentioned);
@@ -50,7 +50,7 @@ impl<'a> Missed<'a> {
 }
 
 impl Task {
-    /// Says who was away when this was said; what is to be posted for it, to those who would have heard it inside.
+    /// Returns the notifications for absent members, except those who block the sender or are on a ban list.
     pub(super) async fn report(
         &mut self,
         message: &Stanza,

@@ -24,7 +24,7 @@ fn malformed(error: admin::Error) -> StanzaError {
 }
 
 impl Room {
-    /// What the asker is here. Who is not inside has no role.
+    /// The requester's affiliation and role. Only occupants have a role.
     fn rank_of(&self, ask: &Ask) -> Rank {
         let occupant = self.occupants.of(ask.from.key);
         Rank {
@@ -77,8 +77,8 @@ impl Room {
         Ok(())
     }
 
-    /// §9.5, §10.5: lists hold real JIDs. Where everybody sees those, everybody affiliated gets the lists too: who encrypts
-    /// needs them.
+    /// §9.5, §10.5: whether the requester may read a list, which contains real JIDs. In a non-anonymous room all members may,
+    /// because they need the lists for encryption.
     fn may_see(&self, asker: Rank, list: Affiliation) -> bool {
         let is_of_admins = list <= Affiliation::Member;
         match asker.affiliation {
@@ -135,7 +135,7 @@ impl Room {
         self.store_ranks(ranks, out)
     }
 
-    /// Stores what lasts of it, and does the rest at once.
+    /// Stores changed affiliations before applying them. A change of roles alone applies at once.
     fn store_ranks(&mut self, ranks: Ranks, out: &mut Effects) -> Result<(), StanzaError> {
         if ranks.affiliations.is_empty() {
             self.rank(ranks, 321, out);
@@ -173,7 +173,7 @@ impl Room {
         Ok(NewRole { key, role, reason })
     }
 
-    /// The entry that a JID gets: an account's bare JID, or a domain.
+    /// Builds the new affiliation entry for an account or a domain.
     fn new_entry(
         &self,
         jid: &Jid,
@@ -189,7 +189,7 @@ impl Room {
             Some(nick) => Some(nick).filter(|nick| !nick.is_empty()),
             None => kept,
         };
-        // §9.1: who is banned has no nick any more.
+        // §9.1: a banned user loses the reserved nickname.
         let nick = nick.filter(|_| affiliation > Affiliation::None);
         let holder = nick.as_deref().and_then(nick::key);
         let holder = holder.and_then(|key| self.affiliations.holder(&key));
@@ -207,7 +207,7 @@ impl Room {
         Ok((entry.stored(account.as_str()), account))
     }
 
-    /// What a form's full list means (§10.5, §10.8): who is not on it any more falls to the affiliation `below`.
+    /// §10.5, §10.8: turns a form's complete list into changes. Users who are no longer listed get the affiliation `below`.
     pub(super) fn listed(
         &self,
         (affiliation, below): (Affiliation, Affiliation),

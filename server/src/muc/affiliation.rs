@@ -10,26 +10,25 @@ use eider_xmpp::payload::muc::Affiliation;
 
 use super::nick;
 
-/// How storage spells a registration that waits for an admin (§9.9).
+/// The stored affiliation of a registration that awaits an admin's approval (§9.9).
 const PENDING: &str = "pending";
 
-/// What is known of a JID.
+/// A room's record of an account or a domain.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Entry {
-    /// Its affiliation.
     pub affiliation: Affiliation,
-    /// Whether it has asked to become a member.
+    /// Whether a membership request awaits approval.
     pub pending: bool,
-    /// The nick that nobody else may have.
+    /// The reserved nickname.
     pub nick: Option<String>,
-    /// Why it has this affiliation.
+    /// The reason that was given for the affiliation.
     pub reason: Option<String>,
-    /// XEP-0317: what it wears, as it is stored.
+    /// XEP-0317: the URIs of the assigned hats, separated by spaces.
     pub hats: String,
 }
 
 impl Entry {
-    /// What is left without an affiliation: hats are given apart.
+    /// An entry without an affiliation. It keeps the hats, which are assigned independently.
     pub fn none_of(known: Option<&Entry>) -> Entry {
         Entry {
             hats: known.map(|entry| entry.hats.clone()).unwrap_or_default(),
@@ -37,12 +36,12 @@ impl Entry {
         }
     }
 
-    /// Whether this JID is that of an account, and belongs to the room.
+    /// Whether this is the entry of an account that is a member, admin or owner.
     fn is_member(&self, jid: &str) -> bool {
         !self.pending && self.affiliation >= Affiliation::Member && jid.contains('@')
     }
 
-    /// As it is stored.
+    /// Converts the entry to its database row.
     pub fn stored(&self, jid: &str) -> RoomAffiliation {
         let affiliation = if self.pending {
             PENDING
@@ -71,25 +70,25 @@ impl From<&RoomAffiliation> for Entry {
     }
 }
 
-/// All of a room.
+/// All affiliation entries of a room.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Affiliations {
     by_jid: BTreeMap<String, Entry>,
-    /// Whose a nick is, by what nicks are compared by.
+    /// Maps the key of each reserved nickname to its holder's JID.
     by_nick: BTreeMap<String, String>,
     /// An index, so that a join need not search all members for the owners.
     pub(super) owners: BTreeSet<String>,
 }
 
 impl Affiliations {
-    /// As they are stored.
+    /// Builds the entries from their database rows.
     pub fn new(stored: &[RoomAffiliation]) -> Affiliations {
         let mut all = Affiliations::default();
         stored.iter().for_each(|new| all.set(new));
         all
     }
 
-    /// Takes a change that is stored.
+    /// Applies a change that has been stored.
     pub fn set(&mut self, new: &RoomAffiliation) {
         let entry = Entry::from(new);
         let nick_of = |entry: &Entry| entry.nick.as_deref().and_then(nick::key);
@@ -111,7 +110,7 @@ impl Affiliations {
         }
     }
 
-    /// What is known of this very JID.
+    /// The entry of exactly this JID, ignoring that of its domain.
     pub fn get(&self, jid: &str) -> Option<&Entry> {
         self.by_jid.get(jid)
     }
@@ -142,49 +141,49 @@ impl Affiliations {
         ending.map(|(jid, _)| jid).collect()
     }
 
-    /// Who has reserved a nick of this key.
+    /// The JID that has reserved the nickname with this key.
     pub fn holder(&self, key: &str) -> Option<&str> {
         self.by_nick.get(key).map(String::as_str)
     }
 
-    /// Accounts that belong to the room, in the order of JIDs.
+    /// The accounts that are members, admins or owners, ordered by JID.
     pub fn members(&self) -> impl Iterator<Item = &str> {
         let all = self.by_jid.iter();
         all.filter_map(|(jid, entry)| entry.is_member(jid).then_some(jid.as_str()))
     }
 
-    /// The same account, where it belongs to the room.
+    /// Returns the account's JID if it is a member, admin or owner.
     pub fn member(&self, account: &str) -> Option<&str> {
         let (jid, entry) = self.by_jid.get_key_value(account)?;
         entry.is_member(jid).then_some(jid.as_str())
     }
 
-    /// Reserved nicks from this key on, and whose they are.
+    /// The keys of reserved nicknames from `key` onwards, each with its holder.
     pub fn nicks_from<'a>(&'a self, key: &str) -> impl Iterator<Item = (&'a str, &'a str)> {
         let from: (Bound<&str>, Bound<&str>) = (Bound::Included(key), Bound::Unbounded);
         let nicks = self.by_nick.range::<str, _>(from);
         nicks.map(|(key, jid)| (key.as_str(), jid.as_str()))
     }
 
-    /// Those of one affiliation, in the order of JIDs.
+    /// The entries with this affiliation, ordered by JID.
     pub fn list(&self, affiliation: Affiliation) -> impl Iterator<Item = (&str, &Entry)> {
         let all = self.by_jid.iter().map(|(jid, entry)| (jid.as_str(), entry));
         all.filter(move |(_, entry)| !entry.pending && entry.affiliation == affiliation)
     }
 
-    /// Those who have asked to become members.
+    /// The membership requests that await approval.
     pub fn pending(&self) -> impl Iterator<Item = (&str, &Entry)> {
         let all = self.by_jid.iter().map(|(jid, entry)| (jid.as_str(), entry));
         all.filter(|(_, entry)| entry.pending)
     }
 
-    /// Those who wear something.
+    /// The entries that have hats.
     pub fn with_hats(&self) -> impl Iterator<Item = (&str, &Entry)> {
         let all = self.by_jid.iter().map(|(jid, entry)| (jid.as_str(), entry));
         all.filter(|(_, entry)| !entry.hats.is_empty())
     }
 
-    /// Whether these changes take the last owner away. There may be none: an account that is removed is no owner any more.
+    /// Whether these changes remove the last owner. A room may already have none, if its owner's account was removed.
     pub fn lose_the_last_owner(&self, changes: &[RoomAffiliation]) -> bool {
         let owner = Affiliation::Owner.as_str();
         let last = |jid: &str| changes.iter().rfind(|change| change.jid == jid);
@@ -198,10 +197,10 @@ impl Affiliations {
     }
 }
 
-/// §5.2.2: whether `asker` may change `was` into `is`; `own` where it is its own.
+/// §5.2.2: checks that `asker` may change an affiliation from `was` to `is`. `own` is true if it is the requester's own.
 ///
 /// # Errors
-/// `forbidden` where the asker's rank is missing, `not-allowed` where the target ranks as high or higher, `conflict` for
+/// `forbidden` if the requester's rank is too low, `not-allowed` if the target ranks as high or higher, and `conflict` for
 /// banning oneself.
 pub fn may_change(
     asker: Affiliation,

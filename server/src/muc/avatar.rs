@@ -16,7 +16,7 @@ use super::service::Shared;
 use crate::errors::storage_error;
 use crate::xep::avatar::Avatars;
 
-/// The hashes of the images on a room's card. §5.1: one image may be there in several formats.
+/// The hashes of the images in a room's vCard. §5.1 allows several formats of one image.
 pub(super) fn hashes(card: &Element) -> Vec<String> {
     let photos = card.children().filter(|child| child.is("PHOTO", ns::VCARD));
     let photos = photos.map(|photo| vcard::empty().with_child(photo.clone()));
@@ -25,7 +25,7 @@ pub(super) fn hashes(card: &Element) -> Vec<String> {
 }
 
 impl Room {
-    /// `vcard-temp` of either type: who may enter may see it, and owners set it.
+    /// Handles a `vcard-temp` request. Anyone who may join can read the vCard, and owners can set it.
     pub(super) fn card(
         &self,
         ask: &Ask,
@@ -47,7 +47,7 @@ impl Room {
             ..self.config.clone()
         };
         let settings = config.stored(self.subject.as_ref());
-        // §3.2: an empty one takes it away.
+        // §3.2: an empty vCard removes the avatar.
         let card = card.first_child().map(|_| card.to_xml());
         let ranks = Ranks {
             by: Some(ask.clone()),
@@ -61,7 +61,7 @@ impl Room {
 }
 
 impl Shared {
-    /// Answers with a room's card.
+    /// Replies with a room's vCard.
     pub(super) async fn show_card(&self, ask: &Ask, room: AccountId) {
         let found = self.storage.room_vcard(room).await;
         let found = found.map_err(|error| storage_error(&error));
@@ -79,7 +79,7 @@ impl Shared {
         }
     }
 
-    /// Stores a room's card, with what the settings say of it.
+    /// Stores a room's vCard together with the settings, which contain its avatar hashes.
     pub(super) async fn set_card(
         &self,
         room: AccountId,

@@ -17,16 +17,16 @@ use super::task::{Job, Known, Task, What};
 use crate::ban_lists::subscriber::{Bans, Follower, entries_max};
 use crate::ban_lists::{BanLists, Hashes, News, Source, has, restored};
 
-/// Rooms that are told of new entries at once.
+/// Number of rooms that are notified of new entries concurrently.
 const ROOMS_AT_ONCE: usize = 16;
 
 impl Rooms {
-    /// The lists that rooms go by, and rules of federation.
+    /// The ban lists, which rooms and federation rules share.
     pub fn ban_lists(&self) -> &Arc<BanLists> {
         &self.0.ban_lists
     }
 
-    /// Follows them until the server stops. To be called before anybody is served: what they said last holds then.
+    /// Keeps the lists up to date until the server stops. Call it before serving clients, so that the stored entries apply.
     pub async fn follow_ban_lists(&self) {
         let shared = &self.0;
         let Some(routes) = shared.routes() else {
@@ -70,7 +70,7 @@ impl Rooms {
     }
 }
 
-/// Puts those outside who are banned from now on.
+/// Removes newly banned users from the loaded rooms.
 struct Enforcer(Arc<Shared>);
 
 impl Bans for Enforcer {
@@ -89,7 +89,7 @@ impl Bans for Enforcer {
 }
 
 impl Shared {
-    /// Whether an account may not enter any room of a service, and what it is told.
+    /// Returns an error if a ban list excludes the account from all rooms of a service.
     pub(super) fn banned(&self, account: &BareJid, rooms: &str) -> Option<StanzaError> {
         let has_lists = self.with_host(rooms, |host| !host.rooms.ban_lists.is_empty());
         let list = has_lists.then(|| self.ban_lists.names(account, rooms))??;
@@ -99,7 +99,7 @@ impl Shared {
 }
 
 impl Task {
-    /// Who is banned gets nothing from a room; who is inside is put outside by [`Event::Banned`].
+    /// Refuses stanzas from banned users who are not in the room. [`Event::Banned`] removes those who are.
     pub(super) fn refuse_banned(&self, what: &What) -> Option<Effects> {
         let (What::Event(Event::Received(ask, _)) | What::MaybeResent(ask, ..)) = what else {
             return None;
@@ -119,7 +119,7 @@ impl Task {
 }
 
 impl Room {
-    /// Puts those outside who are banned from now on. No affiliation changes: who is off the list again may enter again.
+    /// Removes newly banned occupants. They keep their affiliations, and can rejoin once they are off the list.
     pub(super) fn remove_banned(&mut self, banned: &Hashes, list: &str, out: &mut Effects) {
         let all = self.occupants.iter();
         let found = all.filter(|(_, occupant)| has(banned, &occupant.account));

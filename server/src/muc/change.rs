@@ -20,40 +20,38 @@ use super::push::Wakeable;
 use super::role;
 use super::room::{Ask, Effect, Effects, Room};
 
-/// What storage is to do.
+/// A write to the database.
 pub enum Change {
-    /// Other settings, other affiliations, or both.
+    /// Changes the settings, affiliations, or both.
     Set(Option<RoomSettings>, Vec<RoomAffiliation>),
-    /// Another card, and what the settings say of it.
+    /// Replaces the vCard, and the settings with its avatar hashes.
     Card(Option<String>, RoomSettings),
-    /// The room is no more; its name may be held.
+    /// Destroys the room, and optionally reserves its name.
     Destroy(Option<RoomGone>),
 }
 
 /// A role that an occupant is given.
 pub struct NewRole {
-    /// By which it is found.
+    /// The key of the occupant's nickname.
     pub key: String,
-    /// The role.
     pub role: Role,
-    /// Why.
     pub reason: Option<String>,
 }
 
 /// Affiliations and roles that change together.
 #[derive(Default)]
 pub struct Ranks {
-    /// As storage takes them.
+    /// The new affiliations, as database rows.
     pub affiliations: Vec<RoomAffiliation>,
-    /// Roles alone.
+    /// Role changes that do not follow from an affiliation.
     pub roles: Vec<NewRole>,
-    /// Who has asked for it.
+    /// The request that caused the change.
     pub by: Option<Ask>,
-    /// What follows.
+    /// Effects to carry out after the change.
     pub then: Vec<Effect>,
 }
 
-/// What comes true once it is stored.
+/// A change to apply in memory once it has been stored.
 pub enum Lasting {
     /// Affiliations, and roles with them.
     Ranks(Ranks),
@@ -61,21 +59,21 @@ pub enum Lasting {
     Config(Box<RoomConfig>, Ranks),
     /// The archive position up to which senders stay anonymous.
     AnonymousUpTo(i64),
-    /// Other hats.
+    /// Changed hats or hat assignments.
     Hats(Box<Fitting>),
-    /// A subject: as it is reflected, and with its delay.
+    /// A new subject: the message to reflect now, the same with a `<delay/>` for later joins, and the request.
     Subject(Stanza, Stanza, Ask),
-    /// The room is no more.
+    /// The room has been destroyed.
     Destroyed {
-        /// What people are told.
+        /// The reason and the alternative room to announce.
         destroy: Option<Destroy>,
-        /// Who has asked for it.
+        /// The request that caused it.
         by: Option<Ask>,
     },
 }
 
 impl Lasting {
-    /// Who is told where it could not be stored.
+    /// The request that gets an error if the change cannot be stored.
     pub fn by(&self) -> Option<&Ask> {
         match self {
             Lasting::Ranks(ranks) | Lasting::Config(_, ranks) => ranks.by.as_ref(),
@@ -87,7 +85,7 @@ impl Lasting {
     }
 }
 
-/// Somebody who is put outside.
+/// A removed occupant, with the status code and the reason to announce.
 struct Removal {
     occupant: Occupant,
     code: u16,
@@ -123,7 +121,8 @@ impl Room {
         }
     }
 
-    /// §8.2, §9.1: who is removed hears it first, then the asker gets the result, then the others are told.
+    /// §8.2, §9.1: applies affiliations and roles. Removed occupants are notified first, then the requester, then the others.
+    /// `non_members` is the status code for those whom a members-only room removes.
     pub(super) fn rank(&mut self, ranks: Ranks, non_members: u16, out: &mut Effects) {
         let by = ranks.by.as_ref();
         let actor = by.and_then(|ask| self.occupants.of(ask.from.key));
@@ -224,7 +223,7 @@ impl Room {
         }
     }
 
-    /// What affiliations mean for who is inside.
+    /// Updates the occupants' roles after a change of affiliations, and removes those who may no longer stay.
     fn follow_affiliations(
         &mut self,
         changes: &[RoomAffiliation],
@@ -264,7 +263,7 @@ impl Room {
         }
     }
 
-    /// Tells everybody inside that an occupant is not any more.
+    /// Broadcasts an occupant's departure.
     pub(super) fn tell_gone(
         &self,
         occupant: &Occupant,
@@ -285,7 +284,7 @@ impl Room {
         out.tell(occupant.forms(said, &client.handle.full, &remark), occupant);
     }
 
-    /// Tells everybody how an occupant is seen from now on, whose role was another one.
+    /// Broadcasts an occupant's current presence. `was` is its previous role.
     pub(super) fn tell_changed(
         &self,
         key: &str,
@@ -309,7 +308,7 @@ impl Room {
             };
             out.tell(forms, occupant);
         } else if self.config.broadcast.has(was) {
-            // Its new role is not shown: it vanishes.
+            // The presence of the new role is not broadcast, so the occupant appears to leave.
             let farewell = occupant.farewell();
             out.tell(
                 occupant.forms(&farewell, &newest.handle.full, &remark),
@@ -318,7 +317,7 @@ impl Room {
         }
     }
 
-    /// Tells an occupant's own clients, but `but`, how it is seen.
+    /// Sends the self-presence to all of an occupant's clients except `but`.
     pub(super) fn tell_own(
         &self,
         occupant: &Occupant,
@@ -334,7 +333,7 @@ impl Room {
         }
     }
 
-    /// §10.2.1: what occupants have to know of a new configuration.
+    /// §10.2.1: notifies the occupants of a configuration change.
     fn tell_config(&self, before: &RoomConfig, out: &mut Effects) {
         let now = &self.config;
         let unlocked = RoomConfig {
@@ -365,7 +364,7 @@ impl Room {
         out.tell_all(message.rewrite().append(&x).build());
     }
 
-    /// Everybody learns that the service is switched off (status 332). The room stays as it is stored.
+    /// Removes all occupants because the service was disabled (status 332). The stored room is unchanged.
     pub(super) fn switched_off(&mut self, out: &mut Effects) {
         let remark = Remark {
             codes: &[332],
@@ -381,7 +380,7 @@ impl Room {
         }
     }
 
-    /// §10.9: one presence for each client, and the asker learns that it is done.
+    /// §10.9: announces the room's destruction to each client, and then answers the request.
     fn ended(&mut self, destroy: Option<&Destroy>, by: Option<&Ask>, out: &mut Effects) {
         self.is_over = true;
         let nothing = Destroy::default();
@@ -430,7 +429,7 @@ impl Removal {
 }
 
 impl Forms {
-    /// The form for who sees real JIDs, or the other.
+    /// Selects the form with or without real JIDs.
     pub fn of(&self, sees_jids: bool) -> &Stanza {
         if sees_jids { &self.open } else { &self.closed }
     }

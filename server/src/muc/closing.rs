@@ -15,15 +15,15 @@ use super::stored_occupants::Storing;
 use super::task::{Known, Task};
 use crate::sessions::SessionHandle;
 
-/// How often and after what time a write is tried again.
+/// Limits for retrying the last write of the occupant list.
 const ATTEMPTS_MAX: u32 = 20;
 const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 
-/// Who is inside a room, as it is stored.
+/// A room's occupant list in its stored form.
 pub(super) struct Inside {
-    /// The room's number.
+    /// The room's id in the database.
     pub room: AccountId,
-    /// Every client.
+    /// One entry per client.
     pub occupants: Vec<RoomOccupant>,
 }
 
@@ -33,18 +33,18 @@ fn sessions(room: &Room) -> HashMap<Jid, Arc<SessionHandle>> {
 }
 
 impl Task {
-    /// What is in memory is not believed any more.
+    /// Discards the room's state in memory, but keeps its occupants for the reload.
     pub(super) fn give_up(&mut self) {
         if let Known::Room(room) = &self.known {
             self.given_up = sessions(room);
-            // Who had heard it before the panic hears it again; nobody never.
+            // An interrupted broadcast is repeated: some clients get it twice, but none misses it.
             let heard = self.telling.take().unwrap_or(room.now());
             self.known = Known::Unread(Some(Inside::of(room, heard)));
         }
     }
 
-    /// Whether a change was stored is not known: the room is loaded again, with who was inside. Who may have another
-    /// affiliation by now gets the role that goes with it.
+    /// Discards the room's state after a write with an unknown outcome. After the reload, occupants whose affiliation may have
+    /// changed get the role that follows from it.
     pub(super) fn doubt(&mut self, change: &Change) {
         let Known::Room(room) = &self.known else {
             return;
@@ -73,7 +73,7 @@ impl Task {
         }
     }
 
-    /// The server stops: what has come is done, and who is inside is noted for the next start.
+    /// Finishes the queued jobs, and stores the occupants for the next load.
     pub(super) async fn close(mut self) {
         self.jobs.close();
         let mut last = self.held.take();
@@ -116,7 +116,7 @@ impl Task {
 }
 
 impl Inside {
-    /// `now`: how far those are who hear all as it happens.
+    /// `now` is the position of the clients that are up to date.
     pub(super) fn of(room: &Room, now: ReadPosition) -> Inside {
         let clients = Inside::clients(room, now).chain(room.gone_unheard());
         Inside {
@@ -125,7 +125,7 @@ impl Inside {
         }
     }
 
-    /// Of that, the clients that are inside.
+    /// The entries of the clients that are currently in the room.
     pub(super) fn clients(room: &Room, now: ReadPosition) -> impl Iterator<Item = RoomOccupant> {
         let clients = room.occupants().clients();
         clients.map(move |(occupant, client)| RoomOccupant {

@@ -12,15 +12,15 @@ use serde::{Deserialize, Serialize};
 use super::hats::Hat;
 use super::slow_mode;
 
-/// The longest text of one field.
+/// Maximum length of a field's value.
 const TEXT_BYTES_MAX: usize = 4096;
-/// The most owners or admins of one form.
+/// Maximum number of owners or admins in a form.
 const JIDS_MAX: usize = 1024;
 /// Placeholder for [`RoomConfig::anonymous_up_to`]. A form cannot name the position: it is also applied while the server is
 /// stopped.
 pub const UNTIL_NEXT_MESSAGE: i64 = i64::MAX;
 
-/// Some of the roles that occupants have.
+/// A set of roles.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Roles {
@@ -30,7 +30,7 @@ pub struct Roles {
 }
 
 impl Default for Roles {
-    /// All of them.
+    /// All roles.
     fn default() -> Roles {
         Roles {
             moderator: true,
@@ -41,7 +41,7 @@ impl Default for Roles {
 }
 
 impl Roles {
-    /// Whether this one is among them.
+    /// Whether the set contains this role.
     pub fn has(self, role: Role) -> bool {
         match role {
             Role::None => false,
@@ -88,7 +88,7 @@ impl Speakers {
         ("none", Speakers::None),
     ];
 
-    /// Whether an occupant of this role may.
+    /// Whether an occupant with this role may send them.
     pub fn has(self, role: Role) -> bool {
         match self {
             Speakers::Anyone => role > Role::None,
@@ -106,20 +106,20 @@ impl Speakers {
     }
 }
 
-/// A room's configuration. What an older version has not stored has its default.
+/// A room's configuration. Fields that an older version did not store get their defaults.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RoomConfig {
-    /// Its owner has configured it: others may enter.
+    /// Whether the room is unlocked, so that users other than its owners may join.
     pub is_open: bool,
     pub name: String,
     pub description: String,
     pub language: String,
-    /// The address of a pubsub node that belongs to it.
+    /// The address of an associated pubsub node.
     pub pubsub: String,
-    /// Whether it is listed.
+    /// Whether the room appears in the room list and in searches.
     pub public: bool,
-    /// Whether it outlasts its last occupant.
+    /// Whether the room remains after its last occupant has left.
     pub persistent: bool,
     pub members_only: bool,
     pub moderated: bool,
@@ -136,31 +136,31 @@ pub struct RoomConfig {
     /// Whether members may invite into a members-only room.
     pub open_invitations: bool,
     pub private_messages: Speakers,
-    /// `None`: as many as the host lets in.
+    /// If `None`, the host's limit applies.
     pub occupants_max: Option<u32>,
-    /// Messages shown to who enters; `None`: as many as the host has shown.
+    /// Number of history messages sent on joining. If `None`, the host's limit applies.
     pub history_max: Option<u32>,
-    /// Whose presence is shown to others.
+    /// The roles whose presence is broadcast.
     pub broadcast: Roles,
-    /// Who may ask for the list of members, where real JIDs are shown.
+    /// The roles that may read the member list of a non-anonymous room.
     pub member_list: Roles,
-    /// Whether who may enter can read everything that was said.
+    /// Whether the room has an archive, which anyone who may join can read.
     pub archived: bool,
     /// Whether strangers may read the archive without joining. Only an open room has a public log: see
     /// [`RoomConfig::is_publicly_logged`].
     pub public_log: bool,
-    /// Whether who has reserved a nick is known by that alone.
+    /// Whether users with a reserved nickname must use it.
     pub reserved_nicks: bool,
     pub nick_changes: bool,
     /// Whether people may ask to become members.
     pub registration: bool,
-    /// XEP-0452: whether who is away gets messages that mention them.
+    /// XEP-0452: whether absent members are notified of mentions.
     pub forwards_mentions: bool,
-    /// XEP-0500: how long an account waits between two messages; 0: not at all.
+    /// XEP-0500: the minimum time between an account's messages. 0 disables slow mode.
     pub slow_mode_seconds: u32,
-    /// XEP-0317: those that people can be given.
+    /// XEP-0317: the hats that can be assigned.
     pub hats: Vec<Hat>,
-    /// XEP-0486: hashes of the images on its card.
+    /// XEP-0486: the hashes of the images in the room's vCard.
     pub avatars: Vec<String>,
 }
 
@@ -200,14 +200,13 @@ impl Default for RoomConfig {
     }
 }
 
-/// What a submitted form comes to.
+/// The result of a submitted configuration form.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Submitted {
-    /// The configuration from now on.
     pub config: RoomConfig,
-    /// §10.8: all admins there are to be; `None` leaves them as they are.
+    /// §10.8: the complete new list of admins, or `None` to keep the current one.
     pub admins: Option<Vec<BareJid>>,
-    /// §10.5: the same of owners.
+    /// §10.5: the same for owners.
     pub owners: Option<Vec<BareJid>>,
 }
 
@@ -315,7 +314,7 @@ fn boolean(field: &Field) -> Option<bool> {
 }
 
 impl RoomConfig {
-    /// As it is stored, with the message that set the subject.
+    /// The settings to store, including the message that set the subject.
     pub fn stored(&self, subject: Option<&Stanza>) -> RoomSettings {
         let config = serde_json::to_vec(self).expect("texts, numbers and switches");
         let subject = subject.map(|stanza| stanza.as_bytes().clone());
@@ -337,7 +336,7 @@ impl RoomConfig {
         self.archived && self.public_log && !self.members_only && self.password.is_none()
     }
 
-    /// The form, filled in.
+    /// The configuration form with the current values.
     pub fn form(&self, room: &str, admins: &[&str], owners: &[&str]) -> Form {
         let mut this = self.clone();
         let mut form = Form::typed(FormKind::Form, ns::MUC_ROOM_CONFIG)
@@ -414,10 +413,10 @@ impl RoomConfig {
         options.fold(field, |field, (name, _)| field.option(name))
     }
 
-    /// What a submitted form makes of it. Fields that are left out keep their values; unknown ones say nothing.
+    /// Applies a submitted form to a copy. Omitted fields keep their values, and unknown fields are ignored.
     ///
     /// # Errors
-    /// `not-acceptable` with what is wrong: then nothing changes.
+    /// `not-acceptable` with the reason, if the form is invalid.
     pub fn submit(&self, form: &Form) -> Result<Submitted, StanzaError> {
         if form
             .form_type()
@@ -475,7 +474,7 @@ impl RoomConfig {
         Ok(password.map(str::to_owned))
     }
 
-    /// Takes one field; false where its value is none that it can have.
+    /// Applies one field. Returns false if its value is invalid.
     fn take(&self, var: &str, field: &Field, new: &mut Submitted) -> Result<bool, StanzaError> {
         let value = field.values.first().map(String::as_str);
         if field.values.iter().any(|text| text.len() > TEXT_BYTES_MAX) {
@@ -572,7 +571,7 @@ fn roles(var: &'static str, label: &str, now: Roles) -> Field {
     all.fold(field, |field, name| field.option(name))
 }
 
-/// A list, as §16.5.3 has it: strict clients read no form with another type.
+/// The field is a list, as in §16.5.3. Strict clients reject the form if it has another type.
 fn occupants(now: Option<u32>) -> Field {
     let mut numbers = vec![10, 20, 50, 100, 200, 500, 1_000, 5_000];
     numbers.extend(now.filter(|now| !numbers.contains(now)));

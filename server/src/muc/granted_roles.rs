@@ -11,19 +11,19 @@ use eider_xmpp::payload::muc::{Affiliation, Role};
 use super::role;
 use super::room::Room;
 
-/// For so long after a room is loaded its roles wait for who had them.
+/// How long after loading a room keeps the roles of users who have not rejoined.
 const WAIT_SECONDS: u64 = 600;
 
-/// Roles of people who are not back yet.
+/// The granted roles of users who have not rejoined yet.
 #[derive(Default)]
 pub struct Granted {
-    /// By account; each holds for the affiliation that it stands with.
+    /// By account. A role is restored only if the affiliation is still the same.
     absent: BTreeMap<String, (Role, Affiliation)>,
     since: Timestamp,
 }
 
 impl Room {
-    /// As they are stored, among who is inside: with an account for an address, and without a nick.
+    /// The granted roles as entries of the stored occupant list. These have a bare JID and no nickname.
     pub(super) fn granted(&self) -> Vec<RoomOccupant> {
         let inside = self.occupants.notable();
         let inside = inside.map(|one| (one.account.as_str(), (one.role, one.affiliation)));
@@ -42,7 +42,7 @@ impl Room {
         granted.into_iter().map(stored).collect()
     }
 
-    /// Takes them from what was stored, but for those who are inside.
+    /// Loads the stored roles of users who are not in the room.
     pub(super) fn await_granted(&mut self, stored: &[RoomOccupant], now: Timestamp) {
         let read = |one: &RoomOccupant| {
             let affiliation = self.affiliations.of(&BareJid::parse(&one.jid).ok()?);
@@ -56,7 +56,7 @@ impl Room {
         self.granted = Granted { absent, since: now };
     }
 
-    /// The role that waits for who enters.
+    /// Takes the role that was kept for a joining user.
     pub(super) fn take_granted(&mut self, account: &BareJid) -> Option<Role> {
         let (role, affiliation) = self.granted.absent.remove(account.as_str())?;
         (affiliation == self.affiliations.of(account)).then_some(role)
@@ -64,7 +64,7 @@ impl Room {
 }
 
 impl Granted {
-    /// Who is not back by now has left.
+    /// Drops the kept roles once the time to rejoin has passed.
     pub(super) fn forget_if_over(&mut self, now: Timestamp) {
         if self.since <= now.minus_seconds(WAIT_SECONDS) {
             self.absent.clear();

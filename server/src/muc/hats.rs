@@ -22,12 +22,12 @@ use super::change::{Change, Lasting};
 use super::config::RoomConfig;
 use super::room::{Ask, Effect, Effects, Room};
 
-/// Hats of one room.
+/// Maximum number of hats per room.
 const HATS_MAX: usize = 64;
-/// Of a title or an address.
+/// Maximum length of a title or URI.
 const TEXT_BYTES_MAX: usize = 256;
 const HUE_BYTES_MAX: usize = 32;
-/// Hats of one account: they come with each of its presences.
+/// Maximum number of hats per account. Each of its presences includes them.
 const WORN_MAX: usize = 8;
 
 const CREATE: &str = "urn:xmpp:hats:commands:create";
@@ -37,7 +37,7 @@ const ASSIGN: &str = "urn:xmpp:hats:commands:assign";
 const UNASSIGN: &str = "urn:xmpp:hats:commands:unassign";
 const LIST_ASSIGNED: &str = "urn:xmpp:hats:commands:list-assigned";
 
-/// Each command, and what people read.
+/// The node and the display name of each command.
 const COMMANDS: [(&str, &str); 6] = [
     (CREATE, "Create or change a hat"),
     (DESTROY, "Delete a hat"),
@@ -55,19 +55,19 @@ const HUE: &str = "hats#hue";
 /// A hat of a room.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hat {
-    /// By which it is known.
+    /// The hat's identifier.
     pub uri: String,
-    /// What people read.
+    /// The display name.
     pub title: String,
-    /// The angle of its colour, in degrees.
+    /// The hue of its colour, in degrees.
     pub hue: Option<String>,
 }
 
-/// Other hats, or other people who wear them.
+/// A change to a room's hats or their assignments.
 pub struct Fitting {
     config: RoomConfig,
     affiliations: Vec<RoomAffiliation>,
-    /// Who has asked for it.
+    /// The request that caused the change.
     pub by: Ask,
     answer: Element,
 }
@@ -118,12 +118,12 @@ impl Hat {
 }
 
 impl Entry {
-    /// What it wears, by URI.
+    /// The URIs of the assigned hats.
     fn worn(&self) -> impl Iterator<Item = &str> {
         self.hats.split_whitespace()
     }
 
-    /// The same with this hat, or without it.
+    /// A copy of the entry with this hat added or removed.
     fn fitted(&self, uri: &str, wears: bool) -> Entry {
         let others = self.worn().filter(|worn| *worn != uri);
         let hats: Vec<&str> = others.chain(wears.then_some(uri)).collect();
@@ -134,7 +134,7 @@ impl Entry {
     }
 }
 
-/// Rows of these columns.
+/// A result form with these columns and rows.
 fn table(title: &str, columns: &[&str], rows: Vec<Vec<Field>>) -> Form {
     let column = |var: &&str| match *var {
         JID => Field::new(JID, FieldKind::JidSingle),
@@ -150,7 +150,7 @@ fn table(title: &str, columns: &[&str], rows: Vec<Vec<Field>>) -> Form {
 impl Room {
     fn may_use(&self, ask: &Ask, command: &str) -> bool {
         match command {
-            // Who enters sees them anyway.
+            // Anyone who joins sees the hats anyway.
             LIST => self.admits(ask, None).is_ok(),
             _ => self.affiliations.of(&ask.from.bare) >= Affiliation::Admin,
         }
@@ -167,7 +167,7 @@ impl Room {
         })
     }
 
-    /// XEP-0050 §2.2: what the list or one command is; `None` for other nodes.
+    /// XEP-0050 §2.2: describes the command list or one command. Returns `None` for other nodes.
     pub(super) fn command_info(&self, ask: &Ask, node: &str) -> Option<Info> {
         let identity = if node == ns::COMMANDS {
             Identity::new("automation", "command-list")
@@ -186,7 +186,7 @@ impl Room {
         })
     }
 
-    /// A command. Nothing is remembered between its form and what is submitted: who knows the fields needs no form (§3.3).
+    /// Executes a command. No state is kept between its steps, so a client can submit the form without requesting it (§3.3).
     pub(super) fn command(
         &self,
         ask: &Ask,
@@ -287,7 +287,7 @@ impl Room {
         self.config.hats.iter().find(|hat| hat.uri == uri)
     }
 
-    /// What a command with this form makes of the room.
+    /// Computes the configuration and the changed affiliation entries that result from a command.
     fn refit(
         &self,
         command: &str,
@@ -331,7 +331,7 @@ impl Room {
         Ok((config, vec![entry.stored(account.as_str())]))
     }
 
-    /// Takes what is stored, and shows everybody whose hats have changed. The configuration until now.
+    /// Applies a stored change, and broadcasts the presence of occupants whose hats changed. Returns the old configuration.
     pub(super) fn fit(&mut self, fitting: Fitting, out: &mut Effects) -> RoomConfig {
         let before = std::mem::replace(&mut self.config, fitting.config);
         for new in &fitting.affiliations {
@@ -362,7 +362,7 @@ impl Room {
         before
     }
 
-    /// §3.1: a presence with what its account wears. What its client says of that is taken out.
+    /// §3.1: adds the account's hats to a presence, replacing any that the client included.
     pub(super) fn with_hats(&self, said: &Stanza, account: &BareJid) -> Stanza {
         let is_hats = |child: &Child<'_>| child.is("hats", ns::HATS);
         let bare = said.rewrite().strip(&is_hats);
@@ -377,7 +377,7 @@ impl Room {
         bare.append(&Fragment::new(&hats)).build()
     }
 
-    /// §2: by it clients know whether their list is still right.
+    /// §2: the hash with which clients validate their cached list of hats.
     pub(super) fn hats_hash(&self) -> Option<String> {
         if self.config.hats.is_empty() {
             return None;

@@ -12,12 +12,12 @@ use eider_xmpp::stanza::Stanza;
 
 use super::slow_mode::Waits;
 
-/// Bytes of all that is remembered.
+/// Maximum total size of a room's history.
 const BYTES_MAX: usize = 1 << 20;
 
 struct Said {
     at: Timestamp,
-    /// With its delay.
+    /// Includes the `<delay/>`.
     stanza: Stanza,
     /// Archive rows from this message up to the next one of the history.
     rows: u64,
@@ -31,11 +31,11 @@ const ROWS_PER_MESSAGE_MAX: u64 = 100;
 pub struct History {
     said: VecDeque<Said>,
     bytes: usize,
-    /// Who has spoken when.
+    /// The state of slow mode.
     pub waits: Waits,
 }
 
-/// With the time at which it was said, unless it says one itself: then it was said elsewhere (§7.9).
+/// Adds a `<delay/>`, unless the message has one because it was imported from a one-to-one chat (§7.9).
 pub fn delayed(stanza: &Stanza, room: &BareJid, at: Timestamp) -> Stanza {
     if stanza.has("delay", ns::DELAY) {
         return stanza.clone();
@@ -83,13 +83,13 @@ impl History {
         }
     }
 
-    /// The message that has this id of the room.
+    /// The message with this stanza-id.
     pub fn find(&self, room: &BareJid, id: &str) -> Option<&Stanza> {
         let mut all = self.said.iter().map(|said| &said.stanza);
         all.find(|said| stanza_id::id_by(said, room.as_str()).as_deref() == Some(id))
     }
 
-    /// Puts something in the place of the message that has this id of the room.
+    /// Replaces the message with this stanza-id.
     pub fn replace(&mut self, room: &BareJid, id: &str, with: impl FnOnce(&Stanza) -> Stanza) {
         let room = room.as_str();
         let is_it = |said: &&mut Said| stanza_id::id_by(&said.stanza, room).as_deref() == Some(id);
@@ -100,7 +100,7 @@ impl History {
         }
     }
 
-    /// Forgets the message that has this id of the room.
+    /// Removes the message with this stanza-id.
     pub fn remove(&mut self, room: &BareJid, id: &str) {
         let is_it =
             |said: &Said| stanza_id::id_by(&said.stanza, room.as_str()).as_deref() == Some(id);
@@ -116,7 +116,7 @@ impl History {
         }
     }
 
-    /// The newest that fit all of what is wanted, oldest first.
+    /// The newest messages within all of the requested limits, oldest first.
     pub fn wanted(&self, wanted: &HistoryWanted, now: Timestamp) -> Vec<Stanza> {
         let since = wanted.since.unwrap_or(i64::MIN);
         let recent = wanted
@@ -139,7 +139,7 @@ impl History {
     }
 }
 
-/// §7.2.15: what is said where there never was a subject.
+/// §7.2.15: the empty subject that is sent if none was ever set.
 pub fn no_subject(room: &BareJid) -> Stanza {
     let message = Element::new("message", ns::CLIENT)
         .with_attr("from", room.as_str())

@@ -18,7 +18,7 @@ use super::refuse;
 use super::room::{Ask, Effect, Effects, Notification, Room};
 
 impl Room {
-    /// A message of the room itself for somebody.
+    /// Builds a message from the room itself to a user.
     pub(super) fn notification(
         &self,
         to: Jid,
@@ -40,7 +40,7 @@ impl Room {
         }
     }
 
-    /// What is sent to the room itself and not to all: invitations, answers to them, and forms.
+    /// Handles a message to the room that is not a groupchat message: an invitation, a decline or a form.
     pub(super) fn request(&mut self, ask: &Ask, out: &mut Effects) -> Result<(), StanzaError> {
         if let Some(form) = ask.stanza.child("x", ns::DATA_FORMS) {
             let form = Form::parse(&form).map_err(|_| refuse(StanzaCondition::BadRequest))?;
@@ -67,7 +67,7 @@ impl Room {
         }
     }
 
-    /// §9.5: who is invited into a members-only room becomes a member, into an open one not.
+    /// Forwards invitations. §9.5: in a members-only room, the invitees also become members.
     fn invite(
         &self,
         ask: &Ask,
@@ -124,8 +124,8 @@ impl Room {
         Ok(())
     }
 
-    /// Who invites, as the invited may know it: who hides behind a nick here does so in invitations too, and who is not inside
-    /// behind the room.
+    /// The inviter's address as the invitee sees it. A room that hides real JIDs shows the occupant JID, or its own address if
+    /// the inviter is not an occupant.
     fn inviter<'a>(&'a self, by: &'a Ask) -> &'a str {
         match self.occupants.of(by.from.key) {
             _ if self.config.shows_jids => by.from.bare.as_str(),
@@ -134,8 +134,8 @@ impl Room {
         }
     }
 
-    /// The room carries words only to people that it knows: else it would carry anybody's to everybody. Who they are it does
-    /// not tell: there is no answer, whether somebody gets them or not.
+    /// Forwards a decline, but only to an occupant or member, so that the room is not an open relay. The sender gets no reply
+    /// either way, because that would reveal who they are.
     fn decline(
         &self,
         ask: &Ask,
@@ -176,8 +176,8 @@ impl Room {
             || inside.any(|(_, occupant)| occupant.account == *account)
     }
 
-    /// What an account that is not inside has to know of its new affiliation: an invitation where it may enter now (§9.5), else
-    /// that it has changed (status 101).
+    /// The notification of a new affiliation for an absent user: an invitation if the user may now join (§9.5), and otherwise
+    /// status 101.
     pub(super) fn tell_absent(
         &self,
         account: &BareJid,

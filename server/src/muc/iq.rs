@@ -16,21 +16,21 @@ use super::nick;
 use super::refuse;
 use super::room::{Ask, Effect, Effects, Room};
 
-/// Requests under way between occupants.
+/// Maximum number of unanswered requests between occupants.
 const PASSED_MAX: usize = 1_000;
 
-/// What is answered in the place of a client (RFC 6121 §8.5.3.2.1).
+/// The error that the room returns on a client's behalf (RFC 6121 §8.5.3.2.1).
 fn unanswered() -> StanzaError {
     refuse(StanzaCondition::ServiceUnavailable)
 }
 
-/// A request that the room has passed on, and whom its answer is for.
+/// A request that the room has forwarded to an occupant.
 struct Request {
-    /// The id it was passed on by.
+    /// The id of the forwarded stanza.
     id: u64,
-    /// The session that has it.
+    /// The key of the session that received it.
     asked: u64,
-    /// The request as it was made.
+    /// The original request.
     by: Ask,
 }
 
@@ -92,7 +92,7 @@ impl Room {
         }
     }
 
-    /// §6.5: who is inside is nobody's business who is not.
+    /// §6.5: lists the occupants, but only to an occupant.
     fn inside(&self, ask: &Ask) -> impl Iterator<Item = Item> {
         let is_inside = self.occupants.key_of(ask.from.key).is_some();
         let all = self.occupants.iter().map(|(_, occupant)| occupant);
@@ -120,7 +120,7 @@ impl Room {
         Ok(())
     }
 
-    /// §17.4: to an occupant's client, or to its account, by which avatars and keys are found. Neither side learns a real JID.
+    /// §17.4: forwards a request to an occupant's client, or to its account for avatars and keys. Neither side learns a real JID.
     fn pass_on(
         &mut self,
         ask: &Ask,
@@ -138,7 +138,7 @@ impl Room {
         };
         let target = nick::key(nick).and_then(|key| self.occupants.get(&key));
         let target = target.ok_or_else(|| refuse(StanzaCondition::ItemNotFound))?;
-        // XEP-0410 §3.3: the room knows who is inside.
+        // XEP-0410 §3.3: the room answers a self-ping itself.
         if query.is("ping", ns::PING) && target.account == ask.from.bare {
             out.result(ask, None);
             return Ok(());
@@ -172,7 +172,7 @@ impl Room {
         Ok(())
     }
 
-    /// Clients that are not inside any more answer nothing: the room does.
+    /// Fails the requests that were forwarded to clients that have since left.
     pub(super) fn answer_for_gone(&mut self, out: &mut Effects) {
         let occupants = &self.occupants;
         self.passed.requests.retain(|request| {
@@ -184,7 +184,7 @@ impl Room {
         });
     }
 
-    /// The answer of an occupant's client, for who has asked.
+    /// Forwards a client's response to the requester.
     fn pass_back(&mut self, ask: &Ask, out: &mut Effects) {
         let id = ask.stanza.id().and_then(|id| id.parse::<u64>().ok());
         let mut requests = self.passed.requests.iter();
@@ -223,7 +223,7 @@ impl Room {
                 }
                 .to_element())
             }
-            // §18.1.1: everything passes.
+            // §18.1.1: the room allows all namespaces.
             Some(ns::MUC_TRAFFIC) => Err(refuse(StanzaCondition::ServiceUnavailable)),
             Some(node) => {
                 let command = self.command_info(ask, node);
@@ -282,7 +282,7 @@ impl Room {
         .to_element()
     }
 
-    /// §16.5.4. The subject is for who is inside (§14.4).
+    /// §16.5.4. The subject is omitted, because only occupants may see it (§14.4).
     fn room_info(&self) -> Form {
         let config = &self.config;
         let field = |var, value: String| Field::new(var, FieldKind::TextSingle).value(value);

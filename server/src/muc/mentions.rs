@@ -11,11 +11,11 @@ use super::nick;
 use super::room::{Notification, Room};
 use crate::account::push::is_unspaced;
 
-/// Accounts that one message mentions, at most: each costs the server a message.
+/// Maximum number of mentioned accounts per message. Each costs a notification.
 const MENTIONED_MAX: usize = 50;
-/// Words of one message, and what stands between them, that are compared with nicks.
+/// Maximum number of words and gaps in a message that are compared with nicknames.
 const PARTS_MAX: usize = 1_000;
-/// The same of one nick.
+/// Maximum number of words and gaps in one nickname.
 const NICK_PARTS_MAX: usize = 24;
 
 /// Splits a text into words and the gaps between them. In scripts without spaces, each character counts as a word.
@@ -35,8 +35,8 @@ fn parts(text: &str) -> impl Iterator<Item = &str> {
 }
 
 impl Room {
-    /// Who belongs to the room, may be away and is mentioned: by a reference (XEP-0372) to its address or to an occupant's, or
-    /// by its reserved nick as a word of the text, as people do whose clients know no references.
+    /// The members that a message mentions: by a reference (XEP-0372) to their real or occupant JID, or, for clients without
+    /// references, by their reserved nickname in the text.
     pub(super) fn mentioned(&self, message: &Stanza) -> BTreeSet<&str> {
         let mut found = BTreeSet::new();
         for jid in references::mentioned(message).take(MENTIONED_MAX) {
@@ -50,7 +50,7 @@ impl Room {
         found
     }
 
-    /// Whether anybody is not inside by the nick that it has reserved: else no text has to be looked at.
+    /// Whether any reserved nickname is not in use by its holder. Otherwise the text need not be searched.
     fn lacks_a_nick(&self) -> bool {
         let mut nicks = self.affiliations.nicks_from("");
         nicks.any(|(key, account)| {
@@ -67,7 +67,7 @@ impl Room {
         self.affiliations.member(account)
     }
 
-    /// Adds whose reserved nick stands in a text, alone or in several words.
+    /// Adds the members whose reserved nickname, of one or more words, occurs in the text.
     fn named<'a>(&'a self, text: &str, found: &mut BTreeSet<&'a str>) {
         let keys = parts(text).take(PARTS_MAX);
         let keys: Vec<String> = keys.map(nick::fold).collect();
@@ -94,7 +94,7 @@ impl Room {
     }
 }
 
-/// Sends a message on to who is mentioned in it and was away, where the room's owner wants that.
+/// Forwards a message to the absent members that it mentions, if the room is configured to.
 pub struct Notices;
 
 impl WhoWasAway for Notices {

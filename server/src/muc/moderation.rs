@@ -19,23 +19,22 @@ use super::task::{Committing, Known, Task};
 use crate::account::writer::Stored;
 use crate::errors::storage_error;
 
-/// Corrections of a message are looked for among so many that its sender has said after it, and so many bytes of them.
+/// Number and total size of a sender's later messages that are searched for corrections.
 pub(super) const CORRECTED_WITHIN: u32 = 1_000;
 const CORRECTED_WITHIN_BYTES: u64 = 1 << 20;
 
-/// A message that takes another one back.
+/// A request to retract a message.
 pub struct Retraction {
-    /// Who wants that.
     ask: Ask,
-    /// The other one, by the id that the room gave it.
+    /// The stanza-id of the message to retract.
     id: String,
-    /// What everybody is told.
+    /// The announcement for the occupants.
     said: Stanza,
-    /// What the other one becomes.
+    /// The elements of the tombstone.
     retracted: Vec<Fragment>,
-    /// Whether a moderator does it, and not who has said it.
+    /// Whether a moderator retracts the message, rather than its sender.
     is_moderated: bool,
-    /// Whether it goes into the archive.
+    /// Whether the announcement is archived.
     is_kept: bool,
 }
 
@@ -43,7 +42,7 @@ fn refuse(condition: StanzaCondition, text: &str) -> StanzaError {
     StanzaError::new(condition).text(text)
 }
 
-/// XEP-0424 §4: of a message only who has said it, and when, is left; and its origin-id, by which its client may send it again.
+/// XEP-0424 §4: reduces a message to its sender, time and ids. The origin-id stays so that a resend is recognised.
 pub(super) fn tombstone(said: &Stanza, room: &str, retracted: &[Fragment]) -> Stanza {
     let goes = |child: &Child<'_>| {
         let is_left = child.is("occupant-id", ns::OCCUPANT_ID)
@@ -58,14 +57,14 @@ pub(super) fn tombstone(said: &Stanza, room: &str, retracted: &[Fragment]) -> St
     left.build()
 }
 
-/// Messages that are taken back.
+/// The tombstones that a retraction writes to the archive and the history.
 #[derive(Default)]
 pub struct Burial {
-    /// What the archive keeps of them.
+    /// The replacements for the archive rows.
     pub tombstones: Vec<Tombstone>,
-    /// Their ids, as the room gave them.
+    /// The stanza-ids of the retracted messages.
     ids: Vec<String>,
-    /// What they become.
+    /// The elements of each tombstone.
     retracted: Vec<Fragment>,
 }
 
@@ -88,7 +87,7 @@ impl Room {
         }
     }
 
-    /// What is taken back in the archive goes from what is shown to who enters too.
+    /// Replaces the retracted messages in the history too.
     pub(super) fn bury(&mut self, burial: &Burial) {
         for id in &burial.ids {
             let room = &self.jid;
@@ -97,7 +96,7 @@ impl Room {
         }
     }
 
-    /// What an occupant says, where it takes back a message by that.
+    /// Returns the retraction that an occupant's message contains, if any.
     pub(super) fn retraction(
         &self,
         ask: &Ask,
@@ -122,7 +121,7 @@ impl Room {
         target: &str,
         now: Timestamp,
     ) -> (Stanza, Vec<Fragment>) {
-        // The same each time: whoever has to ask again says nothing new.
+        // The id is deterministic, so that a repeated request produces the same announcement.
         let id = format!("retracts-{target}");
         let retract = Fragment::new(&moderated.retract(target));
         let older = Fragment::new(&moderated.older_retract(target));
@@ -179,8 +178,7 @@ impl Room {
 }
 
 impl Task {
-    /// Takes a message back, with all that its sender has said in its place since. That goes in one commit with the message that
-    /// says so; only then everybody is told.
+    /// Retracts a message and its corrections. The tombstones and the announcement are committed together, before the broadcast.
     pub(super) async fn retract(
         &mut self,
         retraction: Retraction,
@@ -205,7 +203,7 @@ impl Task {
         out
     }
 
-    /// What was to be stored has been, or surely not.
+    /// Updates the room after a commit has succeeded or failed.
     pub(super) fn settle(&mut self, next: &Committing, is_stored: bool) {
         match self.room() {
             Some(room) if is_stored => room.bury(&next.burial),
@@ -214,7 +212,7 @@ impl Task {
         }
     }
 
-    /// What is to be buried. Where the message is not there any more, nothing is left to be done.
+    /// Checks a retraction and builds its tombstones. There are none if the message no longer exists.
     async fn burial(&self, retraction: &Retraction) -> Result<Burial, StanzaError> {
         let Known::Room(room) = &self.known else {
             return Ok(Burial::default());
@@ -227,7 +225,7 @@ impl Task {
         let Some(position) = found.get(&retraction.id).copied() else {
             return match retraction.is_moderated {
                 true => Err(StanzaError::new(StanzaCondition::ItemNotFound)),
-                // Clients may know what is meant.
+                // Clients may still recognise the id.
                 false => Ok(Burial::default()),
             };
         };
@@ -239,7 +237,7 @@ impl Task {
         let stored = row
             .as_ref()
             .and_then(|row| Stanza::parse_stored(row.bytes.clone()).ok());
-        // Who enters may still be shown what the archive has deleted.
+        // The history may still contain a message that was deleted from the archive.
         let said = stored.or_else(|| room.history.find(&room.jid, &retraction.id).cloned());
         let Some(said) = said else {
             return Ok(Burial::default());
@@ -255,12 +253,11 @@ impl Task {
             let text = "this is another user's message; only moderators can retract it";
             return Err(refuse(StanzaCondition::Forbidden, text));
         }
-        // Nobody takes back that something was taken back.
         if said.has("retract", ns::RETRACTION) {
             let text = "a retraction cannot be retracted";
             return Err(refuse(StanzaCondition::NotAllowed, text));
         }
-        // Who has said it cannot take a moderator's words away.
+        // The tombstone stays, so that the sender cannot overwrite a moderator's reason.
         if said.has("retracted", ns::RETRACTION) {
             return Ok(Burial::default());
         }
@@ -271,7 +268,7 @@ impl Task {
         Ok(room.burial(&gone, &retraction.retracted))
     }
 
-    /// XEP-0308: adds what the same person has said later in the place of the message that is there.
+    /// XEP-0308: adds the sender's later corrections of a message to `gone`.
     async fn add_corrections(
         &self,
         room: &Room,
@@ -322,7 +319,7 @@ impl Task {
     }
 }
 
-/// Answers a moderator once everybody has been told, or surely nobody.
+/// Answers a moderator once the retraction has been broadcast or has failed.
 async fn answer_moderator(
     ask: Ask,
     told: oneshot::Receiver<Stored>,

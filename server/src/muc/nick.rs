@@ -3,7 +3,7 @@
 use unicode_normalization::UnicodeNormalization;
 use unicode_security::confusable_detection::skeleton;
 
-/// Looks like a space and is none for Unicode.
+/// The blank Braille pattern looks like a space, but is not Unicode whitespace.
 const BLANK: char = '\u{2800}';
 
 /// Unicode's default ignorable code points. Emoji sequences contain some, and RFC 6122 allows most of them in a nick.

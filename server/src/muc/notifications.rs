@@ -49,14 +49,14 @@ impl Task {
         {
             notifications.push(*next);
         }
-        // A panic has ended the last one.
+        // The previous task has panicked.
         self.notifier.take_if(|sender| sender.is_closed());
         let sender = self.notifier.get_or_insert_with(|| {
             let (sender, posts) = mpsc::unbounded_channel();
             self.shared.tasks.spawn(carry(self.shared.clone(), posts));
             sender
         });
-        // It ends with the room's task. Each sender's session bounds what waits of it.
+        // The receiver lives as long as the room's task. Each session limits how many of its messages are queued.
         let _ = sender.send(Post {
             notifications,
             done,

@@ -19,68 +19,66 @@ use super::read_position::DeliveryState;
 use super::role::{self, Rank};
 use crate::sessions::SessionHandle;
 
-/// A client that is inside.
+/// A client that has joined the room.
 #[derive(Clone)]
 pub struct Client {
     /// Its session.
     pub handle: Arc<SessionHandle>,
-    /// Its last presence, `from` the occupant and without what only the room says. See [`Client::said`].
+    /// Its last presence, from the occupant JID and without the elements that the room adds. See [`Client::said`].
     pub presence: Bytes,
-    /// How far it has been told what happens.
+    /// Whether it is up to date with the room's broadcasts.
     pub delivery_state: DeliveryState,
-    /// Whether its session has come back from another home, or the room has: it has missed nothing.
+    /// Whether it has rejoined after its home or the room's changed. Such a client has missed nothing.
     pub is_back: bool,
 }
 
 impl Client {
-    /// Its last presence. It is seldom asked for, and the bytes alone are a fifth of the stanza.
+    /// Parses its last presence. Only the bytes are kept, because they need a fifth of the memory and this is rarely called.
     pub fn said(&self) -> Stanza {
         Stanza::parse_stored(self.presence.clone()).expect("a stanza reads again")
     }
 }
 
-/// What the room says with a presence.
+/// The details that the room adds to a presence.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Remark<'a> {
     /// Status codes (§16.6).
     pub codes: &'a [u16],
-    /// The nick of who did it.
+    /// The nickname of the occupant who made the change.
     pub actor: Option<&'a str>,
-    /// Why.
     pub reason: Option<&'a str>,
-    /// The nick from now on.
+    /// The new nickname.
     pub nick: Option<&'a str>,
-    /// The room is no more.
+    /// Set if the room has been destroyed.
     pub destroy: Option<&'a Destroy>,
-    /// Not inside any more.
+    /// Whether the occupant has left.
     pub is_gone: bool,
 }
 
-/// A presence for the others.
+/// The two forms of a broadcast stanza.
 #[derive(Debug, Clone)]
 pub struct Forms {
-    /// For who sees real JIDs.
+    /// With the real JID.
     pub open: Stanza,
-    /// For the rest.
+    /// Without the real JID.
     pub closed: Stanza,
 }
 
-/// One nick, and all clients of its account that have entered by it (§7.2.8).
+/// A nickname in the room, with all clients of one account that have joined under it (§7.2.8).
 #[derive(Clone)]
 pub struct Occupant {
     /// The room's address with the nick.
     pub jid: FullJid,
-    /// Whose it is.
+    /// The real bare JID.
     pub account: BareJid,
-    /// Its affiliation, as the room's list has it.
+    /// A copy of its affiliation in the room's list.
     pub affiliation: Affiliation,
-    /// Its role now.
     pub role: Role,
-    /// XEP-0421.
+    /// The occupant id (XEP-0421).
     pub id: Fragment,
-    /// The newest last: its presence is shown.
+    /// Oldest first. The presence of the last one is shown.
     pub clients: SmallVec<[Client; 1]>,
-    /// How most of the others see it, once somebody has been shown it. See [`Occupant::shown`].
+    /// The cached presence in the form that most occupants get. See [`Occupant::shown`].
     pub usual: OnceLock<Stanza>,
     /// Whether most of the others see its real JID.
     pub is_known: bool,
@@ -91,7 +89,7 @@ pub struct Occupant {
 }
 
 impl Occupant {
-    /// Its place in the order of the room.
+    /// Its affiliation and role.
     pub fn rank(&self) -> Rank {
         Rank {
             affiliation: self.affiliation,
@@ -110,7 +108,7 @@ impl Occupant {
         self.clients.last().expect("an occupant has a client")
     }
 
-    /// `said` with what the room adds; `jid`: the real one.
+    /// Adds the room's elements to a presence. `jid` is the real JID, if it is to be shown.
     fn with(&self, said: &Stanza, jid: Option<&str>, codes: &[u16], remark: &Remark<'_>) -> Stanza {
         let role = if remark.is_gone {
             Role::None
@@ -137,7 +135,7 @@ impl Occupant {
         }
     }
 
-    /// The same as a client of its own gets it (status 110).
+    /// A presence as the occupant's own clients get it (status 110).
     pub fn own(&self, said: &Stanza, real: &Jid, remark: &Remark<'_>) -> Stanza {
         let mut codes: SmallVec<[u16; 8]> = SmallVec::new();
         codes.push(110);
@@ -145,17 +143,16 @@ impl Occupant {
         self.with(said, Some(real.as_str()), &codes, remark)
     }
 
-    /// The nick.
     pub fn nick(&self) -> &str {
         self.jid.resource()
     }
 
-    /// It is seen in another way from now on.
+    /// Drops the cached presence.
     pub fn renew(&mut self) {
         self.usual.take();
     }
 
-    /// How it is seen by who sees real JIDs, or by the others.
+    /// Its current presence, with or without the real JID.
     pub fn shown(&self, sees_jids: bool) -> Stanza {
         match sees_jids == self.is_known {
             true => self.usual.get_or_init(|| self.seen(sees_jids)).clone(),
@@ -163,7 +160,7 @@ impl Occupant {
         }
     }
 
-    /// The same for both.
+    /// Its current presence in both forms.
     pub fn both(&self) -> Forms {
         Forms {
             open: self.shown(true),
@@ -177,7 +174,7 @@ impl Occupant {
         self.with(&newest.said(), jid, &[], &Remark::default())
     }
 
-    /// An unavailable presence that no client has sent.
+    /// An unavailable presence that the room generates for it.
     pub fn farewell(&self) -> Stanza {
         let presence = Stanza::empty(Kind::Presence);
         let gone = presence.rewrite().type_attr("unavailable");
@@ -191,20 +188,20 @@ fn hides_most(config: &RoomConfig) -> bool {
     !config.broadcast.has(usual)
 }
 
-/// What has become of an occupant of whom a client has left.
+/// The result of a client leaving.
 pub enum Left {
-    /// It was the last.
+    /// It was the last client, so the occupant has left too.
     Occupant(Box<Occupant>, Client),
-    /// Others are still inside, by the nick of this key.
+    /// Other clients remain under the nickname with this key.
     Client(String),
 }
 
-/// Everybody inside.
+/// All occupants of a room.
 #[derive(Default)]
 pub struct Occupants {
-    /// By what nicks are compared by.
+    /// Indexed by `nick::key`.
     by_nick: BTreeMap<String, Box<Occupant>>,
-    /// The keys of their sessions.
+    /// Maps each session's key to the key of its nickname.
     by_session: HashMap<u64, String, RandomState>,
     /// The keys of those that are [notable](Occupant::is_notable). With this index, a join need not visit every occupant.
     notable: BTreeSet<String>,
@@ -230,22 +227,21 @@ impl Occupants {
         first.is_some_and(|first| self.is_mixed || first.account.domain() != domain)
     }
 
-    /// How many nicks.
+    /// The number of occupants.
     pub fn len(&self) -> usize {
         self.by_nick.len()
     }
 
-    /// How many clients.
+    /// The number of clients.
     pub fn clients_len(&self) -> usize {
         self.by_session.len()
     }
 
-    /// Whether nobody is inside.
     pub fn is_empty(&self) -> bool {
         self.by_nick.is_empty()
     }
 
-    /// Everybody, in the order of nicks.
+    /// All occupants, ordered by the keys of their nicknames.
     pub fn iter(&self) -> impl Iterator<Item = (&String, &Occupant)> {
         self.by_nick.iter().map(|(key, one)| (key, &**one))
     }
@@ -269,7 +265,7 @@ impl Occupants {
         self.notable = notable.map(|(key, _)| key.clone()).collect();
     }
 
-    /// Every client.
+    /// All clients, each with its occupant.
     pub fn clients(&self) -> impl Iterator<Item = (&Occupant, &Client)> {
         let all = self.by_nick.values();
         all.flat_map(|occupant| {
@@ -280,27 +276,26 @@ impl Occupants {
         })
     }
 
-    /// Who has this nick.
+    /// The occupant whose nickname has this key.
     pub fn get(&self, key: &str) -> Option<&Occupant> {
         self.by_nick.get(key).map(|one| &**one)
     }
 
-    /// The same, to be changed.
     pub fn get_mut(&mut self, key: &str) -> Option<&mut Occupant> {
         self.by_nick.get_mut(key).map(|one| &mut **one)
     }
 
-    /// By which nick a session is inside.
+    /// The key of the nickname under which a session has joined.
     pub fn key_of(&self, session: u64) -> Option<&String> {
         self.by_session.get(&session)
     }
 
-    /// The occupant that a session is.
+    /// The occupant to which a session belongs.
     pub fn of(&self, session: u64) -> Option<&Occupant> {
         self.get(self.key_of(session)?)
     }
 
-    /// A client enters: by a nick of its account that is there already, else as `new` says. Whether it is a new occupant.
+    /// Adds a client to the occupant with this key, or creates the occupant with `new`. Returns true if it was created.
     pub fn enter(
         &mut self,
         key: &str,
@@ -311,7 +306,7 @@ impl Occupants {
         self.by_session.insert(client.handle.key, key.to_owned());
         if let Some(occupant) = self.by_nick.get_mut(key) {
             let same = |other: &Client| other.handle.key == client.handle.key;
-            // Its client has come anew, where it could not take its session up.
+            // A client that could not resume its lost session replaces it.
             let is_over = |other: &Client| {
                 other.handle.full == client.handle.full
                     && other.handle.mailbox.lost_since().is_some()
@@ -340,7 +335,7 @@ impl Occupants {
         true
     }
 
-    /// A session takes the place of the client of its full JID by this nick; how that was told things.
+    /// Replaces the session of the occupant's client with the same full JID. Returns that client's delivery state.
     pub fn replace(&mut self, key: &str, session: &Arc<SessionHandle>) -> Option<DeliveryState> {
         let mut clients = self.by_nick.get_mut(key)?.clients.iter_mut();
         let client = clients.find(|client| client.handle.full == session.full)?;
@@ -350,7 +345,7 @@ impl Occupants {
         Some(client.delivery_state)
     }
 
-    /// A client leaves.
+    /// Removes a client, and the occupant if it has no other.
     pub fn leave(&mut self, session: u64) -> Option<Left> {
         let key = self.by_session.remove(&session)?;
         let occupant = self.by_nick.get_mut(&key)?;
@@ -367,12 +362,12 @@ impl Occupants {
         Some(Left::Client(key))
     }
 
-    /// Nobody has to be shown the others at the moment: what that takes is a third of an occupant.
+    /// Drops all cached presences, which take a third of an occupant's memory.
     pub fn rest(&mut self) {
         self.by_nick.values_mut().for_each(|one| one.renew());
     }
 
-    /// An occupant leaves with all its clients.
+    /// Removes an occupant with all its clients.
     pub fn remove(&mut self, key: &str) -> Option<Occupant> {
         let occupant = self.by_nick.remove(key)?;
         self.notable.remove(key);
@@ -383,7 +378,7 @@ impl Occupants {
         Some(*occupant)
     }
 
-    /// Everybody leaves.
+    /// Removes and returns all occupants.
     pub fn take(&mut self) -> impl Iterator<Item = Occupant> {
         self.version += 1;
         self.by_session.clear();

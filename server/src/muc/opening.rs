@@ -29,9 +29,9 @@ use crate::gateways::permissions::may_create_rooms;
 use crate::sessions::SessionHandle;
 use crate::sessions::remote_sessions::absent;
 
-/// Accounts of occupants that are read at once.
+/// Number of occupants' accounts that are loaded concurrently.
 const READ_AT_ONCE: usize = 16;
-/// Bytes of old messages read for who enters.
+/// Maximum bytes that are read to fill the history.
 const HISTORY_BYTES: u64 = 1 << 20;
 /// Further rows read at once if the newest do not fill the history.
 const HISTORY_PAGE_ROWS: u32 = 200;
@@ -70,8 +70,8 @@ async fn read_history(storage: &dyn Storage, room: &mut Room) -> Result<(), eide
 }
 
 impl Task {
-    /// Loads the room with who was inside; what people have to know then. `leaver`: a session whose end the room is about to
-    /// hear.
+    /// Loads the room and readmits its occupants. Returns the resulting announcements. `leaver` is a session whose departure is
+    /// the next event.
     pub(super) async fn load(
         &mut self,
         leaver: Option<u64>,
@@ -79,7 +79,7 @@ impl Task {
         let (service, name) = (self.jid.domain(), self.jid.localpart().unwrap_or_default());
         let storage = self.shared.storage.clone();
         if let Known::Unread(Some(inside)) = &self.known {
-            // They are known already. And a change whose outcome was unknown is done or not once this is written.
+            // The occupants are in memory. Once this write succeeds, an earlier one with an unknown outcome is settled too.
             storage.room_occupants_set(inside.room, &[]).await?;
         }
         let found = storage.room_find(service, name, clock::timestamp()).await?;
@@ -97,7 +97,7 @@ impl Task {
         occupants.extend(unstored);
         if !occupants.is_empty() {
             occupants.append(&mut self.survivors());
-            // Whatever becomes of this write, they are not forgotten.
+            // Keep the occupants in memory in case this write fails.
             let (room, noted) = (record.id, self.outliving(&occupants));
             self.known = Known::Unread(Some(Inside { room, occupants }));
             storage.room_occupants_set(room, &noted).await?;
@@ -127,7 +127,7 @@ impl Task {
         Ok(news)
     }
 
-    /// Who of those that were inside stays stored: in a cluster all, for this home may die too.
+    /// The occupants that remain stored after loading. In a cluster all do, because this home may fail too.
     fn outliving(&self, inside: &[RoomOccupant]) -> Vec<RoomOccupant> {
         let mut all = if self.shared.sessions.peers.is_member() {
             inside.to_vec()
@@ -139,14 +139,14 @@ impl Task {
                 .parse()
                 .is_ok_and(|jid| self.shared.remote_domains.has(&jid))
         };
-        // As `note_visitors` has them.
+        // Federated users are stored without presence, as in `note_visitors`.
         all.iter_mut()
             .filter(is_visitor)
             .for_each(|who| who.presence.clear());
         all
     }
 
-    /// Takes who was inside when the room was given up.
+    /// Takes the occupants that were kept when the room's state was discarded.
     fn survivors(&mut self) -> Vec<RoomOccupant> {
         let inside = match &mut self.known {
             Known::Unread(inside) => inside.take(),
@@ -155,7 +155,7 @@ impl Task {
         inside.map(|inside| inside.occupants).unwrap_or_default()
     }
 
-    /// There is no room: who was inside until now learns it.
+    /// Records that the room does not exist, and notifies its former occupants.
     fn nothing(&mut self, gone: Option<RoomGone>) -> Effects {
         let mut news = Effects::default();
         for was in self.survivors() {
@@ -167,8 +167,7 @@ impl Task {
         news
     }
 
-    /// A client that was inside still is, where its session lives on and has not taken back its presence, and the room would let
-    /// it in. The others learn who is not any more.
+    /// Readmits each stored client whose session still exists, has not left, and may still join. Announces the others as gone.
     fn readmit(&self, room: &mut Room, inside: &[RoomOccupant], leaver: Option<u64>) -> Effects {
         let (mut news, mut missing) = (Effects::default(), BTreeMap::new());
         let mut back = Vec::new();
@@ -224,11 +223,11 @@ impl Task {
         news
     }
 
-    /// The session of a client that was inside, where it still believes to be. One that ends has taken back its presence before
-    /// the room hears of it.
+    /// The session of a stored occupant, if it still considers itself in the room. A closing session (`leaver`) withdraws its
+    /// directed presence before the room is notified.
     fn session(&self, was: &RoomOccupant, leaver: Option<u64>) -> Option<Arc<SessionHandle>> {
         let full = FullJid::parse(&was.jid).ok()?;
-        // Whoever is of another server has no session to come back to: the room goes on for it.
+        // A federated user has no local session, so it is assumed to be still there.
         if self.shared.remote_domains.has(&full.to_jid()) {
             return Some(self.shared.remote_domains.visitor(&full.to_jid()));
         }
@@ -238,7 +237,7 @@ impl Task {
             .get(&full.to_jid())
             .filter(|one| one.mailbox.home().is_some());
         let local = sessions.find(&full).filter(|handle| {
-            // One that has a seat says by itself how far it has heard, where the room comes from another home.
+            // If the room comes from another home, a session with a seat reports its own position.
             let is_told = self.given_up.is_empty() && handle.is_seated(room);
             (handle.has_directed(room) || leaver == Some(handle.key)) && !is_told
         });
@@ -253,7 +252,7 @@ impl Task {
         news.send(handle, not_inside(address.as_ref()));
     }
 
-    /// What is answered where there is no room: who wants to enter makes one (§7.2.11).
+    /// Handles an event for a room that does not exist. A join creates the room (§7.2.11).
     pub(super) async fn without_room(&mut self, event: Event) -> Effects {
         let mut out = Effects::default();
         let (ask, own) = match event {

@@ -19,12 +19,12 @@ fn refuse(text: impl Into<String>) -> StanzaError {
     StanzaError::new(StanzaCondition::NotAcceptable).text(text)
 }
 
-/// A field's name without what all of them begin with.
+/// A field's name without its prefix, such as `muc#roomconfig_`.
 fn short(var: &str) -> &str {
     var.rsplit(['_', '#']).next().unwrap_or(var)
 }
 
-/// The configuration and the affiliations that a change leads to; `archives`: whether the host has any.
+/// Computes the configuration and the affiliations after a change. `archives` is whether the host allows archives.
 fn result(
     config: &RoomConfig,
     known: &Affiliations,
@@ -32,7 +32,7 @@ fn result(
     archives: bool,
 ) -> Result<(RoomConfig, Vec<RoomAffiliation>), StanzaError> {
     let mut fields = config.form("", &[], &[]).fields;
-    // Who belongs to the room is said apart.
+    // Owners and admins are set through `change.affiliations`.
     fields.retain(|field| field.kind != Some(FieldKind::JidMulti));
     let vars: Vec<&str> = fields
         .iter()
@@ -82,10 +82,10 @@ fn result(
     Ok((config, affiliations))
 }
 
-/// The same for a room as it is stored.
+/// Computes the settings and the affiliations of a stored room after a change.
 ///
 /// # Errors
-/// What is wrong with the change.
+/// The reason why the change is invalid.
 pub fn change_stored(
     settings: &RoomSettings,
     known: &[RoomAffiliation],
@@ -103,7 +103,7 @@ pub fn change_stored(
 }
 
 impl Room {
-    /// An administrator of the server changes the room. Nobody hears of one that cannot be: it was looked at before.
+    /// Applies an operator's change. An invalid one is ignored, because the command has already validated it.
     pub(super) fn ordered(&self, change: &RoomChange, out: &mut Effects) {
         let archives = self.bounds.archives;
         let result = result(&self.config, &self.affiliations, change, archives);

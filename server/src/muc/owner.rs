@@ -16,7 +16,7 @@ use super::slow_mode;
 use crate::account::changes::ROOM_HELD_MICROS;
 
 impl Room {
-    /// `muc#owner` of either type.
+    /// Handles a `muc#owner` get or set.
     pub(super) fn own(
         &mut self,
         ask: &Ask,
@@ -47,7 +47,7 @@ impl Room {
                 self.destroy(Some(ask), Some(gone), destroy, out);
                 Ok(())
             }
-            // §10.1.3: there is no room yet.
+            // §10.1.3: cancelling the initial configuration destroys the room.
             Request::Cancel if !self.config.is_open => {
                 self.destroy(Some(ask), None, Destroy::default(), out);
                 Ok(())
@@ -86,14 +86,14 @@ impl Room {
         data_validate::integer(&owner::form(&form), slow_mode::FIELD, 0)
     }
 
-    /// §10.1.2, §10.2: an empty form takes the room as it is.
+    /// §10.1.2, §10.2: applies a configuration form. An empty form accepts the current settings.
     fn configure(&self, ask: &Ask, form: &Form, out: &mut Effects) -> Result<(), StanzaError> {
         let mut submitted = self.config.submit(form)?;
-        // No room begins to archive what its host does not want to be archived.
+        // The archive cannot be enabled if the host forbids archives.
         submitted.config.archived &= self.config.archived || self.bounds.archives;
         let mut affiliations = Vec::new();
         if let Some(owners) = &submitted.owners {
-            // §10.2: an admin, unless the form says who those are.
+            // §10.2: a removed owner becomes an admin, unless the form also lists the admins.
             let below = match submitted.admins {
                 None => Affiliation::Admin,
                 Some(_) => Affiliation::Member,

@@ -21,10 +21,10 @@ use super::room::{Ask, Effect, Effects, Room};
 use super::{change::Change, nick, role};
 use crate::sessions::SessionHandle;
 
-/// A room that nobody has configured for so long takes its default configuration.
+/// A room that is still locked after this time is unlocked with its default configuration.
 const CONFIGURATION_SECONDS: u64 = 10 * 60;
 
-/// What only a room says of its occupants (§17.3, rule 6), and what is for the room alone.
+/// Whether an element must be stripped from a client's stanza: only the room may add it (§17.3, rule 6) or read it.
 pub(super) fn is_the_rooms(child: &Child<'_>) -> bool {
     matches!(
         (child.ns.as_ref(), child.name),
@@ -73,12 +73,12 @@ impl Room {
         }
     }
 
-    /// A presence as others may have it: without an address, and without what only the room says.
+    /// A client's presence without its `to` and without the elements that are reserved for the room.
     fn said(&self, stanza: &Stanza) -> Stanza {
         stanza.rewrite().no_to().strip(&is_the_rooms).build()
     }
 
-    /// §7.2. Who is inside already gets everything again (§17.3, rule 3).
+    /// §7.2: handles a join. A client that has already joined gets the room's state again (§17.3, rule 3).
     fn enter(
         &mut self,
         ask: &Ask,
@@ -95,7 +95,7 @@ impl Room {
             (nick, key) = (own, own_key);
         }
         let before = self.occupants.of(ask.from.key).cloned();
-        // Some clients say with each presence that they enter: who has a nick here keeps it.
+        // Some clients mark every presence as a join, so only a new nickname is checked.
         let is_new_nick = self.occupants.key_of(ask.from.key) != Some(&key);
         if is_new_nick && before.is_some() && !may_change {
             return Err(nick_is_fixed());
@@ -131,7 +131,7 @@ impl Room {
         Ok(())
     }
 
-    /// Puts a client inside, with this role where it is a new occupant.
+    /// Adds a client to the room. `role` applies only if it becomes a new occupant.
     pub(super) fn place(&mut self, ask: &Ask, nick: &str, key: &str, role: Option<Role>) {
         let (account, config) = (ask.from.bare.clone(), &self.config);
         let Ok(jid) = self.jid.with_resource(nick) else {
@@ -141,12 +141,12 @@ impl Room {
         let role = role.unwrap_or_else(|| role::initial(affiliation, config));
         let (id, is_known) = (self.occupant_id(&account), config.shows_jids);
         let said = self.with_hats(&self.said(&ask.stanza), &account);
-        // All clients of a nick speak from its one address.
+        // All clients of an occupant share one occupant JID.
         let there = self.occupants.get(key).map(|there| there.jid.clone());
         let from: FullJid = there.unwrap_or_else(|| jid.clone());
         let client = Client {
             handle: ask.from.clone(),
-            // What was made of another stanza has room for what was left out of that.
+            // Copied, because a rewritten stanza keeps spare capacity for the stripped elements.
             presence: Bytes::copy_from_slice(said.rewrite().from(from).build().as_bytes()),
             delivery_state: DeliveryState::Live,
             is_back: false,
@@ -166,7 +166,7 @@ impl Room {
             });
     }
 
-    /// §7.1: the others, oneself, what was said, the subject.
+    /// §7.1: sends a joining client the others' presence, its own presence, the history and the subject.
     fn show_room(
         &self,
         occupant: &Occupant,
@@ -205,13 +205,13 @@ impl Room {
         let said = self.history.wanted(&join.history, now).into_iter();
         out.0
             .extend(said.map(|stanza| Effect::Show(to.clone(), stanza)));
-        // Whoever has set it: clients wait for it.
+        // Sent even if the client blocks its author, because clients wait for the subject.
         let subject = self.subject.clone();
         let subject = subject.unwrap_or_else(|| no_subject(&self.jid));
         out.0.push(Effect::Answer(to.clone(), subject));
     }
 
-    /// §7.10: the nick that an account is known by alone, where the room wants that.
+    /// §7.10: the account's reserved nickname and its key, if the room enforces reserved nicknames.
     fn only_nick(&self, ask: &Ask) -> Option<(String, String)> {
         let entry = self.affiliations.get(ask.from.bare.as_str());
         let entry = entry.filter(|entry| self.config.reserved_nicks && !entry.pending);
@@ -220,7 +220,7 @@ impl Room {
         Some((nick, key))
     }
 
-    /// §7.2.8: a nick that another account has or has reserved.
+    /// §7.2.8: refuses a nickname that another account uses or has reserved.
     pub(super) fn check_nick(&self, ask: &Ask, key: &str) -> Result<(), StanzaError> {
         let account = ask.from.bare.as_str();
         let holder = self.affiliations.holder(key);
@@ -236,7 +236,7 @@ impl Room {
         Err(StanzaError::new(StanzaCondition::Conflict).text(text))
     }
 
-    /// §7.6, §7.7: another presence or another nick of who is inside.
+    /// §7.6, §7.7: handles an occupant's presence update or nickname change.
     fn present(
         &mut self,
         ask: &Ask,
@@ -250,7 +250,7 @@ impl Room {
         let (mut role, mut codes, mut left) = (None, &[][..], None);
         let is_shared = before.clients.len() > 1;
         if before.nick() != nick && is_shared && self.occupants.key_of(ask.from.key) == Some(&key) {
-            // Other clients are here by a nick that looks alike: it stays.
+            // Other clients share the look-alike nickname, so it keeps its spelling.
             codes = &[210];
         } else if before.nick() != nick {
             if !self.config.nick_changes || self.only_nick(ask).is_some() {
@@ -276,8 +276,8 @@ impl Room {
         Ok(())
     }
 
-    /// The old nick goes with its last client, and everybody learns the new one (status 303). Its key where other clients are
-    /// still inside by it.
+    /// Takes a client out of its old nickname. If it was the last, the change is broadcast (status 303). Otherwise returns the
+    /// old nickname's key.
     fn rename(
         &mut self,
         ask: &Ask,
@@ -303,8 +303,8 @@ impl Room {
         }
     }
 
-    /// Whose client has taken another nick is seen by those that are left. That client hears it too, once it is inside again:
-    /// to it the old nick was gone.
+    /// Broadcasts the presence of an occupant after one of its clients has changed nickname. That client needs it too, because it
+    /// was told that the old nickname had left.
     fn tell_left(&self, key: Option<String>, out: &mut Effects) {
         let occupant = key.and_then(|key| Some((self.occupants.get(&key)?.role, key)));
         if let Some((role, key)) = occupant {
@@ -312,7 +312,7 @@ impl Room {
         }
     }
 
-    /// §7.14: a client leaves, and with the last one the occupant. `said`: its own words.
+    /// §7.14: removes a client, and the occupant if it has no other. `said` is the client's unavailable presence.
     pub(super) fn leave(
         &mut self,
         handle: &Arc<SessionHandle>,
@@ -351,12 +351,12 @@ impl Room {
         self.end_if_deserted(out);
     }
 
-    /// §11.1: a client that cannot be reached, or has missed something, is not inside any more (status 333).
+    /// §11.1: removes a client that is unreachable or has missed a stanza (status 333).
     pub(super) fn lost(&mut self, handle: &Arc<SessionHandle>, out: &mut Effects) {
         self.leave(handle, None, &[333], out);
     }
 
-    /// Tells everybody that somebody who was inside has not come back.
+    /// Broadcasts the departure of a stored occupant who was not readmitted.
     pub(super) fn tell_missing(&self, who: &RoomOccupant, out: &mut Effects) {
         let is_hidden =
             Role::from_name(&who.role).is_some_and(|was| !self.config.broadcast.has(was));
@@ -377,14 +377,14 @@ impl Room {
                 .type_attr("unavailable")
                 .from(from)
                 .append(&x);
-            // Of who went before the room was given up its address here alone is known.
+            // If the occupant left before the room was unloaded, only its occupant JID is known.
             let is_known = real.bare() != self.jid;
             let gone = if is_known { gone.append(&id) } else { gone };
             out.tell_all(gone.build());
         }
     }
 
-    /// What is due after some time: a room that was never configured opens as it is, a deserted one ends.
+    /// Periodic work: unlocks a room that was never configured, and destroys an empty temporary one.
     pub(super) fn tick(&mut self, now: Timestamp, out: &mut Effects) {
         let is_late = self.created_at <= now.minus_seconds(CONFIGURATION_SECONDS);
         if !self.config.is_open && is_late && !self.occupants.is_empty() {
@@ -401,7 +401,8 @@ impl Room {
     }
 }
 
-/// §18.1.2, and `service-unavailable`, which is what servers answer for who is not there (RFC 6121 §8.5.3.2.1).
+/// Whether an error means that the client is unreachable: the conditions of §18.1.2, and `service-unavailable`, which servers
+/// return for an offline resource (RFC 6121 §8.5.3.2.1).
 pub(super) fn is_unreachable(stanza: &Stanza) -> bool {
     let error = stanza.child("error", ns::CLIENT);
     let condition = error.map(|error| StanzaError::from_element(&error).condition);
@@ -424,7 +425,7 @@ fn nick_is_fixed() -> StanzaError {
     StanzaError::new(StanzaCondition::NotAcceptable).text(text)
 }
 
-/// Somebody who is not inside.
+/// The item for a user who is not in the room.
 pub(super) const NOT_AN_OCCUPANT: Item<'static> = Item {
     affiliation: Affiliation::None,
     role: Role::None,
@@ -434,7 +435,7 @@ pub(super) const NOT_AN_OCCUPANT: Item<'static> = Item {
     reason: None,
 };
 
-/// §7.2.18: a client that believes to be inside, by this address, learns that it is not.
+/// §7.2.18: the presence that tells a client that it is not in the room under this address.
 pub(super) fn not_inside(address: Option<&Jid>) -> Stanza {
     let item = Item {
         reason: Some("You are not in the room."),

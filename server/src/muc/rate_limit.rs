@@ -14,7 +14,7 @@ use super::nick;
 use super::room::{Ask, Room};
 use crate::account::strangers::PerMinute;
 
-/// What each account has done within this minute.
+/// Counts each account's changes in the current minute.
 #[derive(Debug, Default)]
 pub struct Pace {
     changes: PerMinute<BareJid>,
@@ -36,10 +36,10 @@ impl Pace {
         self.spoke = HashSet::new();
     }
 
-    /// Counts so many changes.
+    /// Adds `changes` to the account's count.
     ///
     /// # Errors
-    /// The account has made more than `max`.
+    /// The count exceeds `max`.
     pub fn count(
         &mut self,
         account: &BareJid,
@@ -59,7 +59,7 @@ impl Pace {
 }
 
 impl Room {
-    /// Changes that a stanza asks for, as far as their number is bounded.
+    /// The number of rate-limited changes that a stanza requests.
     pub(super) fn changes(&mut self, ask: &Ask) -> u32 {
         let stanza = &ask.stanza;
         match stanza.kind() {

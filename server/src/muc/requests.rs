@@ -74,7 +74,7 @@ impl Room {
         if holder.is_some_and(|holder| holder != account.as_str()) {
             return Err(refuse(StanzaCondition::Conflict));
         }
-        // Admins decide on who could not enter by itself: members are told what mentions them.
+        // A user who could not join needs an admin's approval, because members receive the messages that mention them.
         let is_inside = self.occupants.of(ask.from.key).is_some();
         let lacks_password = self.config.password.is_some() && !is_inside;
         let entry = Entry {
@@ -107,7 +107,7 @@ impl Room {
             .push(Effect::Store(Change::Set(None, vec![new]), lasting));
     }
 
-    /// §9.9: the form by which an admin decides.
+    /// §9.9: sends an admin the form for approving a membership request.
     fn membership_request(&self, jid: &str, entry: &Entry, to: &Arc<SessionHandle>) -> Effect {
         let field = |var, kind, label, value: &str| Field::new(var, kind).label(label).value(value);
         let nick = entry.nick.as_deref().unwrap_or_default();
@@ -135,7 +135,7 @@ impl Room {
         Effect::Send(to.clone(), notification.stanza)
     }
 
-    /// Requests that wait are shown to an admin who enters.
+    /// Sends the pending membership requests to an admin who joins.
     pub(super) fn show_requests(&self, occupant: &Occupant, out: &mut Effects) {
         if occupant.affiliation < Affiliation::Admin {
             return;
@@ -146,7 +146,7 @@ impl Room {
         }
     }
 
-    /// A form that somebody has filled in and sent to the room.
+    /// Handles a form that was submitted to the room in a message.
     pub(super) fn submitted(
         &mut self,
         ask: &Ask,
@@ -166,7 +166,7 @@ impl Room {
         }
     }
 
-    /// §7.13, §8.6: every moderator gets a form to decide by.
+    /// §7.13, §8.6: sends every moderator the form for approving a voice request.
     fn ask_for_voice(&self, ask: &Ask, form: &Form, out: &mut Effects) -> Result<(), StanzaError> {
         let asker = self.speaker(ask)?;
         if form.value(ROLE) != Some(Role::Participant.as_str()) {
@@ -229,7 +229,7 @@ impl Room {
         Ok(())
     }
 
-    /// §9.9: who asked to become a member does, or has to ask again.
+    /// §9.9: approves or discards a membership request.
     fn decide_on_member(
         &self,
         ask: &Ask,
@@ -272,7 +272,7 @@ impl Room {
     }
 }
 
-/// What who asks to register is answered.
+/// The registration form, or the existing registration.
 fn form_for(is_registered: bool, nick: Option<&str>) -> Element {
     let part = |name: &'static str| Element::new(name, ns::REGISTER);
     let query = part("query");

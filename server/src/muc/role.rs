@@ -5,16 +5,14 @@ use eider_xmpp::payload::muc::{Affiliation, Role};
 
 use super::config::RoomConfig;
 
-/// Who does something, or to whom.
+/// A user's affiliation and role, which together decide permissions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rank {
-    /// Its lasting relation to the room.
     pub affiliation: Affiliation,
-    /// Its role now.
     pub role: Role,
 }
 
-/// §5.1.2: the role on entering.
+/// §5.1.2: the role on joining.
 pub fn initial(affiliation: Affiliation, config: &RoomConfig) -> Role {
     match affiliation {
         Affiliation::Outcast => Role::None,
@@ -25,7 +23,7 @@ pub fn initial(affiliation: Affiliation, config: &RoomConfig) -> Role {
     }
 }
 
-/// The role of an occupant whose affiliation changes: what one brings is given, and who loses admin loses the rest too.
+/// An occupant's role after a change of affiliation. It can only rise, unless the occupant is no longer an admin or owner.
 pub fn after(role: Role, was: Affiliation, is: Affiliation, config: &RoomConfig) -> Role {
     let initial = initial(is, config);
     if was >= Affiliation::Admin && is < Affiliation::Admin {
@@ -35,10 +33,10 @@ pub fn after(role: Role, was: Affiliation, is: Affiliation, config: &RoomConfig)
     }
 }
 
-/// §5.1.3: whether `asker` may give `target` the role `new`.
+/// §5.1.3: checks that `asker` may give `target` the role `new`.
 ///
 /// # Errors
-/// `forbidden` where the asker's rank is missing, `not-allowed` where the target ranks as high or higher.
+/// `forbidden` if the requester's rank is too low, and `not-allowed` if the target ranks as high or higher.
 pub fn may_change(asker: Rank, target: Rank, new: Role) -> Result<(), StanzaCondition> {
     let is_admin = asker.affiliation >= Affiliation::Admin;
     if asker.role != Role::Moderator || (new == Role::Moderator && !is_admin) {

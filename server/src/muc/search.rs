@@ -23,7 +23,7 @@ use crate::errors::storage_error;
 use crate::spec::{Component, Target};
 use crate::xep::{Access, Answer, Request, Route, handler};
 
-/// Rooms read in one step, and found at most.
+/// Rooms per query, and the maximum number of results per page.
 const PAGE_ROOMS: u32 = 100;
 /// The most rooms whose numbers of occupants one member reports.
 const COUNTED_MAX: usize = 10_000;
@@ -33,7 +33,7 @@ const SEARCH_TIMEOUT: Duration = Duration::from_secs(20);
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Rooms {
-    /// What answers searches.
+    /// The IQ handler for searches.
     pub(super) fn search_route(&self) -> Route {
         let turn = Arc::new(Semaphore::new(1));
         Route {
@@ -212,7 +212,7 @@ impl Place {
     }
 }
 
-/// A room as it is shown, where it is meant.
+/// The search result for a room, if it matches the query.
 fn item(
     room: &RoomRecord,
     service: &str,

@@ -14,23 +14,23 @@ use foldhash::fast::RandomState;
 use super::nick;
 use super::room::{Ask, Room};
 
-/// The field of the configuration.
+/// The field in the configuration form.
 pub const FIELD: &str = "muc#roomconfig_slow_mode_duration";
 
-/// Each time that so many more accounts are known, those that have waited long enough are forgotten.
+/// Expired entries are dropped whenever the number of accounts is a multiple of this.
 const ACCOUNTS: usize = 1_000;
 
-/// When accounts have spoken last.
+/// The time of each account's last message.
 #[derive(Default)]
 pub struct Waits {
     spoke: HashMap<BareJid, Timestamp, RandomState>,
 }
 
 impl Waits {
-    /// Notes that an account speaks; false where it has to wait until so many seconds have passed.
+    /// Records a message. Returns false if the account's previous one is less than `seconds` old.
     fn allows(&mut self, account: &BareJid, seconds: u32, now: Timestamp) -> bool {
         let since = now.minus_seconds(seconds.into());
-        // A clock that is set back lets nobody wait for longer.
+        // Setting the clock back must not extend the wait.
         let is_recent = |last: &Timestamp| *last > since && *last <= now;
         if self.spoke.get(account).is_some_and(is_recent) {
             return false;
@@ -44,7 +44,7 @@ impl Waits {
 }
 
 impl Room {
-    /// §6: whether this message comes soon enough after the account's last one. Admins and owners wait for nothing.
+    /// §6: refuses a message that comes too soon after the account's last one. Admins and owners are exempt.
     pub(super) fn check_pace(&mut self, ask: &Ask, now: Timestamp) -> Result<(), StanzaError> {
         let seconds = self.config.slow_mode_seconds;
         let account = &ask.from.bare;
@@ -59,9 +59,9 @@ impl Room {
         Err(error.kind(ErrorType::Wait).text(text))
     }
 
-    /// A message was not stored: who wanted to say it has said nothing, and need not wait to try again.
+    /// Lets the sender of a message that could not be stored retry at once.
     pub(super) fn unsaid(&mut self, message: &Stanza) {
-        // A retraction has counted for nothing, whatever words it brings for clients that do not know it.
+        // A retraction was not counted, even if it has a fallback body.
         if !message.has("body", ns::CLIENT) || retraction::target(message).is_some() {
             return;
         }

@@ -20,9 +20,9 @@ use super::task::{Job, Known, Task, What};
 use crate::cluster::slots::Slots;
 use crate::sessions::SessionHandle;
 
-/// Visitors who come and go within this time are noted by one commit.
+/// Joins and leaves within this time are stored in one commit.
 const GATHER: Duration = Duration::from_secs(2);
-/// And this longer for each client: all are written, and the room waits for that.
+/// Additional delay per client, because the room waits while the whole list is written.
 const GATHER_EACH: Duration = Duration::from_millis(4);
 /// The longest delay before the room asks for its turn. It must stay below the minute for which the successor remembers joins and
 /// leaves (`recent_occupants.rs`).
@@ -53,16 +53,16 @@ impl Storing {
     }
 }
 
-/// Some clients of other servers or components.
+/// A selection of federated users or users of components.
 pub enum Visitors {
-    /// This one.
+    /// The user with this JID.
     One(Jid),
     /// All whose domains have these slots.
     In(Arc<Slots>),
 }
 
 impl Task {
-    /// Whether a client is of another server or a component.
+    /// Whether a client belongs to a remote server or a component.
     pub(super) fn is_visitor(&self, client: &SessionHandle) -> bool {
         client.account.is_none() && self.shared.remote_domains.has(&client.full)
     }
@@ -72,12 +72,12 @@ impl Task {
         self.shared.sessions.peers.is_member() || self.is_visitor(client)
     }
 
-    /// A client is inside by this address, and has been given the archive up to there.
+    /// Records in a session its occupant address and the archive position that it has been sent.
     pub(super) fn seat(&self, client: &SessionHandle, address: &Jid, position: i64) {
         self.shared.sessions.seat(client, address, position);
     }
 
-    /// One of them may have come or gone.
+    /// Schedules a write of the occupant list.
     pub(super) fn visitors_changed(&mut self) {
         if !self.storing.is_done() {
             return;
@@ -93,7 +93,7 @@ impl Task {
         }));
     }
 
-    /// Roles may have changed. `at_once`: somebody has asked for that, and is not just coming or going.
+    /// Schedules a write if the granted roles have changed. `at_once` is for explicit changes, as opposed to joins and leaves.
     pub(super) fn roles_changed(&mut self, at_once: bool) {
         if !matches!(&self.known, Known::Room(room) if room.granted() != self.noted_roles) {
             return;
@@ -104,8 +104,8 @@ impl Task {
         }
     }
 
-    /// Stores who they are. Visitors without what would let them in again: after a crash nobody knows what they have heard, and
-    /// they are put outside once the room is loaded.
+    /// Stores the occupant list. Federated users are stored without presence, so that loading the room removes them: after a
+    /// crash, it is unknown what they have received.
     pub(super) async fn note_visitors(&mut self) {
         self.storing = Storing::Done;
         let Known::Room(room) = &self.known else {
@@ -128,7 +128,7 @@ impl Task {
         }
     }
 
-    /// What a client has asked for. For sessions here there is always room for that, on the way to another server not.
+    /// Sends a reply. A local session always accepts it, but the queue for a remote server may be full.
     pub(super) fn answer(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
         if stanza.kind() == Kind::Presence && self.is_noted(to) {
             self.visitors_changed();
@@ -138,7 +138,7 @@ impl Task {
         }
     }
 
-    /// Tells one client.
+    /// Sends a stanza to one client.
     pub(super) fn send(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
         if stanza.kind() == Kind::Presence && self.is_noted(to) {
             self.visitors_changed();
@@ -166,7 +166,7 @@ impl Task {
         Effects::default()
     }
 
-    /// Puts a visitor outside that has missed what nobody tells it again, once there is room to tell it that.
+    /// Removes a federated user who has missed a stanza that cannot be resent, once its queue has space for the notice.
     pub(super) fn lose(&mut self, client: &Arc<SessionHandle>) {
         let is_visitor = self.is_visitor(client);
         let Some(room) = self.room().filter(|_| is_visitor) else {
@@ -178,7 +178,7 @@ impl Task {
         ) {
             return;
         }
-        // It is told nothing more until then, and is not lost a second time.
+        // This stops further broadcasts to it, and prevents a second removal.
         room.set_delivery_state(client.key, DeliveryState::Behind(room.now()));
         let (shared, jid, client) = (self.shared.clone(), self.jid.clone(), client.clone());
         tokio::spawn(async move {
