@@ -1,5 +1,5 @@
 //! Determines which members of a room missed a message because they had no client in it. A feature that sends them stanzas
-//! about it implements [`WhoWasAway`].
+//! about it implements [`AbsenceNotifier`].
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use super::room::{Effect, Effects, Notification, Room};
 use super::task::{Known, Task};
 
 /// Is called for each message that belongs in a room's archive or history.
-pub trait WhoWasAway: Send + Sync {
+pub trait AbsenceNotifier: Send + Sync {
     /// Returns the notifications to send, in order. The message counts as handled once they are stored. This runs in the room's
     /// task, so it must not block.
     fn said(&self, missed: &Missed<'_>) -> Vec<Notification>;
@@ -68,7 +68,7 @@ impl Task {
             return Effects::default();
         };
         let missed = Missed { room, message, at };
-        let who = self.shared.who_was_away.iter();
+        let who = self.shared.absence_notifiers.iter();
         let notifications: Vec<Notification> = who.flat_map(|one| one.said(&missed)).collect();
         let mut out = Effects::default();
         for notification in notifications {

@@ -108,7 +108,7 @@ impl Room {
         let stanza = &ask.stanza;
         let traffic = match stanza.kind() {
             Kind::Iq if request_kind(stanza).is_some() => Traffic::Iq,
-            Kind::Message if stanza.is_error() && self.whispered.has(ask.from.key, stanza) => {
+            Kind::Message if stanza.is_error() && self.recent_private.has(ask.from.key, stanza) => {
                 Traffic::Message
             }
             _ => return None,

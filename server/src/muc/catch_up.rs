@@ -59,10 +59,11 @@ async fn read(
     // A page without a gap needs no floor. During that second query a busy room would move on, and the client would never
     // catch up.
     let last = rows.last().map(|row| row.pos.0);
-    let floor = match last == Some(after.0 + rows.len() as i64) {
-        true => Position::default(),
+    let floor = if last == Some(after.0 + rows.len() as i64) {
+        Position::default()
+    } else {
         // Read after the rows, so that it covers everything that was deleted before they were read.
-        false => storage.archive_floor(room).await?,
+        storage.archive_floor(room).await?
     };
     Ok(MissedPage { rows, floor })
 }
@@ -203,7 +204,7 @@ impl Task {
     }
 
     /// Defers an update of an inactive client's own presence.
-    pub(super) fn put_off(&mut self, to: &SessionHandle) {
+    pub(super) fn defer_own_presence(&mut self, to: &SessionHandle) {
         if let Some(room) = self.room()
             && room.delivery_state(to.key) == Some(DeliveryState::Live)
         {
@@ -297,7 +298,7 @@ impl Task {
                 heard.position = heard.position.max(announced);
                 break;
             }
-            let told = match room.told_later(row) {
+            let told = match room.for_late_delivery(row) {
                 Some(stanza) => {
                     delivery::tell_one(to, (stanza, row.pos.0), &self.shared.facts).await
                 }

@@ -13,7 +13,7 @@ use eider_xmpp::stanza::{Kind, Stanza};
 
 use super::affiliation::Entry;
 use super::config::RoomConfig;
-use super::hats::Fitting;
+use super::hats::HatChange;
 use super::occupant::{Forms, Occupant, Remark};
 use super::presence::NOT_AN_OCCUPANT;
 use super::push::Wakeable;
@@ -60,7 +60,7 @@ pub enum Lasting {
     /// The archive position up to which senders stay anonymous.
     AnonymousUpTo(i64),
     /// Changed hats or hat assignments.
-    Hats(Box<Fitting>),
+    Hats(Box<HatChange>),
     /// A new subject: the message to reflect now, the same with a `<delay/>` for later joins, and the request.
     Subject(Stanza, Stanza, Ask),
     /// The room has been destroyed.
@@ -78,7 +78,7 @@ impl Lasting {
         match self {
             Lasting::Ranks(ranks) | Lasting::Config(_, ranks) => ranks.by.as_ref(),
             Lasting::AnonymousUpTo(_) => None,
-            Lasting::Hats(fitting) => Some(&fitting.by),
+            Lasting::Hats(hat_change) => Some(&hat_change.by),
             Lasting::Subject(.., by) => Some(by),
             Lasting::Destroyed { by, .. } => by.as_ref(),
         }
@@ -109,8 +109,8 @@ impl Room {
                 }
             }
             Lasting::AnonymousUpTo(position) => self.config.anonymous_up_to = position,
-            Lasting::Hats(fitting) => {
-                let before = self.fit(*fitting, out);
+            Lasting::Hats(hat_change) => {
+                let before = self.fit(*hat_change, out);
                 self.tell_config(&before, out);
             }
             Lasting::Subject(reflected, delayed, _) => {

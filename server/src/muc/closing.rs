@@ -118,7 +118,7 @@ impl Task {
 impl Inside {
     /// `now` is the position of the clients that are up to date.
     pub(super) fn of(room: &Room, now: ReadPosition) -> Inside {
-        let clients = Inside::clients(room, now).chain(room.gone_unheard());
+        let clients = Inside::clients(room, now).chain(room.unsent_departures());
         Inside {
             room: room.id(),
             occupants: clients.chain(room.granted()).collect(),

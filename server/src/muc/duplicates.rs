@@ -65,10 +65,10 @@ fn origin_hash(stanza: &Stanza) -> Option<u64> {
 }
 
 /// A client and the session that it failed to resume. A federated user keeps its key however often its stream breaks.
-pub type Sayer = (u64, Option<Resumable>);
+pub type SenderKey = (u64, Option<Resumable>);
 
 /// The key under which the earlier messages of a stanza's sender are remembered.
-pub fn sayer(ask: &Ask, failed: &[Resumable]) -> Sayer {
+pub fn sender_key(ask: &Ask, failed: &[Resumable]) -> SenderKey {
     (ask.from.key, failed.first().copied())
 }
 
@@ -86,12 +86,12 @@ fn share_limit<K, T>(lists: &mut HashMap<K, Vec<T>>, limit: usize) {
 
 impl Task {
     /// The archive position of the original, if this message is a duplicate. Each original is recognised once.
-    pub(super) async fn said_before(
+    pub(super) async fn find_original(
         &mut self,
         ask: &Ask,
         failed: &[Resumable],
     ) -> Result<Option<Position>, Error> {
-        let session = sayer(ask, failed);
+        let session = sender_key(ask, failed);
         if !self.earlier.contains_key(&session) {
             let earlier = self.read_earlier(ask, failed).await?;
             if self.earlier.len() == CLIENTS_MAX {
@@ -161,7 +161,7 @@ impl Task {
         let page = storage.archive_query(room.id(), &original, &NEWEST).await;
         match page
             .ok()
-            .and_then(|page| room.told_later(page.rows.first()?))
+            .and_then(|page| room.for_late_delivery(page.rows.first()?))
         {
             Some(told) => _ = delivery::answer(&ask.from, told),
             None => out.refuse(ask, &unconfirmed()),

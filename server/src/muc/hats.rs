@@ -28,7 +28,7 @@ const HATS_MAX: usize = 64;
 const TEXT_BYTES_MAX: usize = 256;
 const HUE_BYTES_MAX: usize = 32;
 /// Maximum number of hats per account. Each of its presences includes them.
-const WORN_MAX: usize = 8;
+const ASSIGNED_MAX: usize = 8;
 
 const CREATE: &str = "urn:xmpp:hats:commands:create";
 const DESTROY: &str = "urn:xmpp:hats:commands:destroy";
@@ -64,7 +64,7 @@ pub struct Hat {
 }
 
 /// A change to a room's hats or their assignments.
-pub struct Fitting {
+pub struct HatChange {
     config: RoomConfig,
     affiliations: Vec<RoomAffiliation>,
     /// The request that caused the change.
@@ -124,7 +124,7 @@ impl Entry {
     }
 
     /// A copy of the entry with this hat added or removed.
-    fn fitted(&self, uri: &str, wears: bool) -> Entry {
+    fn with_hat(&self, uri: &str, wears: bool) -> Entry {
         let others = self.worn().filter(|worn| *worn != uri);
         let hats: Vec<&str> = others.chain(wears.then_some(uri)).collect();
         Entry {
@@ -224,16 +224,16 @@ impl Room {
                 reply("executing", &[Action::Complete], Some(form))
             }
             (_, _, Some(form)) => {
-                let (config, affiliations) = self.refit(node, &form)?;
+                let (config, affiliations) = self.change_hats(node, &form)?;
                 let settings = config.stored(self.subject.as_ref());
                 let change = Change::Set(Some(settings), affiliations.clone());
-                let fitting = Fitting {
+                let hat_change = HatChange {
                     config,
                     affiliations,
                     by: ask.clone(),
                     answer: reply("completed", &[], None),
                 };
-                let lasting = Lasting::Hats(Box::new(fitting));
+                let lasting = Lasting::Hats(Box::new(hat_change));
                 out.0.push(Effect::Store(change, Box::new(lasting)));
                 return Ok(());
             }
@@ -288,7 +288,7 @@ impl Room {
     }
 
     /// Computes the configuration and the changed affiliation entries that result from a command.
-    fn refit(
+    fn change_hats(
         &self,
         command: &str,
         form: &Form,
@@ -313,7 +313,7 @@ impl Room {
             config.hats.remove(known);
             let entries = self.affiliations.with_hats();
             let wearers = entries.filter(|(_, entry)| entry.worn().any(|worn| worn == uri));
-            let bare = wearers.map(|(jid, entry)| entry.fitted(uri, false).stored(jid));
+            let bare = wearers.map(|(jid, entry)| entry.with_hat(uri, false).stored(jid));
             return Ok((config, bare.collect()));
         }
         let jid = form.value(JID).and_then(|jid| Jid::parse(jid.trim()).ok());
@@ -323,21 +323,21 @@ impl Room {
             account.ok_or_else(|| malformed("the account address is missing or invalid"))?;
         let entry = self.affiliations.get(account.as_str());
         let entry = entry.cloned().unwrap_or_default();
-        let entry = entry.fitted(uri, command == ASSIGN);
-        if entry.worn().count() > WORN_MAX {
-            let text = format!("a user can have at most {WORN_MAX} hats");
+        let entry = entry.with_hat(uri, command == ASSIGN);
+        if entry.worn().count() > ASSIGNED_MAX {
+            let text = format!("a user can have at most {ASSIGNED_MAX} hats");
             return Err(StanzaError::over("room_hats").text(text));
         }
         Ok((config, vec![entry.stored(account.as_str())]))
     }
 
     /// Applies a stored change, and broadcasts the presence of occupants whose hats changed. Returns the old configuration.
-    pub(super) fn fit(&mut self, fitting: Fitting, out: &mut Effects) -> RoomConfig {
-        let before = std::mem::replace(&mut self.config, fitting.config);
-        for new in &fitting.affiliations {
+    pub(super) fn fit(&mut self, hat_change: HatChange, out: &mut Effects) -> RoomConfig {
+        let before = std::mem::replace(&mut self.config, hat_change.config);
+        for new in &hat_change.affiliations {
             self.affiliations.set(new);
         }
-        out.result(&fitting.by, Some(fitting.answer));
+        out.result(&hat_change.by, Some(hat_change.answer));
         let keys: Vec<String> = self.occupants.iter().map(|(key, _)| key.clone()).collect();
         for key in keys {
             let Some(occupant) = self.occupants.get(&key) else {

@@ -87,11 +87,12 @@ pub fn configuration(
             .submit(&Form::new(FormKind::Submit).with(field.clone()))
             .is_ok();
         // The password's fields are valid only together, and a room must not lose its protection.
-        match is_valid || var.contains("password") || var.contains("secret") {
-            true => form = form.with(field),
-            false => notes.push(format!(
+        if is_valid || var.contains("password") || var.contains("secret") {
+            form = form.with(field);
+        } else {
+            notes.push(format!(
                 "the value of {var} is invalid, so it has the default"
-            )),
+            ));
         }
     }
     // Other servers keep the password of a room whose protection is switched off.
@@ -208,9 +209,12 @@ impl Speakers {
         let id = sender
             .as_ref()
             .map(|sender| occupant_id(&self.key, self.id, self.anonymity_changes, &sender.bare()));
-        let goes = |child: &Child<'_>| match child.is("occupant-id", ns::OCCUPANT_ID) {
-            true => id.is_some(),
-            false => is_the_rooms(child),
+        let goes = |child: &Child<'_>| {
+            if child.is("occupant-id", ns::OCCUPANT_ID) {
+                id.is_some()
+            } else {
+                is_the_rooms(child)
+            }
         };
         let mut said = message
             .rewrite()

@@ -17,7 +17,7 @@ use super::refuse;
 use super::room::{Ask, Effect, Effects, Room};
 
 /// Maximum number of unanswered requests between occupants.
-const PASSED_MAX: usize = 1_000;
+const FORWARDED_MAX: usize = 1_000;
 
 /// The error that the room returns on a client's behalf (RFC 6121 §8.5.3.2.1).
 fn unanswered() -> StanzaError {
@@ -52,14 +52,14 @@ impl Room {
             Ok(IqType::Get) => false,
             Ok(IqType::Set) => true,
             _ => {
-                self.pass_back(ask, out);
+                self.forward_response(ask, out);
                 return Ok(());
             }
         };
         let payload = ask.stanza.children().next().map(|child| child.element());
         let query = payload.ok_or_else(|| refuse(StanzaCondition::BadRequest))?;
         if let Some(nick) = ask.stanza.to().and_then(Jid::resource) {
-            return self.pass_on(ask, &query, nick, out);
+            return self.forward_request(ask, &query, nick, out);
         }
         match (query.ns(), set) {
             (ns::DISCO_INFO, false) => {
@@ -121,7 +121,7 @@ impl Room {
     }
 
     /// §17.4: forwards a request to an occupant's client, or to its account for avatars and keys. Neither side learns a real JID.
-    fn pass_on(
+    fn forward_request(
         &mut self,
         ask: &Ask,
         query: &Element,
@@ -159,7 +159,7 @@ impl Room {
             .id(&id.to_string())
             .build();
         out.send(&client.handle, passed);
-        if self.passed.requests.len() == PASSED_MAX
+        if self.passed.requests.len() == FORWARDED_MAX
             && let Some(oldest) = self.passed.requests.pop_front()
         {
             out.refuse(&oldest.by, &unanswered());
@@ -185,7 +185,7 @@ impl Room {
     }
 
     /// Forwards a client's response to the requester.
-    fn pass_back(&mut self, ask: &Ask, out: &mut Effects) {
+    fn forward_response(&mut self, ask: &Ask, out: &mut Effects) {
         let id = ask.stanza.id().and_then(|id| id.parse::<u64>().ok());
         let mut requests = self.passed.requests.iter();
         let answers = |request: &Request| Some(request.id) == id && request.asked == ask.from.key;

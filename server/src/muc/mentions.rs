@@ -6,7 +6,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::{hints, mentions, references};
 use eider_xmpp::stanza::Stanza;
 
-use super::absent_members::{Missed, WhoWasAway};
+use super::absent_members::{AbsenceNotifier, Missed};
 use super::nick;
 use super::room::{Notification, Room};
 use crate::account::push::is_unspaced;
@@ -42,7 +42,7 @@ impl Room {
         for jid in references::mentioned(message).take(MENTIONED_MAX) {
             found.extend(self.referred(&jid));
         }
-        if self.lacks_a_nick()
+        if self.has_unused_nick()
             && let Some(text) = hints::body_text(message)
         {
             self.named(&text, &mut found);
@@ -51,7 +51,7 @@ impl Room {
     }
 
     /// Whether any reserved nickname is not in use by its holder. Otherwise the text need not be searched.
-    fn lacks_a_nick(&self) -> bool {
+    fn has_unused_nick(&self) -> bool {
         let mut nicks = self.affiliations.nicks_from("");
         nicks.any(|(key, account)| {
             let there = self.occupants.get(key);
@@ -97,7 +97,7 @@ impl Room {
 /// Forwards a message to the absent members that it mentions, if the room is configured to.
 pub struct Notices;
 
-impl WhoWasAway for Notices {
+impl AbsenceNotifier for Notices {
     fn said(&self, missed: &Missed<'_>) -> Vec<Notification> {
         if !missed.room.config.forwards_mentions {
             return Vec::new();

@@ -29,26 +29,26 @@ pub(super) fn is_subject(stanza: &Stanza) -> bool {
 }
 
 /// Number of private messages that are remembered.
-const WHISPERED_MAX: usize = 256;
+const RECENT_PRIVATE_MAX: usize = 256;
 
 /// Hashes of the recipient and id of recent private messages. Only these show whether an error replies to a private message.
 #[derive(Default)]
-pub(super) struct Whispered(VecDeque<u64>);
+pub(super) struct RecentPrivate(VecDeque<u64>);
 
-impl Whispered {
+impl RecentPrivate {
     fn name(client: u64, message: &Stanza) -> u64 {
         FixedState::default().hash_one((client, message.id()))
     }
 
     fn note(&mut self, client: u64, message: &Stanza) {
-        if self.0.len() == WHISPERED_MAX {
+        if self.0.len() == RECENT_PRIVATE_MAX {
             self.0.pop_front();
         }
-        self.0.push_back(Whispered::name(client, message));
+        self.0.push_back(RecentPrivate::name(client, message));
     }
 
     pub(super) fn has(&self, client: u64, error: &Stanza) -> bool {
-        self.0.contains(&Whispered::name(client, error))
+        self.0.contains(&RecentPrivate::name(client, error))
     }
 }
 
@@ -120,7 +120,7 @@ impl Room {
             out.0.push(Effect::Retract(Box::new(retraction)));
             return Ok(());
         }
-        self.check_pace(ask, now)?;
+        self.check_slow_mode(ask, now)?;
         if said.has("body", ns::CLIENT) {
             self.pace.note_message(&ask.from.bare);
         }
@@ -202,7 +202,7 @@ impl Room {
             target.clients.iter().map(|c| c.handle.clone()).collect();
         clients.sort_by_key(|handle| !handle.has_stream());
         for client in &clients {
-            self.whispered.note(client.key, &ask.stanza);
+            self.recent_private.note(client.key, &ask.stanza);
         }
         let first = clients.remove(0);
         let notification = Notification {
@@ -223,7 +223,7 @@ impl Room {
         let Some(speaker) = self.occupants.of(ask.from.key) else {
             return;
         };
-        if !self.whispered.has(ask.from.key, &ask.stanza) {
+        if !self.recent_private.has(ask.from.key, &ask.stanza) {
             if is_unreachable(&ask.stanza) {
                 self.lost(&ask.from, out);
             }

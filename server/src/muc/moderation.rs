@@ -207,7 +207,7 @@ impl Task {
     pub(super) fn settle(&mut self, next: &Committing, is_stored: bool) {
         match self.room() {
             Some(room) if is_stored => room.bury(&next.burial),
-            Some(room) => room.unsaid(&next.stanza),
+            Some(room) => room.reset_slow_mode(&next.stanza),
             None => {}
         }
     }
@@ -223,10 +223,11 @@ impl Task {
             .await;
         let found = found.map_err(|error| storage_error(&error))?;
         let Some(position) = found.get(&retraction.id).copied() else {
-            return match retraction.is_moderated {
-                true => Err(StanzaError::new(StanzaCondition::ItemNotFound)),
+            return if retraction.is_moderated {
+                Err(StanzaError::new(StanzaCondition::ItemNotFound))
+            } else {
                 // Clients may still recognise the id.
-                false => Ok(Burial::default()),
+                Ok(Burial::default())
             };
         };
         let this = ArchiveFilter {

@@ -154,9 +154,10 @@ impl Occupant {
 
     /// Its current presence, with or without the real JID.
     pub fn shown(&self, sees_jids: bool) -> Stanza {
-        match sees_jids == self.is_known {
-            true => self.usual.get_or_init(|| self.seen(sees_jids)).clone(),
-            false => self.seen(sees_jids),
+        if sees_jids == self.is_known {
+            self.usual.get_or_init(|| self.seen(sees_jids)).clone()
+        } else {
+            self.seen(sees_jids)
         }
     }
 

@@ -105,7 +105,7 @@ impl Task {
         let inside = self.survivors();
         let news = self.readmit(&mut room, &inside, leaver);
         room.await_granted(&inside, clock::timestamp());
-        self.noted_roles.clear();
+        self.stored_roles.clear();
         let clients = room.occupants().clients();
         let clients: Vec<_> = clients.map(|(_, client)| client.handle.clone()).collect();
         let (absent, clients): (Vec<_>, Vec<_>) =
@@ -122,7 +122,7 @@ impl Task {
         self.known = Known::Room(Box::new(room));
         self.loaded_at = tokio::time::Instant::now();
         if !absent.is_empty() || clients.iter().any(|client| self.is_noted(client)) {
-            self.visitors_changed();
+            self.schedule_store();
         }
         Ok(news)
     }
@@ -139,7 +139,7 @@ impl Task {
                 .parse()
                 .is_ok_and(|jid| self.shared.remote_domains.has(&jid))
         };
-        // Federated users are stored without presence, as in `note_visitors`.
+        // Federated users are stored without presence, as in `store_occupants`.
         all.iter_mut()
             .filter(is_visitor)
             .for_each(|who| who.presence.clear());
@@ -194,7 +194,7 @@ impl Task {
                 missing.insert(key, was);
             }
         }
-        room.keep_own_words();
+        room.note_room_state();
         room.notes.mark();
         room.notes.mark();
         let now = room.now();

@@ -89,7 +89,7 @@ impl Room {
     ) -> Result<(), StanzaError> {
         let affiliation = self.admits(ask, join.password.as_deref())?;
         let mut nick = wanted.to_owned();
-        let only = self.only_nick(ask);
+        let only = self.enforced_nick(ask);
         let may_change = self.config.nick_changes || only.is_some();
         if let Some((own, own_key)) = only.filter(|(own, _)| own != wanted) {
             (nick, key) = (own, own_key);
@@ -104,7 +104,7 @@ impl Room {
             self.check_nick(ask, &key)?;
         }
         if before.is_none() && self.occupants.get(&key).is_none() {
-            self.check_room(affiliation)?;
+            self.check_capacity(affiliation)?;
         }
         let role = before.as_ref().map(|before| before.role);
         let role = role.or_else(|| self.take_granted(&ask.from.bare));
@@ -212,7 +212,7 @@ impl Room {
     }
 
     /// §7.10: the account's reserved nickname and its key, if the room enforces reserved nicknames.
-    fn only_nick(&self, ask: &Ask) -> Option<(String, String)> {
+    fn enforced_nick(&self, ask: &Ask) -> Option<(String, String)> {
         let entry = self.affiliations.get(ask.from.bare.as_str());
         let entry = entry.filter(|entry| self.config.reserved_nicks && !entry.pending);
         let nick = entry?.nick.clone()?;
@@ -253,7 +253,7 @@ impl Room {
             // Other clients share the look-alike nickname, so it keeps its spelling.
             codes = &[210];
         } else if before.nick() != nick {
-            if !self.config.nick_changes || self.only_nick(ask).is_some() {
+            if !self.config.nick_changes || self.enforced_nick(ask).is_some() {
                 return Err(nick_is_fixed());
             }
             self.check_nick(ask, &key)?;

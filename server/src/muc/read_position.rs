@@ -123,7 +123,7 @@ impl Room {
     }
 
     /// Adds notes with the subject and the room's anonymity, for clients that were behind when the room was loaded.
-    pub fn keep_own_words(&mut self) {
+    pub fn note_room_state(&mut self) {
         let code = if self.config.shows_jids { 172 } else { 173 };
         let message = Stanza::empty(Kind::Message);
         let message = message.rewrite().type_attr("groupchat");
@@ -201,14 +201,13 @@ impl Room {
         let mut news: Vec<(u64, Stanza)> = notes
             .map(|note| (note.step, note.forms.of(saw_jids(note)).clone()))
             .collect();
-        news.extend(
-            changed
-                .into_iter()
-                .filter_map(|one| match one.jid == own.jid {
-                    true => Some((one.changed, self.own_presence(session)?)),
-                    false => Some((one.changed, one.shown(sees_jids))),
-                }),
-        );
+        news.extend(changed.into_iter().filter_map(|one| {
+            if one.jid == own.jid {
+                Some((one.changed, self.own_presence(session)?))
+            } else {
+                Some((one.changed, one.shown(sees_jids)))
+            }
+        }));
         news.sort_by_key(|(step, _)| *step);
         Some(news)
     }
@@ -263,7 +262,7 @@ impl Room {
 
     /// The occupants whose departure some client has not received yet. Each is listed under its address in the room, for which no
     /// session will be found, so that loading the room announces the departure again.
-    pub fn gone_unheard(&self) -> impl Iterator<Item = RoomOccupant> {
+    pub fn unsent_departures(&self) -> impl Iterator<Item = RoomOccupant> {
         let clients = self.occupants.clients();
         let heard = clients.map(|(_, client)| {
             let step = match client.delivery_state {

@@ -159,7 +159,7 @@ impl Task {
         if self.is_outdated(session, address) {
             return Effects::default();
         }
-        self.visitors_changed();
+        self.schedule_store();
         // After the window, an unknown session is one that was removed from the room while it had no home.
         let may_be_unknown = self.loaded_at.elapsed() < REJOIN_WINDOW
             && self

@@ -46,8 +46,8 @@ pub fn may_change(asker: Rank, target: Rank, new: Role) -> Result<(), StanzaCond
         return Ok(());
     }
     let is_protected = new != Role::None && target.affiliation >= Affiliation::Admin;
-    let is_mere = target.affiliation <= Affiliation::None;
-    let outranks = is_mere || asker.affiliation > target.affiliation;
+    let is_unaffiliated = target.affiliation <= Affiliation::None;
+    let outranks = is_unaffiliated || asker.affiliation > target.affiliation;
     let is_moderator = target.role == Role::Moderator;
     if is_protected || !outranks || (is_moderator && !is_admin) {
         return Err(StanzaCondition::NotAllowed);

@@ -27,7 +27,7 @@ use super::contact_policies::PolicyCheck;
 use super::granted_roles::Granted;
 use super::history::{History, delayed};
 use super::iq::Passed;
-use super::message::Whispered;
+use super::message::RecentPrivate;
 use super::moderation::Retraction;
 use super::occupant::{Client, Forms, Occupant, Occupants};
 use super::push::Wakeable;
@@ -233,7 +233,7 @@ pub(super) fn occupant_id(
 const BEYOND_FULL: usize = 50;
 
 /// How long rendered presences and other short-lived state are cached.
-const REST_SECONDS: u64 = 30;
+const CACHE_SECONDS: u64 = 30;
 
 /// The in-memory state of one room: its configuration, affiliations, occupants and history.
 pub struct Room {
@@ -254,9 +254,9 @@ pub struct Room {
     /// The room has been destroyed.
     pub(super) is_over: bool,
     pub(super) passed: Passed,
-    pub(super) whispered: Whispered,
+    pub(super) recent_private: RecentPrivate,
     /// When the cached presences were last dropped.
-    rested_at: Timestamp,
+    caches_dropped_at: Timestamp,
     /// `None` if the occupants' contact policies must be checked before the next stanza.
     pub(super) policies_checked: Option<PolicyCheck>,
     pub(super) pace: Pace,
@@ -295,8 +295,8 @@ impl Room {
             is_new: false,
             is_over: false,
             passed: Passed::default(),
-            whispered: Whispered::default(),
-            rested_at: Timestamp::default(),
+            recent_private: RecentPrivate::default(),
+            caches_dropped_at: Timestamp::default(),
             policies_checked: None,
             pace: Pace::default(),
             bounds,
@@ -353,8 +353,8 @@ impl Room {
         if self.occupants.clients_len() < clients {
             self.answer_for_gone(&mut out);
         }
-        if self.rested_at <= now.minus_seconds(REST_SECONDS) {
-            self.rested_at = now;
+        if self.caches_dropped_at <= now.minus_seconds(CACHE_SECONDS) {
+            self.caches_dropped_at = now;
             self.granted.forget_if_over(now);
             self.occupants.rest();
             self.pace.forget_messages();
@@ -394,7 +394,7 @@ impl Room {
     }
 
     /// Prepares an archived message for late delivery, with its stanza-id and delay. Returns `None` if it cannot be parsed.
-    pub fn told_later(&self, row: &ArchivedRow) -> Option<Stanza> {
+    pub fn for_late_delivery(&self, row: &ArchivedRow) -> Option<Stanza> {
         let mut stanza = Stanza::parse_stored(row.bytes.clone()).ok()?;
         if imported_id(&stanza, self.jid.as_str()).is_none() {
             let id = self.ids.messages.encode(self.id, row.pos.0);
@@ -407,7 +407,7 @@ impl Room {
     /// Restores an archived message to the history.
     pub fn remember(&mut self, row: &ArchivedRow) {
         let max = self.history_max();
-        if let Some(stanza) = self.told_later(row) {
+        if let Some(stanza) = self.for_late_delivery(row) {
             self.history.push(&stanza, &self.jid, row.at, max);
         }
     }
@@ -468,7 +468,7 @@ impl Room {
     }
 
     /// §7.2.9: checks that the room has space for one more occupant.
-    pub(super) fn check_room(&self, affiliation: Affiliation) -> Result<(), StanzaError> {
+    pub(super) fn check_capacity(&self, affiliation: Affiliation) -> Result<(), StanzaError> {
         let max = self.config.occupants_max.unwrap_or(u32::MAX);
         let mut max = max.min(self.bounds.occupants) as usize;
         if affiliation >= Affiliation::Admin {

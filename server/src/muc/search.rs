@@ -193,16 +193,18 @@ struct Place {
 impl Place {
     /// The id by which a client asks for the next page (XEP-0059).
     fn id(&self, service: &str, query: &Query) -> String {
-        match query.by_occupants {
-            true => format!("{} {}@{service}", self.occupants.0, self.name),
-            false => format!("{}@{service}", self.name),
+        if query.by_occupants {
+            format!("{} {}@{service}", self.occupants.0, self.name)
+        } else {
+            format!("{}@{service}", self.name)
         }
     }
 
     fn parse(id: &str, query: &Query) -> Option<Place> {
-        let (occupants, address) = match query.by_occupants {
-            true => id.split_once(' ')?,
-            false => ("0", id),
+        let (occupants, address) = if query.by_occupants {
+            id.split_once(' ')?
+        } else {
+            ("0", id)
         };
         let address = BareJid::parse(address).ok()?;
         Some(Place {

@@ -20,7 +20,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::absent_members::WhoWasAway;
+use super::absent_members::AbsenceNotifier;
 use super::config::RoomConfig;
 use super::database_turns::DatabaseTurns;
 use super::rate_limit::Pace;
@@ -98,7 +98,7 @@ pub struct Shared {
     pub(super) metrics: Arc<Metrics>,
     /// Cancelled when the server shuts down.
     pub(super) closing: CancellationToken,
-    pub(super) who_was_away: Vec<Box<dyn WhoWasAway>>,
+    pub(super) absence_notifiers: Vec<Box<dyn AbsenceNotifier>>,
     pub(super) ban_lists: Arc<BanLists>,
     archives: Archives,
     /// The IQ handlers. The reference is weak because some of the handlers hold this service.
@@ -160,7 +160,7 @@ impl Rooms {
             remote_domains,
             metrics,
             closing: CancellationToken::new(),
-            who_was_away: vec![Box::new(mentions::Notices)],
+            absence_notifiers: vec![Box::new(mentions::Notices)],
             ban_lists: Arc::default(),
             routes: OnceLock::new(),
             rooms: Mutex::default(),
@@ -286,9 +286,10 @@ impl Rooms {
 
     async fn discover(&self, request: &Request) -> Answer {
         if request.set || request.payload.attr("node").is_some() {
-            return Err(StanzaError::new(match request.set {
-                true => StanzaCondition::BadRequest,
-                false => StanzaCondition::ItemNotFound,
+            return Err(StanzaError::new(if request.set {
+                StanzaCondition::BadRequest
+            } else {
+                StanzaCondition::ItemNotFound
             }));
         }
         if request.payload.ns() == ns::DISCO_ITEMS {

@@ -45,7 +45,7 @@ impl Waits {
 
 impl Room {
     /// §6: refuses a message that comes too soon after the account's last one. Admins and owners are exempt.
-    pub(super) fn check_pace(&mut self, ask: &Ask, now: Timestamp) -> Result<(), StanzaError> {
+    pub(super) fn check_slow_mode(&mut self, ask: &Ask, now: Timestamp) -> Result<(), StanzaError> {
         let seconds = self.config.slow_mode_seconds;
         let account = &ask.from.bare;
         let is_limited = seconds > 0
@@ -60,7 +60,7 @@ impl Room {
     }
 
     /// Lets the sender of a message that could not be stored retry at once.
-    pub(super) fn unsaid(&mut self, message: &Stanza) {
+    pub(super) fn reset_slow_mode(&mut self, message: &Stanza) {
         // A retraction was not counted, even if it has a fallback body.
         if !message.has("body", ns::CLIENT) || retraction::target(message).is_some() {
             return;

@@ -21,12 +21,12 @@ use crate::cluster::slots::Slots;
 use crate::sessions::SessionHandle;
 
 /// Joins and leaves within this time are stored in one commit.
-const GATHER: Duration = Duration::from_secs(2);
+const STORE_DELAY: Duration = Duration::from_secs(2);
 /// Additional delay per client, because the room waits while the whole list is written.
-const GATHER_EACH: Duration = Duration::from_millis(4);
+const STORE_DELAY_PER_CLIENT: Duration = Duration::from_millis(4);
 /// The longest delay before the room asks for its turn. It must stay below the minute for which the successor remembers joins and
 /// leaves (`recent_occupants.rs`).
-const GATHER_MAX: Duration = Duration::from_secs(30);
+const STORE_DELAY_MAX: Duration = Duration::from_secs(30);
 
 /// When the occupant list is stored next.
 pub(super) enum Storing {
@@ -78,14 +78,14 @@ impl Task {
     }
 
     /// Schedules a write of the occupant list.
-    pub(super) fn visitors_changed(&mut self) {
+    pub(super) fn schedule_store(&mut self) {
         if !self.storing.is_done() {
             return;
         }
         let clients = self
             .room()
             .map_or(0, |room| room.occupants().clients_len() as u32);
-        let delay = sleep(GATHER_MAX.min(GATHER + GATHER_EACH * clients));
+        let delay = sleep(STORE_DELAY_MAX.min(STORE_DELAY + STORE_DELAY_PER_CLIENT * clients));
         let turn = self.shared.turns.storing.turn();
         self.storing = Storing::Later(Box::pin(async move {
             delay.await;
@@ -95,18 +95,19 @@ impl Task {
 
     /// Schedules a write if the granted roles have changed. `at_once` is for explicit changes, as opposed to joins and leaves.
     pub(super) fn roles_changed(&mut self, at_once: bool) {
-        if !matches!(&self.known, Known::Room(room) if room.granted() != self.noted_roles) {
+        if !matches!(&self.known, Known::Room(room) if room.granted() != self.stored_roles) {
             return;
         }
-        match at_once {
-            true => self.storing = Storing::Now,
-            false => self.visitors_changed(),
+        if at_once {
+            self.storing = Storing::Now;
+        } else {
+            self.schedule_store();
         }
     }
 
     /// Stores the occupant list. Federated users are stored without presence, so that loading the room removes them: after a
     /// crash, it is unknown what they have received.
-    pub(super) async fn note_visitors(&mut self) {
+    pub(super) async fn store_occupants(&mut self) {
         self.storing = Storing::Done;
         let Known::Room(room) = &self.known else {
             return;
@@ -119,19 +120,19 @@ impl Task {
             }
             noted.extend(self.is_noted(client).then_some(who));
         }
-        self.noted_roles = room.granted();
-        noted.extend_from_slice(&self.noted_roles);
+        self.stored_roles = room.granted();
+        noted.extend_from_slice(&self.stored_roles);
         let storage = &self.shared.storage;
         if let Err(error) = storage.room_occupants_set(room.id(), &noted).await {
             tracing::warn!(room = %self.jid, %error, "cannot store a room's occupants; will retry");
-            self.visitors_changed();
+            self.schedule_store();
         }
     }
 
     /// Sends a reply. A local session always accepts it, but the queue for a remote server may be full.
     pub(super) fn answer(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
         if stanza.kind() == Kind::Presence && self.is_noted(to) {
-            self.visitors_changed();
+            self.schedule_store();
         }
         if !delivery::answer(to, stanza) {
             self.lose(to);
@@ -141,7 +142,7 @@ impl Task {
     /// Sends a stanza to one client.
     pub(super) fn send(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
         if stanza.kind() == Kind::Presence && self.is_noted(to) {
-            self.visitors_changed();
+            self.schedule_store();
         }
         if let Err(refused) = delivery::send(to, stanza) {
             self.missed(to, refused);

@@ -62,9 +62,10 @@ impl Task {
         mut burial: Burial,
         done: Option<oneshot::Sender<Stored>>,
     ) {
-        let wakes = match is_kept {
-            true => self.wakes(&stanza).await,
-            false => Vec::new(),
+        let wakes = if is_kept {
+            self.wakes(&stanza).await
+        } else {
+            Vec::new()
         };
         let Known::Room(room) = &self.known else {
             return;

@@ -24,7 +24,7 @@ use super::catch_up::MissedPage;
 use super::closing::Inside;
 use super::database_turns::Turn;
 use super::delivery;
-use super::duplicates::{Earlier, Sayer, sayer};
+use super::duplicates::{Earlier, SenderKey, sender_key};
 use super::moderation::Burial;
 use super::notifications::Post;
 use super::read_position::ReadPosition;
@@ -139,11 +139,11 @@ pub struct Task {
     /// During a broadcast, the position before it. After a panic, the occupants continue from there.
     pub(super) telling: Option<ReadPosition>,
     /// Recent messages of clients that may resend them, for duplicate detection.
-    pub(super) earlier: HashMap<Sayer, Vec<Earlier>>,
+    pub(super) earlier: HashMap<SenderKey, Vec<Earlier>>,
     /// When the occupant list must be stored next.
     pub(super) storing: Storing,
     /// The granted roles that were last stored with the occupant list.
-    pub(super) noted_roles: Vec<RoomOccupant>,
+    pub(super) stored_roles: Vec<RoomOccupant>,
     /// The occupants' sessions, kept from when the room's state is discarded until it is reloaded.
     pub(super) given_up: HashMap<Jid, Arc<SessionHandle>>,
     /// When the last timer for absent occupants was started.
@@ -173,7 +173,7 @@ impl Task {
             telling: None,
             earlier: HashMap::new(),
             storing: Storing::Done,
-            noted_roles: Vec::new(),
+            stored_roles: Vec::new(),
             given_up: HashMap::new(),
             awaits_absent: None,
             loaded_at: Instant::now(),
@@ -215,7 +215,7 @@ impl Task {
             }
             Next::Job(job) => self.held = Some(job),
             Next::Committed(answer) => self.committed(answer).await,
-            Next::Visitors(_turn) => self.note_visitors().await,
+            Next::Visitors(_turn) => self.store_occupants().await,
             Next::Pause if self.pause().await => return Step::Unload,
             Next::Pause => {}
             Next::Close => return Step::Close(None),
@@ -229,7 +229,9 @@ impl Task {
     fn overlaps(&self, what: &What) -> bool {
         let ask = match what {
             What::Event(Event::Received(ask, _)) => ask,
-            What::MaybeResent(ask, _, failed) if self.earlier.contains_key(&sayer(ask, failed)) => {
+            What::MaybeResent(ask, _, failed)
+                if self.earlier.contains_key(&sender_key(ask, failed)) =>
+            {
                 ask
             }
             What::Read(..) => return true,
@@ -323,7 +325,7 @@ impl Task {
         }
         let event = match what {
             What::Event(event) => event,
-            What::MaybeResent(ask, own, failed) => match self.said_before(&ask, &failed).await {
+            What::MaybeResent(ask, own, failed) => match self.find_original(&ask, &failed).await {
                 Ok(None) => Event::Received(ask, own),
                 known => {
                     let out = self.repeat(&ask, known).await;
@@ -495,7 +497,7 @@ impl Task {
                     && !delivery::is_farewell(&stanza)
                     && !to.is_awake() =>
             {
-                self.put_off(&to);
+                self.defer_own_presence(&to);
             }
             Effect::Send(to, stanza) => self.send(&to, stanza),
             Effect::Tell(frame) => return self.tell(&frame).await,

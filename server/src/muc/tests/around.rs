@@ -267,6 +267,6 @@ fn what_was_not_stored_makes_nobody_wait() {
     };
     let said = say(&mut bench).expect("she may speak");
     assert!(say(&mut bench).is_none(), "she has to wait");
-    bench.room.unsaid(&said);
+    bench.room.reset_slow_mode(&said);
     assert!(say(&mut bench).is_some(), "she has said nothing yet");
 }
