@@ -33,6 +33,7 @@ mod mechanisms;
 mod metrics;
 mod models;
 mod moderation;
+mod newer_database;
 mod oidc;
 mod operators;
 mod pages;

@@ -44,6 +44,7 @@ mod push;
 mod reports;
 mod rooms;
 mod roster;
+mod schema_version;
 mod sessions;
 mod sqlite;
 mod stored_hosts;

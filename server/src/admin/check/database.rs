@@ -42,7 +42,7 @@ const SCHEMA_NEW: Kind = Kind {
     severity: Severity::Warning,
     symptom: Symptom::Start,
     what: "the database schema (version {schema}) is newer than this binary expects (version {expected})",
-    effect: "none if the schema is one release ahead; if it is further ahead, the server does not start",
+    effect: "the server works, because the newer release has declared the schema compatible",
     remedy: "install the newer release of Eider; `eider --version` shows the installed one",
 };
 

@@ -60,7 +60,7 @@ pub(super) async fn describe(
         engine: "postgres",
         version: get(row, 0)?,
         encoding: get(row, 1)?,
-        schema_version: migrate::version(lease).await?,
+        schema_version: migrate::usable_version(lease).await?,
         schema_expected: migrate::NEWEST,
         durable,
         survives_primary,

@@ -4,7 +4,7 @@ use sqlx::AssertSqlSafe;
 
 use super::pool::Lease;
 use super::{get, scalar};
-use crate::Error;
+use crate::{Error, schema_version};
 
 const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0001_initial.sql"),
@@ -93,7 +93,7 @@ pub(crate) async fn is_due(lease: &mut Lease) -> Result<bool, Error> {
 
 /// Runs what has not run yet.
 pub(crate) async fn run(lease: &mut Lease) -> Result<(), Error> {
-    if version(lease).await? >= NEWEST {
+    if usable_version(lease).await? >= NEWEST {
         return Ok(());
     }
     tracing::info!(to = NEWEST, "migrating the database schema");
@@ -142,6 +142,16 @@ fn patiently(locks: &str) -> String {
              END LOOP;
          END $$"
     )
+}
+
+/// Like [`version`], but fails if this binary cannot use that schema.
+pub(crate) async fn usable_version(lease: &mut Lease) -> Result<i64, Error> {
+    let version = version(lease).await?;
+    if version > NEWEST {
+        let query = sqlx::query(schema_version::SELECT).bind(schema_version::key(version));
+        schema_version::check(version, NEWEST, scalar(lease.optional(query).await?)?)?;
+    }
+    Ok(version)
 }
 
 /// The newest migration that has run.

@@ -232,7 +232,7 @@ fn describe(
         engine: "sqlite",
         version: rusqlite::version().to_owned(),
         encoding,
-        schema_version: migrate::version(connection)?,
+        schema_version: migrate::usable_version(connection)?,
         schema_expected: migrate::NEWEST,
         durability: vec![
             ("synchronous".into(), name.into()),

@@ -2,8 +2,8 @@
 
 use rusqlite::Connection;
 
-use super::{error, open_error};
-use crate::Error;
+use super::{error, open_error, optional};
+use crate::{Error, schema_version};
 
 const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0001_initial.sql"),
@@ -46,7 +46,7 @@ pub(crate) const NEWEST: i64 = MIGRATIONS.len() as i64;
 
 /// Runs what has not run yet. The lock is SQLite's own: one writer.
 pub(crate) fn run(connection: &mut Connection) -> Result<(), Error> {
-    if (1..NEWEST).contains(&version(connection)?) {
+    if (1..NEWEST).contains(&usable_version(connection)?) {
         tracing::info!(to = NEWEST, "migrating the database schema");
     }
     for (index, sql) in MIGRATIONS.iter().enumerate() {
@@ -66,6 +66,17 @@ pub(crate) fn run(connection: &mut Connection) -> Result<(), Error> {
         }
     }
     Ok(())
+}
+
+/// Like [`version`], but fails if this binary cannot use that schema.
+pub(crate) fn usable_version(connection: &Connection) -> Result<i64, Error> {
+    let version = version(connection)?;
+    if version > NEWEST {
+        let key = [schema_version::key(version)];
+        let entry = optional(connection, schema_version::SELECT, key, |row| row.get(0))?;
+        schema_version::check(version, NEWEST, entry)?;
+    }
+    Ok(version)
 }
 
 /// The newest migration that has run.

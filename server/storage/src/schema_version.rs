@@ -1,0 +1,25 @@
+//! Decides whether this binary may use a database that a later version has migrated.
+//!
+//! A migration that keeps older binaries working says so in the table `meta`. Without that entry, they refuse the database.
+
+use crate::Error;
+
+/// Selects the entry of [`key`] on both engines.
+pub(crate) const SELECT: &str = "SELECT value FROM meta WHERE key = $1";
+
+/// The entry that holds, in decimal digits, the oldest schema whose binaries can use the schema `version`.
+pub(crate) fn key(version: i64) -> String {
+    format!("schema/{version}/usable_from")
+}
+
+/// Fails unless `entry` allows a binary whose newest schema is `own` to use the later schema `version`.
+pub(crate) fn check(version: i64, own: i64, entry: Option<Vec<u8>>) -> Result<(), Error> {
+    let oldest = entry.and_then(|digits| String::from_utf8(digits).ok()?.parse::<i64>().ok());
+    if oldest.is_some_and(|oldest| oldest <= own) {
+        return Ok(());
+    }
+    Err(Error::Other(format!(
+        "the database has schema {version}, which this version of Eider (schema {own}) cannot use: install the newer version \
+         again, or restore a backup from before the upgrade into an empty database"
+    )))
+}
