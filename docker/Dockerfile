@@ -1,6 +1,6 @@
 # Compiles Eider and builds its image. Run it from the top of the repository:
 #
-#   docker build --file docker/Dockerfile --tag eider:0.1.0 .
+#   docker build --file docker/Dockerfile --tag eider:0.2.0 .
 
 FROM docker.io/library/rust:1.95-trixie AS build
 # The cargo profile. `dist` is faster at run time, but needs about 7 GiB of memory to compile; see docs/building.md.
