@@ -1,9 +1,9 @@
-//! Wakes all who wait for something to change, in the order they came (tokio's `watch` wakes in a random one).
+//! Wakes the tasks that wait for a change, in FIFO order (tokio's `watch` wakes them in random order).
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-/// When so many wait, those who have gone are forgotten.
+/// Cancelled waiters are removed once the list is this long.
 const SWEEP_AT: usize = 64;
 
 /// Notifies waiting tasks of a change, in the order in which they started to wait.
@@ -15,35 +15,35 @@ impl Bell {
     pub(crate) fn ring(&self) {
         let waiting = std::mem::take(&mut *self.0.lock());
         for one in waiting {
-            // Who has gone needs no waking.
+            // A cancelled waiter needs no wake-up.
             let _ = one.send(());
         }
     }
 
-    /// Waits until `ready` gives something; it is asked again at each ring.
+    /// Waits until `ready` returns a value. Calls it again after each ring.
     pub(crate) async fn wait<T>(&self, mut ready: impl FnMut() -> Option<T>) -> T {
         loop {
             if let Some(value) = ready() {
                 return value;
             }
-            let told = self.listen();
-            // It may have become ready before the bell knew of this one.
+            let receiver = self.listen();
+            // The condition may have become true before this waiter was registered.
             if let Some(value) = ready() {
                 return value;
             }
             // A bell is never dropped while somebody waits for it: an error is a ring.
-            let _ = told.await;
+            let _ = receiver.await;
         }
     }
 
     fn listen(&self) -> oneshot::Receiver<()> {
-        let (tell, told) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         let mut waiting = self.0.lock();
         if waiting.len() >= SWEEP_AT {
             waiting.retain(|one| !one.is_closed());
         }
-        waiting.push(tell);
-        told
+        waiting.push(sender);
+        receiver
     }
 }
 

@@ -1,4 +1,4 @@
-//! Time as a parameter: leases count on it, so it goes on while the machine sleeps.
+//! Injectable clocks. Leases depend on them, so they keep running while the machine is suspended.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ impl Clock for SystemClock {
     }
 }
 
-/// What people call the time. Only certificates have dates; nothing else asks.
+/// Calendar time, which a running store needs only for certificates.
 pub trait WallClock: Send + Sync {
     /// Seconds since 1970.
     fn unix_seconds(&self) -> i64;

@@ -129,7 +129,7 @@ impl<'a> Reader<'a> {
         Err(Error::Varint { what })
     }
 
-    /// A varint that counts things of at least `least_bytes` each, ≤ `limit`: refused when the rest could not hold them.
+    /// Reads an item count of at most `limit`. Fails if the remaining input cannot hold that many items of `least_bytes`.
     pub fn count(
         &mut self,
         limit: usize,
@@ -160,7 +160,7 @@ impl<'a> Reader<'a> {
         self.take(length, what)
     }
 
-    /// That nothing is left.
+    /// Fails if any input remains.
     pub fn finish(self, what: &'static str) -> Result<(), Error> {
         if self.rest.is_empty() {
             return Ok(());
@@ -170,13 +170,13 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Appends values to a buffer of at most `limit_bytes`. What does not fit is dropped and told by [`Writer::finish`],
+/// Appends values to a buffer of at most `limit_bytes`. Excess data is dropped and reported by [`Writer::finish`],
 /// so that encoders need no `?` on each line.
 #[derive(Debug)]
 pub struct Writer {
     buffer: Vec<u8>,
     limit_bytes: usize,
-    /// What it would have become.
+    /// The length that the buffer would have without the limit.
     wanted_bytes: usize,
 }
 
@@ -185,7 +185,7 @@ impl Writer {
         Self::with_buffer(Vec::new(), limit_bytes)
     }
 
-    /// Goes on behind what `buffer` holds already; the limit counts all of it.
+    /// Appends to `buffer`. Its existing contents count towards the limit.
     pub fn with_buffer(buffer: Vec<u8>, limit_bytes: usize) -> Self {
         let wanted_bytes = buffer.len();
         Self {

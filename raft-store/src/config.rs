@@ -1,4 +1,4 @@
-//! What a store is opened with.
+//! The settings and dependencies of a store.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -23,37 +23,37 @@ use crate::watch::HubLimits;
 pub struct Settings {
     /// The member's directory, relative to the disk's root.
     pub dir: PathBuf,
-    /// What others are told of this member.
+    /// The information that this member advertises to the others.
     pub info: MemberInfo,
     /// Whether this member may found a cluster where the founding record has no row. One that may not waits for a row,
     /// or for a peer that has a cluster.
     pub may_found: bool,
     /// The same on all members.
     pub limits: Limits,
-    /// When members become voters, and are replaced and removed. The leader's are what counts.
+    /// When members are promoted, replaced and removed. Only the leader's rules apply.
     pub rules: Rules,
     /// After so much silence this member may be declared dead. Members may differ. Below [`LEASE`], its lease is
     /// [`crate::Lease::Suspended`] while renewals are late; from there on, the lease alone counts.
     pub failure_timeout: Duration,
-    /// Of this member alone.
+    /// Watch limits, which may differ between members.
     pub watches: HubLimits,
     /// Length of a segment file of the log in bytes; one frame is at most 4 MiB and a quarter of it.
     pub segment_bytes: u64,
     /// Entries of the log on disk are kept in memory up to this many bytes.
     pub tail_cache_bytes: usize,
-    /// A snapshot is built when so many bytes of entries were applied since the last one…
+    /// A snapshot is built after this many bytes of entries have been applied since the last one.
     pub snapshot_log_bytes: u64,
-    /// …or so many entries and as many more as there are keys, those replayed at the start included: a start replays what
-    /// no snapshot has (five microseconds an entry), and a snapshot writes every key…
+    /// A snapshot is also built after this many entries plus one per key, counting entries replayed at startup. This
+    /// balances replay time (five microseconds per entry) against the cost of writing every key.
     pub snapshot_log_entries: u64,
-    /// …or after this time, if there were `snapshot_entries` of them.
+    /// A snapshot is also built after this interval, if at least `snapshot_entries` entries were applied.
     pub snapshot_interval: Duration,
     pub snapshot_entries: u64,
-    /// How often that is looked at.
+    /// How often the snapshot conditions are checked.
     pub snapshot_check: Duration,
-    /// Entries behind a published snapshot that stay in the log.
+    /// How many entries covered by a published snapshot stay in the log.
     pub log_keep_entries: u64,
-    /// Bytes of entries that a leader keeps behind it for members that need them; who needs more gets a snapshot.
+    /// How many bytes of such entries the leader keeps for lagging members. A member that needs more gets a snapshot.
     pub log_keep_bytes: u64,
     #[doc(hidden)]
     pub observer: Observer,
@@ -84,20 +84,20 @@ impl Settings {
     }
 }
 
-/// What a store stands on.
+/// The injectable dependencies of a store.
 #[derive(Clone)]
 pub struct Parts {
     /// Holds [`Settings::dir`], and nobody else writes there.
     pub disk: Arc<dyn Disk>,
-    /// Ids, nonces, suspicions, pauses: all that is drawn.
+    /// The source of all randomness: ids, nonces, election timeouts and retry delays.
     pub random: Arc<dyn Random>,
-    /// Leases count on it.
+    /// The clock that measures leases.
     pub clock: Arc<dyn Clock>,
-    /// To and from other members. [`crate::transport::Nowhere`]: there are none.
+    /// Connects to other members. Use [`crate::transport::Nowhere`] if there are none.
     pub transport: Arc<dyn Transport>,
-    /// Says which cluster there is. [`crate::founding::Alone`]: none that others share.
+    /// Records which cluster exists. Use [`crate::founding::Alone`] if no record is shared.
     pub founding: Arc<dyn FoundingRecord>,
-    /// Where other members may be.
+    /// Sources of peer addresses.
     pub discovery: Arc<[Box<dyn Discovery>]>,
     /// Runs the jobs that own files: threads in production.
     pub spawner: Arc<dyn Spawner>,

@@ -1,4 +1,4 @@
-//! Where other members may be: addresses found outside the cluster. They are hints; the hello decides who it is.
+//! Finds peer addresses in sources outside the cluster. They are only hints: the hello identifies the peer.
 
 mod command;
 mod dns;
@@ -21,16 +21,16 @@ pub(crate) use search::Search;
 #[error("{0}")]
 pub struct DiscoveryError(pub String);
 
-/// A way to find addresses. Asked again and again; a call that takes longer than ten seconds is given up.
+/// A source of peer addresses. It is queried repeatedly, with a timeout of ten seconds.
 pub trait Discovery: Send + Sync {
     /// For log lines.
     fn name(&self) -> &str;
 
     /// Addresses (`host:port`, a host that is a name, an IPv4 address, or an IPv6 address in brackets) of members,
-    /// perhaps of this one too. More than are wanted, and what is no address, is left out.
+    /// possibly including this one. Excess and invalid addresses are ignored.
     fn find(&self) -> BoxFuture<'_, Result<Vec<String>, DiscoveryError>>;
 
-    /// How long an answer holds.
+    /// How long a result may be cached.
     fn holds(&self) -> Duration {
         Duration::from_secs(30)
     }

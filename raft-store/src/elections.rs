@@ -12,9 +12,8 @@
 //! - An election is lost when all voters have answered, or 880 ms after the own vote is durable.
 //!   With a shorter time and a slow disk, the next try would be one against the election that is
 //!   being won.
-//! - The look at the own vote and the beginning of the election are one step to requests for votes
-//!   (`Core::elect_if`). A vote given away in between would be followed by an election against the
-//!   member that wins with it.
+//! - Checking the member's own vote and starting the election are atomic with respect to vote requests
+//!   (`Core::elect_if`). Otherwise it could grant a vote in between, and then run against the winner.
 //!
 //! A lone voter elects itself as soon as it has started, in `raft::core`.
 
@@ -29,25 +28,25 @@ use crate::raft::core::Core;
 use crate::raft::reign::Standing;
 use crate::random::Random;
 
-/// Between two heartbeats.
-const BEAT: Duration = Duration::from_millis(200);
-/// A leader is suspected after so much silence, and up to `SUSPECT_SPREAD` more.
-const SUSPECT: Duration = Duration::from_millis(1000);
-const SUSPECT_SPREAD: Duration = Duration::from_millis(400);
-/// Whoever has heard a leader within this time agrees to no election. openraft's lease is as long.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(200);
+/// A leader is suspected after this much silence, plus up to `ELECTION_JITTER`.
+const ELECTION_TIMEOUT: Duration = Duration::from_millis(1000);
+const ELECTION_JITTER: Duration = Duration::from_millis(400);
+/// A member that has heard from a leader within this time rejects pre-votes. Equal to openraft's leader lease.
 const LEASE: Duration = Duration::from_millis(900);
-/// After a pre-vote without a majority, and up to as much more as stands behind it.
-const PRE_VOTE_AGAIN: (Duration, Duration) =
+/// The minimum delay and the jitter after a failed pre-vote.
+const PRE_VOTE_RETRY: (Duration, Duration) =
     (Duration::from_millis(100), Duration::from_millis(200));
-/// After an election that was lost.
-const ELECT_AGAIN: (Duration, Duration) = (Duration::from_millis(150), Duration::from_millis(300));
-/// Who has given its vote to another leaves it so much time to win before it agrees to a third, or tries itself.
+/// The minimum delay and the jitter after a lost election.
+const ELECTION_RETRY: (Duration, Duration) =
+    (Duration::from_millis(150), Duration::from_millis(300));
+/// After granting its vote, a member waits this long before it supports another candidate or runs itself.
 const PROMISE: Duration = Duration::from_millis(400);
-/// An answer to a pre-vote, and the result of an election, are waited for so long.
-const ANSWER: Duration = Duration::from_millis(880);
-/// More than what a leader appends of its own at once: its first entry, a membership.
+/// The timeout for pre-vote replies and for the result of an election.
+const VOTE_TIMEOUT: Duration = Duration::from_millis(880);
+/// An upper limit on the size of the entries that a new leader appends itself: its first entry and a membership.
 const FIRST_ENTRY_BYTES: usize = 4 << 10;
-/// How often a member that is no voter looks whether it has become one.
+/// How often a learner checks whether it has been promoted.
 const LEARNER_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Runs until the core has ended.
@@ -59,13 +58,13 @@ async fn sleep(core: &Core, time: Duration) {
     tokio::time::sleep(core.clock().wait(time)).await;
 }
 
-/// `least`, and by chance up to `spread` more.
+/// Returns `least` plus a random duration of up to `spread`.
 fn draw(random: &dyn Random, (least, spread): (Duration, Duration)) -> Duration {
     let micros = random.below(spread.as_micros() as u64 + 1);
     least + Duration::from_micros(micros)
 }
 
-/// A heartbeat, or one suspicion with what follows. `None`: the core has ended.
+/// Sends one heartbeat, or waits for one election timeout and runs for leader. Returns `None` if the core has stopped.
 async fn step(core: &Core) -> Option<()> {
     if core.is_leading() {
         if !core.heartbeat().await {
@@ -73,7 +72,7 @@ async fn step(core: &Core) -> Option<()> {
         }
         core.heard();
         overlap_heartbeat(core);
-        sleep(core, BEAT).await;
+        sleep(core, HEARTBEAT_INTERVAL).await;
         return Some(());
     }
     let member = core.member();
@@ -82,8 +81,8 @@ async fn step(core: &Core) -> Option<()> {
         sleep(core, LEARNER_POLL_INTERVAL).await;
         return Some(());
     }
-    let patience = draw(core.random(), (SUSPECT, SUSPECT_SPREAD));
-    if !is_silent(core, patience).await {
+    let timeout = draw(core.random(), (ELECTION_TIMEOUT, ELECTION_JITTER));
+    if !is_silent(core, timeout).await {
         return Some(());
     }
     tracing::info!(%member, term = core.term(), "no contact with a Raft leader");
@@ -91,13 +90,13 @@ async fn step(core: &Core) -> Option<()> {
         let before = core.standing().await?;
         if before.has_promised(member, PROMISE) || !pre_vote(core).await {
             core.standing().await?;
-            sleep(core, draw(core.random(), PRE_VOTE_AGAIN)).await;
+            sleep(core, draw(core.random(), PRE_VOTE_RETRY)).await;
             continue;
         }
         if elect(core, before.vote).await? {
             break;
         }
-        sleep(core, draw(core.random(), ELECT_AGAIN)).await;
+        sleep(core, draw(core.random(), ELECTION_RETRY)).await;
     }
     Some(())
 }
@@ -105,7 +104,7 @@ async fn step(core: &Core) -> Option<()> {
 /// openraft has one append to a peer under way, so on a slow network heartbeats are a round trip apart. Read rounds overlap,
 /// and fill the gaps: followers hear the leader, and renewals are granted, within a heartbeat interval of the earliest moment.
 fn overlap_heartbeat(core: &Core) {
-    let is_late = |sent| core.clock().now().saturating_sub(sent) > 2 * BEAT;
+    let is_late = |sent| core.clock().now().saturating_sub(sent) > 2 * HEARTBEAT_INTERVAL;
     if core.has_quorum() && core.quorum_clock().is_some_and(is_late) {
         let leader = core.clone();
         core.tasks().spawn(async move {
@@ -115,17 +114,17 @@ fn overlap_heartbeat(core: &Core) {
     }
 }
 
-/// Waits until no leader was heard for `patience`; `false`: this member has begun to lead.
-async fn is_silent(core: &Core, patience: Duration) -> bool {
+/// Waits until no leader was heard for `timeout`; `false`: this member has begun to lead.
+async fn is_silent(core: &Core, timeout: Duration) -> bool {
     loop {
         let silence = core.silence();
         if core.is_leading() {
             return false;
         }
-        if silence >= patience {
+        if silence >= timeout {
             return true;
         }
-        sleep(core, patience - silence).await;
+        sleep(core, timeout - silence).await;
     }
 }
 
@@ -133,23 +132,26 @@ async fn is_silent(core: &Core, patience: Duration) -> bool {
 async fn pre_vote(core: &Core) -> bool {
     let membership = core.membership();
     let (member, last) = (core.member(), core.last());
-    // Without room for its first entry a leader would end with it.
+    // A leader without disk space for its first entry would fail when appending it.
     if !membership.is_voter(member) || !core.log().has_room(FIRST_ENTRY_BYTES) {
         return false;
     }
     let term = core.term() + 1;
-    let asked = (Request::PreVote { term, last }, ANSWER);
+    let asked = (Request::PreVote { term, last }, VOTE_TIMEOUT);
     let agrees = |reply: &Reply| matches!(reply, Reply::PreVote(true));
     poll::majority(core, &membership, BTreeSet::from([member]), asked, agrees).await
 }
 
 /// Whether this member would vote for `from`, whose log ends at `last`.
 pub(crate) async fn would_vote(core: &Core, from: MemberId, last: Option<LogId>) -> bool {
-    let hears = || match core.is_leading() {
-        true => core.has_quorum(),
-        false => core.silence() < LEASE,
+    let has_leader = || {
+        if core.is_leading() {
+            core.has_quorum()
+        } else {
+            core.silence() < LEASE
+        }
     };
-    if hears() {
+    if has_leader() {
         return false;
     }
     let Some(standing) = core.standing().await else {
@@ -158,7 +160,7 @@ pub(crate) async fn would_vote(core: &Core, from: MemberId, last: Option<LogId>)
     let leased = standing.vote.committed && !standing.leading && standing.vote_age <= LEASE;
     // This member's own election is one that may be about to be won, too.
     let promised = standing.has_promised(from, PROMISE);
-    !leased && !promised && !hears() && last >= core.last()
+    !leased && !promised && !has_leader() && last >= core.last()
 }
 
 /// Elects this member, unless it has given its vote to another or heard a leader since its vote was `before`, and waits
@@ -172,7 +174,7 @@ async fn elect(core: &Core, before: Vote) -> Option<bool> {
     if standing.leading {
         return Some(true);
     }
-    let limit = core.clock().wait(ANSWER);
+    let limit = core.clock().wait(VOTE_TIMEOUT);
     core.votes_are_in(standing.vote, limit).await;
     Some(core.standing().await?.leading)
 }
@@ -186,11 +188,11 @@ mod tests {
     fn suspicions_are_drawn_anew_from_all_of_their_time() {
         let random = Seeded::new(1, "elections");
         let drawn: BTreeSet<Duration> = (0..1_000)
-            .map(|_| draw(&random, (SUSPECT, SUSPECT_SPREAD)))
+            .map(|_| draw(&random, (ELECTION_TIMEOUT, ELECTION_JITTER)))
             .collect();
         let (first, last) = (drawn.first().expect("many"), drawn.last().expect("many"));
-        let (least, most) = (SUSPECT, SUSPECT + SUSPECT_SPREAD);
-        let tenth = SUSPECT_SPREAD / 10;
+        let (least, most) = (ELECTION_TIMEOUT, ELECTION_TIMEOUT + ELECTION_JITTER);
+        let tenth = ELECTION_JITTER / 10;
         assert!((least..least + tenth).contains(first), "{first:?}");
         assert!((most - tenth..=most).contains(last), "{last:?}");
         assert!(drawn.len() > 900, "{}", drawn.len());

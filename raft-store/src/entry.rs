@@ -1,4 +1,4 @@
-//! What an entry of the log says: proposals, and at most one command that closes it.
+//! The contents of a log entry: proposals, and at most one closing command.
 //!
 //! `[format 2][closes 1][close][count][proposal]…`. Leases are not here: they are between a member and the leader.
 
@@ -13,13 +13,13 @@ pub use registration::{MemberInfo, Registration};
 
 /// The one format of entries that this build writes and reads.
 pub const ENTRY_FORMAT: u16 = 1;
-/// Most bytes of an encoded entry: its proposals and the command behind them.
+/// The maximum size of an encoded entry, including its closing command.
 pub const ENTRY_ENCODED_BYTES: usize = ENTRY_BYTES + 8 * 1024;
 /// Fewest bytes of a proposal and of a write (the deletion of an empty key, which apply refuses).
-const PROPOSAL_LEAST: usize = 4;
-const WRITE_LEAST: usize = 2;
+const MIN_PROPOSAL_BYTES: usize = 4;
+const MIN_WRITE_BYTES: usize = 2;
 
-/// Why bytes are not an entry. Each stops the member: an entry is committed, so it cannot be passed over.
+/// An entry could not be decoded. This stops the member, because a committed entry cannot be skipped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error("an entry of format {found}; this build reads format {ENTRY_FORMAT}")]
@@ -33,7 +33,7 @@ pub enum Error {
 pub struct EntryBody {
     /// ≤ [`ENTRY_PROPOSALS`].
     pub proposals: Vec<Proposal>,
-    /// A registration takes the entry's index for its incarnation, hence one an entry.
+    /// At most one per entry, because a registration uses the entry's index as its incarnation.
     pub close: Option<Close>,
 }
 
@@ -41,7 +41,7 @@ pub struct EntryBody {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Proposal {
     pub id: ProposalId,
-    /// Results of sequences below are dropped.
+    /// Stored results with lower sequence numbers are dropped.
     pub lowest_unanswered: u64,
     pub op: Op,
 }
@@ -50,14 +50,14 @@ pub struct Proposal {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Op {
     Write(Write),
-    /// Each with a result of its own; later ones see earlier ones.
+    /// Each write has its own result, and sees the effects of the earlier ones.
     Batch(Vec<Write>),
-    /// Takes the place of a proposal whose fate is unknown.
+    /// Replaces a proposal whose outcome is unknown.
     Nop,
 }
 
 impl Op {
-    /// Writes it has.
+    /// The number of writes.
     pub fn writes(&self) -> usize {
         match self {
             Self::Write(_) => 1,
@@ -67,7 +67,7 @@ impl Op {
     }
 }
 
-/// A conditioned write of one key.
+/// A conditional write of one key.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Write {
     pub key: Bytes,
@@ -78,7 +78,7 @@ pub struct Write {
 /// The condition of a write.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Expect {
-    /// The key is not there. An orphaned one is.
+    /// The key does not exist. An orphaned key still exists.
     Absent,
     /// The key was last written at this revision.
     Revision(Revision),
@@ -96,22 +96,22 @@ pub enum Action {
     Delete,
 }
 
-/// A command of the store itself. All are harmless when repeated.
+/// An internal command of the store. All are idempotent.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Close {
     Register(Registration),
-    /// Ends an incarnation: its window goes, its keys are orphaned.
+    /// Declares an incarnation dead: drops its result window and orphans its keys.
     Dead(Incarnation),
     /// Removes the next orphaned keys of a dead incarnation, ≤ [`Limits::clean_up_keys`].
     CleanUp(Incarnation),
-    /// Ends a member for ever: its incarnation dies, its id gets a tombstone.
+    /// Removes a member permanently: its incarnation dies and its id gets a tombstone.
     Remove(MemberId),
     /// Raises the cluster format.
     Format(u16),
 }
 
 impl EntryBody {
-    /// `TooLarge` over [`ENTRY_ENCODED_BYTES`]. What could not be read again is refused: it would stop every member.
+    /// Fails above [`ENTRY_ENCODED_BYTES`], or if the result cannot be decoded: such an entry would stop every member.
     pub fn encode(&self) -> Result<Bytes, Error> {
         let mut to = Writer::new(ENTRY_ENCODED_BYTES);
         to.u16(ENTRY_FORMAT);
@@ -134,11 +134,12 @@ impl EntryBody {
         if found != ENTRY_FORMAT {
             return Err(Error::Format { found });
         }
-        let close = match from.bool("closing command")? {
-            true => Some(Close::decode(&mut from)?),
-            false => None,
+        let close = if from.bool("closing command")? {
+            Some(Close::decode(&mut from)?)
+        } else {
+            None
         };
-        let count = from.count(ENTRY_PROPOSALS, PROPOSAL_LEAST, "proposals")?;
+        let count = from.count(ENTRY_PROPOSALS, MIN_PROPOSAL_BYTES, "proposals")?;
         let mut proposals = Vec::with_capacity(count);
         for _ in 0..count {
             proposals.push(Proposal::decode(&mut from, whole)?);
@@ -156,7 +157,7 @@ impl Proposal {
         count.len()
     }
 
-    /// Appends it.
+    /// Appends the encoded proposal to `to`.
     pub fn encode(&self, to: &mut Writer) {
         to.varint(self.id.incarnation.0);
         to.varint(self.id.sequence);
@@ -175,7 +176,7 @@ impl Proposal {
         }
     }
 
-    /// The next one of `from`, which reads (a part of) `whole`.
+    /// Decodes the next proposal. `from` must read from a slice of `whole`.
     pub fn decode(from: &mut Reader<'_>, whole: &Bytes) -> Result<Self, codec::Error> {
         let incarnation = incarnation(from, "incarnation of a proposal")?;
         let sequence = from.varint("sequence")?;
@@ -184,7 +185,8 @@ impl Proposal {
             0 => Op::Nop,
             1 => Op::Write(Write::decode(from, whole)?),
             2 => {
-                let count = from.count(Limits::format_1().batch_writes, WRITE_LEAST, "writes")?;
+                let count =
+                    from.count(Limits::format_1().batch_writes, MIN_WRITE_BYTES, "writes")?;
                 let writes = (0..count).map(|_| Write::decode(from, whole));
                 Op::Batch(writes.collect::<Result<_, _>>()?)
             }

@@ -1,4 +1,4 @@
-//! What a caller of the store is told when a call did not do what it asks.
+//! The errors that the store returns to its callers.
 
 use crate::ids::{ClusterId, MemberId, ProposalId};
 use crate::state;
@@ -7,35 +7,35 @@ pub use crate::state::WriteRefusal as Refusal;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// As many proposals as may be are under way. Nothing was proposed.
+    /// Too many proposals are in flight. Nothing was proposed.
     #[error("too many proposals are in progress")]
     Busy,
     /// No leader, or no quorum that answers it, before the deadline.
     #[error("no quorum: a majority of the voters is not responding")]
     NoQuorum,
     /// The deadline passed, or the store ended: the write may have been applied, or may be applied later.
-    /// [`crate::Store::resolve`] tells.
+    /// Use [`crate::Store::resolve`] to find out.
     #[error("the outcome of proposal {0} is not known yet")]
     Unknown(ProposalId),
-    /// So many later proposals, or so large ones, were made that nobody knows any more whether it was applied.
+    /// Later proposals have pushed this one's result out of the window, so its outcome is no longer known.
     #[error("the proposal is too old for its outcome to be known")]
     Stale,
-    /// [`crate::Store::resolve`] has taken its place: it never was and never will be applied.
+    /// [`crate::Store::resolve`] replaced the proposal with a no-op, so it will never be applied.
     #[error("the proposal was withdrawn")]
     Withdrawn,
-    /// [`crate::Store::drain`] was called: what is under way is finished, and nothing new is taken.
+    /// [`crate::Store::drain`] was called: pending proposals complete, but new ones are rejected.
     #[error("the store is being drained")]
     Draining,
     /// This run was declared dead; it can propose nothing any more. A write that was under way may have been applied
     /// before.
     #[error("this member's process was declared dead")]
     Dead,
-    /// This member was removed from the cluster, or the one that was named; its id never comes back.
+    /// This member, or the one named in the call, was removed from the cluster. Its id is never reused.
     #[error("the member was removed")]
     Removed,
     #[error("there is no member {0}")]
     NoMember(MemberId),
-    /// At the deadline: nobody can take its place yet, or nobody leads.
+    /// The deadline passed while there was no replacement for the member, or no leader.
     #[error("member {0} has not been removed yet")]
     NotRemoved(MemberId),
     /// The cluster's format is above what this build reads: it cannot be a member.
@@ -59,7 +59,7 @@ pub enum Error {
     /// There is no space for another segment of the log.
     #[error("the disk is full")]
     DiskFull,
-    /// A proposal of another run: it alone can resolve it while it lives.
+    /// The proposal belongs to another run. While that run is alive, no other can resolve it.
     #[error("proposal {0} belongs to another process")]
     Foreign(ProposalId),
     /// The founding record names this other cluster: a person must decide ([`crate::Store::belonging`]).
@@ -92,7 +92,7 @@ pub enum OpenError {
     Raft(String),
 }
 
-/// The store has ended by itself, and the process should too: what it knew is on disk, and a new start heals it.
+/// The store has failed, and the process should exit. Its state is on disk, and a restart recovers it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the Raft store has failed: {reason}")]
 pub struct Fatal {

@@ -1,20 +1,19 @@
-//! Which cluster an empty directory belongs to: one it founds, or one it joins.
+//! Decides whether a member with an empty directory founds a cluster or joins one.
 //!
-//! Clusters are told apart by a UUID that the founder mints. A record outside the cluster
-//! ([`FoundingRecord`]) has room for one row, so that of many who start at once one founds. Reading
-//! it leads at most to joining or waiting: founding follows from the answer of
-//! [`FoundingRecord::create`] alone, so a stale reading never makes a second cluster.
+//! A cluster is identified by a UUID that its founder generates. An external record ([`FoundingRecord`]) holds at most
+//! one row, so only one of several members that start together becomes the founder. Reading the record leads only to
+//! joining or waiting. Founding depends on the result of [`FoundingRecord::create`] alone, so a stale read never
+//! creates a second cluster.
 //!
-//! - A log decides by itself, and a restart needs no record. A member without vote, entry and
-//!   snapshot has promised nothing to anybody, and may change its mind.
-//! - Nobody founds while a peer holds some of a cluster's log, or answers without saying what it
-//!   holds, or before every known address was asked. Nor does a member that was joining before. So
-//!   a record that forgets its row makes no second cluster as long as anybody answers.
-//! - A row that names this member while peers hold its cluster means that the directory was set
-//!   back. It is refused. For the same reason the leader takes the founder's name out of the row
-//!   once there is a log.
-//! - The leader puts a missing row again. A row that names another cluster is an alarm, and the
-//!   member is not ready until a person has decided; its cluster never changes.
+//! - An existing log determines the cluster, so a restart needs no record. A member with no vote, entry or snapshot has
+//!   made no commitment, and may still switch clusters.
+//! - No member founds while a peer has part of a cluster's log or responds without reporting its state, or before every
+//!   known address has been tried. Nor does a member that was joining earlier. A lost row therefore causes no second
+//!   cluster as long as any peer responds.
+//! - If the row names this member while peers already hold its cluster, the directory was rolled back and is refused.
+//!   For the same reason the leader clears the founder from the row once there is a log.
+//! - The leader restores a missing row. A row that names another cluster raises an alarm, and the member is not ready
+//!   until an operator intervenes. The member never switches clusters.
 
 mod belong;
 mod decide;
@@ -36,7 +35,7 @@ pub use standing::{Belonging, Waiting};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Founding {
     pub uuid: ClusterId,
-    /// Who minted the UUID, and alone may found under it. [`NOBODY`] once there is a leader.
+    /// The member that generated the UUID. Only it may found the cluster. [`NOBODY`] once there is a leader.
     pub founder: MemberId,
 }
 
@@ -46,32 +45,32 @@ pub const NOBODY: MemberId = MemberId(0);
 /// Why the record has given no answer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
-    /// What was asked for may have happened, or may still happen.
+    /// The request may have taken effect, or may still do so.
     #[error("the outcome of a request for the founding record is unknown: {0}")]
     Unknown(String),
-    /// Nothing has happened.
+    /// The request had no effect.
     #[error("the founding record is unavailable: {0}")]
     Unavailable(String),
 }
 
-/// What became of [`FoundingRecord::create`].
+/// The result of [`FoundingRecord::create`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Created {
-    /// The row was not there and is now.
+    /// The row was inserted.
     Yes,
-    /// This row is there, which may be the caller's own.
+    /// This row already exists. It may be the caller's own.
     Exists(Founding),
 }
 
-/// One row that all who may found a cluster share: in a database, in an object store, in a file. `create` and `replace`
-/// are atomic and see each other; `read` may be late. Calls have no time limit of their own: the caller gives up.
+/// A single row shared by all potential founders, in a database, an object store or a file. `create` and `replace` are
+/// atomic and see each other's effects; `read` may be stale. The caller applies the timeouts.
 pub trait FoundingRecord: Send + Sync {
-    /// The row, or one that was there a while ago.
+    /// Returns the row, which may be stale.
     fn read(&self) -> BoxFuture<'_, Result<Option<Founding>, RecordError>>;
 
-    /// Puts the row if there is none.
+    /// Inserts the row unless one exists.
     fn create(&self, founding: Founding) -> BoxFuture<'_, Result<Created, RecordError>>;
 
-    /// Puts `new` in the place of the row of the cluster `old`; `false`: another row is there, or none.
+    /// Replaces the row of cluster `old` with `new`. Returns `false` if the row is missing or names another cluster.
     fn replace(&self, old: ClusterId, new: Founding) -> BoxFuture<'_, Result<bool, RecordError>>;
 }

@@ -3,7 +3,7 @@
 //!
 //! `cargo test -p raft-store --lib fuzz` feeds some thousand inputs to each. For long:
 //! `RAFT_STORE_FUZZ_SECONDS=300 RAFT_STORE_FUZZ_SEED=7 cargo test -p raft-store --release --lib fuzz_request -- --nocapture`.
-//! An input that breaks a promise is kept in `target/fuzz` and named; put among the target's examples it fails again.
+//! A failing input is saved in `target/fuzz` and its path is printed. Add it to the target's examples to reproduce the failure.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::Path;
@@ -12,11 +12,11 @@ use std::time::Duration;
 use crate::clock::{Clock, SystemClock};
 use crate::state::test_random::Random;
 
-/// Inputs of a short run, where a target feeds one in microseconds.
+/// The number of inputs in a short run, for targets that take microseconds per input.
 pub(crate) const BRIEFLY: u64 = 3_000;
 /// Longest input that is made.
 const MAX_INPUT_BYTES: usize = 64 << 10;
-/// Numbers that limits, lengths and indexes are wrong at: as varints, and as fixed integers.
+/// Boundary values for limits, lengths and indexes, inserted as varints and as fixed-size integers.
 const NUMBERS: [u64; 9] = [
     0,
     1,
@@ -114,7 +114,7 @@ fn varint(number: u64) -> Vec<u8> {
     to.finish("number").expect("it fits")
 }
 
-/// `bytes` with the CRC-32C at their end that they should have: damage behind it is then looked at.
+/// Appends a valid CRC-32C, so that mutated input gets past the checksum.
 pub(crate) fn with_crc(bytes: &[u8]) -> Vec<u8> {
     let mut whole = bytes.to_vec();
     whole.extend(crc32c::crc32c(bytes).to_le_bytes());

@@ -1,7 +1,7 @@
 //! Where tasks run: on tokio's runtime, in simulation through the gate of one member.
 //!
-//! A gate stands for a process. Closed, nothing of the member runs while time goes on, as with SIGSTOP; killed, all
-//! its tasks are dropped, as with SIGKILL. Tasks that a task spawns belong to the same gate.
+//! A gate simulates a process. Closing it pauses the member's tasks while time passes, like SIGSTOP. Killing it drops
+//! them, like SIGKILL. Spawned tasks inherit the gate of their parent.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -29,7 +29,7 @@ thread_local! {
 pub struct Tasks(Option<Arc<Gate>>);
 
 impl Tasks {
-    /// Tasks run on the runtime and end when they end.
+    /// Tasks run directly on the runtime, without a gate.
     pub fn system() -> Tasks {
         Tasks(None)
     }
@@ -39,7 +39,7 @@ impl Tasks {
         Tasks(Some(gate))
     }
 
-    /// The spawner of the task that asks.
+    /// The spawner of the calling task.
     pub fn current() -> Tasks {
         Tasks(CURRENT.with_borrow(Clone::clone))
     }
@@ -76,7 +76,7 @@ impl Wake for Woken {
     }
 }
 
-/// A job runs as a task: what blocks in it is simulated, and takes no time of the thread.
+/// Runs a job as a task. Its blocking operations are simulated, so they do not block the thread.
 impl Spawner for Tasks {
     fn spawn(&self, _name: &'static str, mut job: Box<dyn Job>) -> io::Result<Spawned> {
         let woken = Arc::new(Woken(Notify::new()));
@@ -116,12 +116,12 @@ struct State {
     killed: bool,
     waiting: Vec<Waker>,
     tasks: Vec<AbortHandle>,
-    /// Ended tasks are forgotten when there are so many.
+    /// Finished tasks are removed when `tasks` reaches this length.
     sweep_at: usize,
 }
 
 impl Gate {
-    /// An open gate; `random` is what openraft draws from in its tasks.
+    /// Creates an open gate. openraft uses `random` in the gate's tasks.
     pub fn new(random: Box<dyn Random>) -> Arc<Gate> {
         Arc::new(Gate {
             random,
@@ -129,12 +129,12 @@ impl Gate {
         })
     }
 
-    /// Nothing of the member runs any more, until [`Gate::open`].
+    /// Pauses all of the member's tasks until [`Gate::open`].
     pub fn close(&self) {
         self.state.lock().closed = true;
     }
 
-    /// The member goes on.
+    /// Resumes the member's tasks.
     pub fn open(&self) {
         let mut state = self.state.lock();
         state.closed = false;
@@ -189,21 +189,21 @@ impl<T: Future> Future for Gated<T> {
         if !self.gate.lets_through(context) {
             return Poll::Pending;
         }
-        let _inside = Inside::enter(self.gate.clone());
+        let _inside = GateGuard::enter(self.gate.clone());
         self.future.as_mut().poll(context)
     }
 }
 
-/// While it lives, the thread runs something of this gate's member.
-struct Inside(Option<Arc<Gate>>);
+/// Sets the thread's current gate, and restores the previous one when dropped.
+struct GateGuard(Option<Arc<Gate>>);
 
-impl Inside {
-    fn enter(gate: Arc<Gate>) -> Inside {
-        Inside(CURRENT.replace(Some(gate)))
+impl GateGuard {
+    fn enter(gate: Arc<Gate>) -> GateGuard {
+        GateGuard(CURRENT.replace(Some(gate)))
     }
 }
 
-impl Drop for Inside {
+impl Drop for GateGuard {
     fn drop(&mut self) {
         CURRENT.set(self.0.take());
     }

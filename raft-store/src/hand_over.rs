@@ -1,4 +1,4 @@
-//! Leadership handed over within milliseconds, without waiting until anybody misses the leader.
+//! Transfers leadership within milliseconds, without waiting for an election timeout.
 //!
 //! 1. The leader proposes nothing more, and waits until all of its log is applied here and is in
 //!    the target's log. So the target knows the newest membership; openraft panics at a vote from a
@@ -8,15 +8,14 @@
 //! 3. When a majority has stored it, or 300 ms are over, the target elects itself. It asks the
 //!    voters that were left out.
 //!
-//! No lease is lost by it. A renewal is granted only after a round that began behind its receipt,
-//! and a voter of that round cannot have stored the new vote before. So the next leader began later
-//! than the renewal was sent, and waits for long enough.
+//! A transfer loses no lease. A renewal is granted only after a round that started after it was received, and no voter
+//! in that round can have stored the new vote yet. The next leader therefore took office after the renewal was sent,
+//! and waits long enough.
 //!
-//! A leader whose disk is full gives way. It proposes nothing, takes no forwards, and asks the
-//! other voters whether they have space, until one has taken the leadership. What is under way
-//! still fits into the log, and so does the vote. Where nobody has space it leads on: nothing is
-//! committed, reads and leases go on. A leader whose disk hangs sends nothing, since its core waits
-//! for the disk, and is replaced like one that is gone.
+//! A leader with a full disk steps down. It stops proposing, rejects forwarded proposals, and asks the other voters for
+//! free space until one takes over. In-flight entries and the vote still fit in the log. If no voter has space, it
+//! remains leader: nothing is committed, but reads and leases continue. A leader whose disk hangs sends nothing,
+//! because its core waits for the disk, and is replaced as if it had crashed.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -33,44 +32,42 @@ use crate::proposer::Queue;
 use crate::raft::core::Core;
 use crate::waiters::Waiters;
 
-/// How often the target's progress is looked at.
 const PROGRESS_POLL_INTERVAL: Duration = Duration::from_millis(2);
-/// How often a store that is being drained is looked at.
 const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Voters that have not stored the vote by then are left out: the target asks them itself.
-const STORE_LIMIT: Duration = Duration::from_millis(300);
-/// How often a leader looks whether it has space.
+const STORE_VOTE_TIMEOUT: Duration = Duration::from_millis(300);
+/// How often the leader checks whether its disk is full.
 const SPACE_POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// Voters that do not say by then whether they have space are passed over.
-const SPACE_LIMIT: Duration = Duration::from_millis(800);
-/// For giving leadership to one that has space.
-const GIVE_LIMIT: Duration = Duration::from_secs(1);
-/// Behind an attempt that failed: while it lasts, the membership cannot change.
-const GIVE_AGAIN: Duration = Duration::from_secs(2);
+/// Voters that do not report their disk space within this time are skipped.
+const SPACE_QUERY_TIMEOUT: Duration = Duration::from_millis(800);
+/// The timeout for a transfer caused by a full disk.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
+/// The pause after a failed transfer. It is needed because each attempt blocks membership changes.
+const TRANSFER_RETRY_DELAY: Duration = Duration::from_secs(2);
 /// For the target to begin its election.
-const ELECT_LIMIT: Duration = Duration::from_millis(500);
+const ELECT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Why leadership was not handed over.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum HandOverError {
     #[error("this member is not the leader")]
     NotLeading,
-    /// Two configurations decide until the change of voters is over.
+    /// The cluster is in joint consensus until the voter change completes.
     #[error("the voters are being changed")]
     Joint,
     #[error("no eligible voter is responding")]
     NoTarget,
     #[error("a leadership transfer is already in progress")]
     UnderWay,
-    /// This member leads on.
+    /// This member remains the leader.
     #[error("the target did not catch up before the deadline")]
     Behind,
-    /// This member leads no more; the others elect somebody as they do without a leader.
+    /// This member is no longer the leader. The others hold a normal election.
     #[error("leadership was given up, but the target was not seen to lead before the deadline")]
     NotElected,
 }
 
-/// Clones are handles to the same.
+/// Performs leadership transfers. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct HandOver(Arc<Shared>);
 
@@ -81,9 +78,9 @@ struct Shared {
 }
 
 /// While it lives, nothing is proposed and no other hand-over begins.
-struct Held<'a>(&'a Shared);
+struct TransferGuard<'a>(&'a Shared);
 
-impl<'a> Held<'a> {
+impl<'a> TransferGuard<'a> {
     fn new(shared: &'a Shared) -> Option<Self> {
         if shared.under_way.swap(true, Ordering::AcqRel) {
             return None;
@@ -93,7 +90,7 @@ impl<'a> Held<'a> {
     }
 }
 
-impl Drop for Held<'_> {
+impl Drop for TransferGuard<'_> {
     fn drop(&mut self) {
         self.0.queue.hold(false);
         self.0.under_way.store(false, Ordering::Release);
@@ -113,12 +110,12 @@ impl HandOver {
         }))
     }
 
-    /// Whether nobody may change the membership now: the target must have it.
+    /// Whether a transfer is in progress. The membership must not change meanwhile, because the target needs the latest.
     pub(crate) fn is_under_way(&self) -> bool {
         self.0.under_way.load(Ordering::Acquire)
     }
 
-    /// Hands leadership to `to`, or to the voter that is nearest to it.
+    /// Transfers leadership to `to`, or by default to the most up-to-date voter.
     pub(crate) async fn run(
         &self,
         to: Option<MemberId>,
@@ -128,7 +125,7 @@ impl HandOver {
         if !core.is_leading() {
             return Err(HandOverError::NotLeading);
         }
-        let held = Held::new(&self.0).ok_or(HandOverError::UnderWay)?;
+        let held = TransferGuard::new(&self.0).ok_or(HandOverError::UnderWay)?;
         let target = self.target(to)?;
         timeout_at(deadline, self.caught_up(target))
             .await
@@ -140,10 +137,10 @@ impl HandOver {
             committed: false,
         };
         self.store(leader, vote, target).await?;
-        // From here on this member follows: what waits may go to whoever leads next.
+        // This member is now a follower, so queued proposals may go to the next leader.
         drop(held);
         let request = Request::Elect { leader, vote };
-        let elected = core.link().call(target, request, ELECT_LIMIT).await;
+        let elected = core.link().call(target, request, ELECT_TIMEOUT).await;
         tracing::info!(%target, ?elected, "transferring leadership");
         let seen = core.wait_leadership(|| {
             let now = core.leadership();
@@ -155,8 +152,8 @@ impl HandOver {
         }
     }
 
-    /// Gives leadership away, however often it comes back, until nobody waits for an answer of `waiters`. Then this
-    /// run can end without anybody noticing. `Behind` at the deadline.
+    /// Transfers leadership, repeatedly if it returns, until `waiters` has no pending proposal. The process can then
+    /// exit without disruption. Fails with `Behind` at the deadline.
     pub(crate) async fn drain(
         &self,
         waiters: &Waiters,
@@ -164,12 +161,13 @@ impl HandOver {
     ) -> Result<(), HandOverError> {
         waiters.drain();
         while Instant::now() < deadline && !waiters.is_closed() {
-            let heir = match self.0.core.is_leading() {
-                true => self.nearest(&self.with_space().await),
-                false => None,
+            let heir = if self.0.core.is_leading() {
+                self.most_up_to_date(&self.with_space().await)
+            } else {
+                None
             };
             let given = self.run(heir, deadline).await;
-            // Whoever is alone has nobody to give it to.
+            // A sole voter cannot transfer leadership.
             let membership = self.0.core.membership();
             let member = self.0.core.member();
             let alone = membership.is_quorum(|voter| voter == member);
@@ -183,8 +181,8 @@ impl HandOver {
         Err(HandOverError::Behind)
     }
 
-    /// Runs as long as the store: a leader whose disk is full gives leadership to a voter that has space, if there is
-    /// one, and follows: that takes no space but for what the other one needs to begin.
+    /// Runs until the store closes. A leader with a full disk transfers leadership to a voter with free space, if any.
+    /// As a follower, it needs space only for the new leader's first entries.
     pub(crate) async fn give_way(self, waiters: Waiters) {
         let core = &self.0.core;
         while core.wait_leading(&waiters).await {
@@ -192,11 +190,11 @@ impl HandOver {
             if core.log().is_full()
                 && let Some(heir) = self.heir_with_space().await
             {
-                let deadline = Instant::now() + core.clock().wait(GIVE_LIMIT);
+                let deadline = Instant::now() + core.clock().wait(TRANSFER_TIMEOUT);
                 let given = self.run(Some(heir), deadline).await;
                 tracing::warn!(?given, %heir, "the disk is full: transferring leadership to another member");
                 if given.is_err() {
-                    pause = GIVE_AGAIN;
+                    pause = TRANSFER_RETRY_DELAY;
                 }
             }
             tokio::time::sleep(core.clock().wait(pause)).await;
@@ -206,12 +204,12 @@ impl HandOver {
     async fn heir_with_space(&self) -> Option<MemberId> {
         let core = &self.0.core;
         let space = self.with_space().await;
-        // Where this member is needed for the heir's quorum, it must have room for what the heir begins with.
+        // If the successor needs this member for a quorum, this member must have room for the successor's first entries.
         let is_quorum = core.membership().is_quorum(|voter| space.contains(&voter));
         if !is_quorum && !core.takes(0) {
             return None;
         }
-        self.nearest(&space)
+        self.most_up_to_date(&space)
     }
 
     /// Other voters that say that they have space.
@@ -219,7 +217,7 @@ impl HandOver {
         let core = &self.0.core;
         let others = &core.membership().all_voters() - &BTreeSet::from([core.member()]);
         let asked = Request::Ping { vote: core.vote() };
-        let mut replies = poll::ask(core, others, &asked, SPACE_LIMIT);
+        let mut replies = poll::ask(core, others, &asked, SPACE_QUERY_TIMEOUT);
         let mut found = BTreeSet::new();
         while let Some((voter, reply)) = replies.recv().await {
             if matches!(reply, Reply::Pong { full: false, .. }) && !core.is_barred(voter) {
@@ -229,14 +227,17 @@ impl HandOver {
         found
     }
 
-    /// Who of these has most of the log.
-    fn nearest<'a>(&self, voters: impl IntoIterator<Item = &'a MemberId>) -> Option<MemberId> {
+    /// The voter with the highest matched log index.
+    fn most_up_to_date<'a>(
+        &self,
+        voters: impl IntoIterator<Item = &'a MemberId>,
+    ) -> Option<MemberId> {
         let progress = self.0.core.progress();
         let matched = |member: &&MemberId| progress.get(member).copied().flatten();
         voters.into_iter().max_by_key(matched).copied()
     }
 
-    /// A voter of the only configuration: the one asked for, or who has most of the log and is connected.
+    /// Selects a connected voter: `to` if given, otherwise the most up-to-date one. Fails during joint consensus.
     fn target(&self, to: Option<MemberId>) -> Result<MemberId, HandOverError> {
         let core = &self.0.core;
         let membership = core.membership();
@@ -249,7 +250,7 @@ impl HandOver {
         };
         let found = match to {
             Some(to) => voters.get(&to).filter(fit).copied(),
-            None => self.nearest(voters.iter().filter(fit)),
+            None => self.most_up_to_date(voters.iter().filter(fit)),
         };
         found.ok_or(HandOverError::NoTarget)
     }
@@ -261,7 +262,7 @@ impl HandOver {
             if !core.is_leading() {
                 return Err(HandOverError::NotLeading);
             }
-            // Both read anew each time: an entry may have been on its way when the queue was held.
+            // Read both on every iteration: an entry may have been in flight when the queue was paused.
             let last = core.last();
             let applied = last == core.machine().applied();
             let matched = core.progress().get(&target).copied().flatten();
@@ -276,19 +277,19 @@ impl HandOver {
         }
     }
 
-    /// Has this member and the other voters store the vote. `Ok` when a majority with the target has, or has had the
-    /// time to: nothing is lost by asking the target too early.
+    /// Stores the vote on this member and the other voters. Succeeds once a majority, counting the target, has stored
+    /// it, or after the timeout: starting the target's election too early is harmless.
     async fn store(&self, leader: Vote, vote: Vote, target: MemberId) -> Result<(), HandOverError> {
         let core = &self.0.core;
         let membership = core.membership();
-        // This member first: if it does not lead any more as it thinks, nobody else is bothered.
+        // Store it locally first, so that a deposed leader does not disturb the others.
         if !core.take_vote(leader, vote).await {
             return Err(HandOverError::NotLeading);
         }
         let stored = BTreeSet::from([core.member(), target]);
-        let asked = (Request::TakeVote { leader, vote }, STORE_LIMIT);
+        let asked = (Request::TakeVote { leader, vote }, STORE_VOTE_TIMEOUT);
         let stores = |reply: &Reply| matches!(reply, Reply::Taken(true));
-        // Too few: the target asks them itself.
+        // Without a majority, the target requests the missing votes itself.
         poll::majority(core, &membership, stored, asked, stores).await;
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Who this data directory is: the member id minted with it, the cluster it belongs to, and whether its log has begun.
+//! The identity of a data directory: its member id, its cluster, and whether its log has begun.
 //!
 //! `[magic 8][format 2][member 8][log has begun 1][belongs 1][cluster 16][founder 1][CRC-32C 4]`. Once the log has begun,
 //! a start without a log is refused: a member that lost its votes must not come back as the one it was.
@@ -53,7 +53,7 @@ pub fn mint(random: &dyn Random) -> ClusterId {
 }
 
 impl Identity {
-    /// That of the directory `dir`, minted if it has none.
+    /// Reads the identity of `dir`, or creates one.
     pub(crate) fn open(
         disk: &dyn Disk,
         dir: &Path,
@@ -76,7 +76,7 @@ impl Identity {
         Ok(identity)
     }
 
-    /// That of the directory `dir`, if it has one, with the format of the file.
+    /// Returns the identity of `dir` and its file format, if the file exists.
     pub(crate) fn find(disk: &dyn Disk, dir: &Path) -> Result<Option<(Self, u16)>, OpenError> {
         let path = dir.join(NAME);
         if !disk.list(dir).map_err(io)?.contains(&path) {
@@ -140,7 +140,7 @@ impl Identity {
         bytes
     }
 
-    /// Replaces what `dir` has, durably. Returns the time that this takes in simulation.
+    /// Durably replaces the identity file. Returns the simulated duration of the write.
     pub(crate) fn write(self, disk: &dyn Disk, dir: &Path) -> Result<Duration, OpenError> {
         let unfinished = dir.join(UNFINISHED);
         if disk.list(dir).map_err(io)?.contains(&unfinished) {
@@ -161,7 +161,7 @@ impl Identity {
             return Ok(());
         }
         self.begun = true;
-        // Before anything runs: a simulated disk's time is not waited for.
+        // Nothing is running yet, so the simulated disk latency is ignored.
         self.write(disk, dir).map(drop)
     }
 

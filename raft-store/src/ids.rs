@@ -1,4 +1,4 @@
-//! Names of members, runs, writes and clusters: plain numbers with a type each. Those minted at random are minted by the caller.
+//! Typed ids of members, runs, writes and clusters. The caller generates the random ones.
 
 use std::fmt;
 
@@ -12,7 +12,7 @@ pub struct MemberId(pub u64);
 pub struct Incarnation(pub u64);
 
 impl Incarnation {
-    /// What a record has room for: seven bytes. At a million entries a second the log reaches it in two thousand years.
+    /// A record stores an incarnation in seven bytes. At a million entries a second, that lasts two thousand years.
     pub const CEILING: u64 = (1 << 56) - 1;
 }
 

@@ -1,11 +1,11 @@
-//! Limits, with their units. Those that apply looks at ([`Limits`]) must be the same on every member: they belong to
-//! the cluster format, so they are constants of the build and no setting; tests alone make smaller ones.
+//! Limits, with their units. Those that the state machine enforces ([`Limits`]) must be the same on every member. They
+//! are part of the cluster format, so they are not configurable. Only tests reduce them.
 
 use std::time::Duration;
 
 /// The cluster format a new cluster begins with.
 pub const CLUSTER_FORMAT_FIRST: u16 = 1;
-/// The highest that this build knows.
+/// The highest cluster format that this build supports.
 pub const CLUSTER_FORMAT_KNOWN: u16 = 1;
 /// Longest key a record has room for: ten bits of its header. No [`Limits::key_bytes`] may be above it.
 pub const KEY_BYTES_CEILING: usize = 1023;
@@ -25,45 +25,45 @@ pub const WATCHES: usize = 1024;
 pub const WATCH_BACKLOG_BYTES: usize = 1024 * 1024;
 /// Recent events kept for watches that begin at an older revision, in the same bytes.
 pub const RECENT_EVENTS_BYTES: usize = 16 * 1024 * 1024;
-/// Changes told one by one after a snapshot install; above, `Resync`.
+/// Maximum changes reported individually after a snapshot install. Above this, watchers get `Resync`.
 pub const DIFFERENCE_CHANGES: usize = 10_000;
-/// One block of a snapshot, and what the layer above may put beside the state.
+/// Maximum size of a snapshot block, and of the metadata that the layer above stores with the state.
 pub const SNAPSHOT_BLOCK_BYTES: usize = 256 * 1024;
 /// One message of a snapshot that is sent to a peer.
 pub const SNAPSHOT_CHUNK_BYTES: usize = 256 * 1024;
-/// A snapshot is written, read back and sent to a peer no faster.
+/// The rate limit for writing, reading back and sending a snapshot.
 pub const SNAPSHOT_BYTES_PER_SECOND: u64 = 64 * 1024 * 1024;
-/// Of a snapshot, written between two syncs: the log's own sync waits behind no more than this.
+/// Snapshot bytes written between syncs. This limits how long a snapshot can delay a log sync.
 pub const SNAPSHOT_SYNC_BYTES: u64 = 1024 * 1024;
 /// Addresses a member may have.
 pub const MEMBER_ADDRESSES: usize = 8;
 /// One address of a member.
 pub const ADDRESS_BYTES: usize = 255;
-/// Addresses taken from one way of discovery.
+/// Maximum addresses taken from one discovery source.
 pub const DISCOVERED_ADDRESSES: usize = 64;
-/// Most bytes of what it reads them from.
+/// Maximum bytes read from one discovery source.
 pub const DISCOVERY_BYTES: usize = 64 * 1024;
 /// The zone of a member.
 pub const ZONE_BYTES: usize = 64;
-/// How long the other end of a connection may take to prove who it is.
+/// The timeout for a peer to authenticate.
 pub const PROVE_MS: u64 = 5_000;
-/// Bytes that are read from it until then.
+/// Maximum bytes read from a peer before it has authenticated.
 pub const PROVE_BYTES: usize = 16 << 10;
-/// Connections that have proven nothing yet, in all.
+/// Maximum unauthenticated connections in total.
 pub const UNFINISHED: usize = 256;
-/// From one address; from one network of 64 bits with IPv6.
+/// Maximum unauthenticated connections per IPv4 address or IPv6 /64.
 pub const UNFINISHED_AN_ADDRESS: usize = 16;
-/// Handshakes of one address, of one network of 64 bits with IPv6; those over it wait for their turn.
+/// The handshake rate limit per IPv4 address or IPv6 /64. Excess handshakes wait.
 pub const HANDSHAKES_A_SECOND: u64 = 64;
-/// Handshakes of all addresses where no member is known to be: about a tenth of what one processor can do.
+/// The combined handshake rate limit for addresses of no known member: about a tenth of one CPU's capacity.
 pub const STRANGERS_HANDSHAKES_A_SECOND: u64 = 256;
 /// Requests for certificates that wait for the store, at one time.
 pub const JOINERS: usize = 16;
-/// Ids that have a certificate and never became members; over it nobody new gets one…
+/// Maximum ids that have a certificate but never became members. Above this, no new id gets a certificate.
 pub const UNCLAIMED_IDS: usize = 1_024;
-/// …until the leader, which looks once an hour, has forgotten all but so many, the newest.
+/// How many of the newest unclaimed ids the leader keeps in its hourly cleanup.
 pub const UNCLAIMED_IDS_KEPT: usize = 512;
-/// How long a host may take to accept a connection. A lost first packet is sent again after a second; another dial does it as well.
+/// The connect timeout. A lost first packet is retransmitted after a second; a new attempt has the same effect.
 pub const ACCEPT_MS: u64 = 2_000;
 /// How long opening a connection to another member may take, with all that a join needs.
 pub const DIAL_MS: u64 = 10_000;
@@ -72,8 +72,8 @@ pub const RECORD_OVERHEAD_BYTES: usize = 72;
 
 /// A member's lease, counted by the leader from the last renewal it received.
 pub const LEASE: Duration = Duration::from_secs(6);
-/// What a holder takes off its lease and the leader adds to it: each has twice what two clocks may drift apart in that
-/// time (2 × 1 %), and the rest is for a task that runs late.
+/// The margin that the holder subtracts from its lease and the leader adds. It covers twice the possible drift between
+/// two clocks during a lease (2 × 1 %), and the rest allows for scheduling delays.
 pub const LEASE_MARGIN: Duration = Duration::from_millis(500);
 /// The shortest [`crate::Settings::failure_timeout`].
 pub const FAILURE_TIMEOUT_MIN: Duration = Duration::from_secs(2);
@@ -82,30 +82,30 @@ pub const SUSPEND_EARLY: Duration = Duration::from_secs(1);
 
 /// One frame between members, its head of six bytes included.
 pub const FRAME_BYTES: usize = 1024 * 1024;
-/// All that is read of a connection before its hello is valid.
+/// Maximum bytes read from a connection before its hello is validated.
 pub const HELLO_BYTES: usize = 4 * 1024;
 /// Connections whose hello has not come yet, in all.
 pub const STRANGERS: usize = 256;
-/// The same of one member: who opens one has proven who it is.
+/// Maximum connections awaiting their hello per member. The peer has already authenticated at that point.
 pub const STRANGERS_A_MEMBER: usize = 16;
 /// Requests of one connection that wait for a reply; more wait here.
 pub const CALLS_IN_FLIGHT: usize = 128;
-/// Requests of one connection that are being served; at so many nothing more is read from it.
+/// Maximum requests being served per connection. At the limit, reading from the connection pauses.
 pub const CALLS_SERVED: usize = 256;
-/// …and as soon as they have so many bytes.
+/// Reading also pauses when the requests being served total this many bytes.
 pub const CALLS_SERVED_BYTES: usize = 16 * 1024 * 1024;
-/// Bytes that wait to be written to one connection; above, whoever wants to send waits.
+/// Maximum bytes queued for writing to one connection. Above this, senders wait.
 pub const OUTBOX_BYTES: usize = 1024 * 1024;
-/// So many wait only for a peer that asks and does not read what it is answered: its connection is ended.
+/// The queue size at which the connection is closed. Only a peer that sends requests but reads no replies reaches it.
 pub const OUTBOX_CEILING_BYTES: usize = 8 * 1024 * 1024;
-/// Bytes that are waiting there when frames of channels have to wait: what is called goes before them.
+/// The queue size at which channel frames wait, so that calls take priority.
 pub const OUTBOX_CHANNELS_BYTES: usize = 256 * 1024;
 /// Bytes of one channel that its reader has not read yet, heads of frames included.
 pub const CHANNEL_BYTES: usize = 4 * 1024 * 1024;
 /// Channels with one peer.
 pub const CHANNELS: usize = 64;
 
-/// What apply looks at.
+/// The limits that the state machine enforces.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
     /// One key; keys are not empty.
@@ -120,7 +120,7 @@ pub struct Limits {
     pub store_bytes: u64,
     /// Results kept for one incarnation.
     pub window_results: usize,
-    /// Writes that these are of, 16 bytes each; not fewer than `batch_writes`.
+    /// Total writes that these results may cover, at 16 bytes each. At least `batch_writes`.
     pub window_writes: usize,
     /// Members, those registered and not removed.
     pub members: usize,

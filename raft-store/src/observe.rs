@@ -1,5 +1,4 @@
-//! What a simulation is shown of a member while it runs, so that it can check what must always hold. Nobody looks in
-//! production.
+//! Events that let a simulation check a running member's invariants. Production has no observer.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,7 +11,7 @@ pub enum Seen<'a> {
     /// A process start: what was recovered, before anything runs.
     Opened {
         vote: Option<Vote>,
-        /// Behind it the log begins.
+        /// The log starts after this entry.
         purged: Option<LogId>,
         entries: &'a [Entry],
         /// Where the state of its snapshot ends, and its hash.
@@ -21,7 +20,7 @@ pub enum Seen<'a> {
     },
     /// Entries are in the log, perhaps not on disk yet.
     Appended(&'a [Entry]),
-    /// Entries up to this one are on disk, if they are still in the log: whoever asked for them is about to be told so.
+    /// Entries up to this one are on disk, unless they were removed from the log. The append is about to be acknowledged.
     Durable(LogId),
     /// Entries from here on are gone.
     Truncated { since: u64 },
@@ -29,20 +28,20 @@ pub enum Seen<'a> {
     Purged(LogId),
     /// The vote is durable.
     Voted(Vote),
-    /// Known as committed, and with the state machine.
+    /// The entry is known to be committed, and has been passed to the state machine.
     Committed(LogId),
-    /// Applied, with the state's hash behind it.
+    /// The entry was applied. `hash` is that of the resulting state.
     Applied { id: LogId, hash: u128 },
     /// A snapshot has taken the state's place.
     Installed { id: LogId, hash: u128 },
 }
 
-/// Is shown everything. It must not call the store.
+/// Receives every event. It must not call the store.
 pub trait Observe: Send + Sync {
     fn seen(&self, what: Seen<'_>);
 }
 
-/// Who looks on, if anybody.
+/// An optional event receiver.
 #[derive(Clone, Default)]
 pub struct Observer(Option<Arc<dyn Observe>>);
 
@@ -51,7 +50,7 @@ impl Observer {
         Self(Some(observe))
     }
 
-    /// Makes what is shown only if somebody looks on.
+    /// Builds and reports the event only if there is an observer.
     pub(crate) fn see<'a>(&self, what: impl FnOnce() -> Seen<'a>) {
         if let Some(observe) = &self.0 {
             observe.seen(what());

@@ -1,19 +1,18 @@
-//! What a person does when a cluster cannot help itself; no store runs on the directories
-//! meanwhile.
+//! Disaster recovery that an operator runs while no store is using the directories.
 //!
-//! [`recover`] makes a new cluster of one survivor's disk, [`restore`] of a saved snapshot,
-//! [`refound`] of nothing. Each new cluster has a UUID, a member id and a directory of its own:
-//! what was before is left as it was, and its members are none of the new cluster.
+//! [`recover`] creates a new cluster from one survivor's disk, [`restore`] from a saved snapshot, and [`refound`] from
+//! nothing. Each new cluster has its own UUID, member id and directory. The old data is left unchanged, and the old
+//! members do not belong to the new cluster.
 //!
 //! Acknowledged writes that never reached the survivor are lost. Entries at the end of its log that
 //! may never have been committed are taken: some may have been acknowledged, and nothing on one
 //! disk tells which.
 //!
-//! Indexes, incarnations and revisions leap ahead, by the date among other things. Apart from
-//! certificates nothing else asks for a date; here a person is there to look at it.
+//! Indexes, incarnations and revisions jump ahead, partly based on the date. Only certificates depend on the date
+//! otherwise; here an operator is present to check it.
 //!
-//! The founding record's row comes last. After a power cut before it the new directory is no
-//! member's, or not ready, and another try takes another directory.
+//! The founding record is written last. After a power cut before that, the new directory is incomplete or not ready,
+//! and the next attempt needs another directory.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -37,17 +36,17 @@ use crate::snapshot::publish::{Published, Snapshots};
 use crate::state::State;
 use crate::transport::registry::RESERVED_PREFIX;
 
-/// Indexes, incarnations and revisions of the new cluster begin so much later: what the lost disks may have counted is
-/// never counted again, so fencing tokens and versions that the world outside remembers stay what they were.
+/// The minimum jump of indexes, incarnations and revisions. Numbers that the lost disks may have used are never reused,
+/// so fencing tokens and versions stored elsewhere keep their meaning.
 const LEAP: u64 = 1 << 40;
-/// And no earlier than this for each second since 1970, far more than any cluster counts in one: so it is also above what
-/// clusters counted that were made of the same disks or snapshots before, and are lost, too.
-const A_SECOND: u64 = 1 << 22;
-/// Keys of the store's own removed by one entry.
+/// Counters also start no lower than this times the Unix time. No cluster counts this fast, so they also exceed those
+/// of lost clusters that were recovered from the same disks or snapshots earlier.
+const INDEXES_PER_SECOND: u64 = 1 << 22;
+/// The number of reserved keys that one entry removes.
 const REMOVED_AT_ONCE: usize = 100;
-/// One call of the founding record, and how often it is repeated.
-const RECORD_LIMIT: Duration = Duration::from_secs(10);
-const RECORD_CALLS: u32 = 8;
+/// The timeout for one request to the founding record.
+const RECORD_TIMEOUT: Duration = Duration::from_secs(10);
+const RECORD_ATTEMPTS: u32 = 8;
 const RECORD_PAUSE: Duration = Duration::from_millis(500);
 
 /// A new cluster, in its directory.
@@ -57,12 +56,12 @@ pub struct Anew {
     pub member: MemberId,
     /// Keys that it begins with.
     pub keys: usize,
-    /// Entries at the end of a survivor's log that nothing on its disk says were committed: they were taken, since any of
-    /// them may have been acknowledged, so writes that nobody was told of may now have happened.
+    /// Entries at the end of the survivor's log that are not known to be committed. They were applied because they may
+    /// have been acknowledged, so unacknowledged writes may have taken effect too.
     pub uncertain_entries: u64,
 }
 
-/// Why nothing, or not all, was done. What a call has written until then is no member's directory and can be removed.
+/// An offline operation failed. Whatever it has written is not a member's directory, and can be deleted.
 #[derive(Debug, thiserror::Error)]
 pub enum OfflineError {
     #[error(transparent)]
@@ -89,10 +88,10 @@ pub enum OfflineError {
     Io(#[from] std::io::Error),
 }
 
-/// Makes a cluster of the survivor in `settings.dir`, with all of its log applied, in the directory `into`. The founding
-/// record's row of the survivor's cluster (or of `replaces`) is replaced by compare-and-set, so that of two survivors one
-/// recovers. Majorities that are alive are not asked: to recover from a minority beside them parts the cluster.
-/// Incarnations and revisions go on above all that the date `wall` tells of: it must not be earlier than at the last recovery.
+/// Creates a cluster in `into` from the survivor in `settings.dir`, with its whole log applied. The founding record's
+/// row for the survivor's cluster (or for `replaces`) is replaced by compare-and-set, so only one of two survivors
+/// recovers. There is no check for a live majority: recovering from a minority while one exists splits the cluster. New
+/// incarnations and revisions depend on the date from `wall`, which must not precede the last recovery.
 pub async fn recover(
     settings: &Settings,
     (parts, wall): (&Parts, &dyn WallClock),
@@ -135,9 +134,9 @@ pub async fn restore(
     Ok(anew)
 }
 
-/// Gives a founder's place to the empty directory `settings.dir`: the row of `old` is replaced by compare-and-set, and the
-/// next start founds, unless a peer answers with a cluster. For a cluster whose disks are all lost. Harmless when repeated.
-/// Its incarnations begin with 1: whoever outside remembers those of `old` tells them apart by their cluster.
+/// Makes the empty directory `settings.dir` a founder, for a cluster that has lost all its disks. The row of `old` is
+/// replaced by compare-and-set, and the next start founds a cluster unless a peer reports one. Idempotent. Incarnations
+/// restart at 1, so external systems must distinguish them from those of `old` by cluster id.
 pub async fn refound(
     settings: &Settings,
     parts: &Parts,
@@ -173,7 +172,7 @@ pub async fn refound(
 fn leap(state: &mut State, wall: &dyn WallClock) {
     let seconds = u64::try_from(wall.unix_seconds()).unwrap_or(0);
     let floor = seconds
-        .saturating_mul(A_SECOND)
+        .saturating_mul(INDEXES_PER_SECOND)
         .min(Incarnation::CEILING / 2);
     state.leap(LEAP.max(floor.saturating_sub(state.applied())));
 }
@@ -225,13 +224,13 @@ async fn publish(
     let dir = into.join("snapshots");
     let (snapshots, _) = Snapshots::open(parts.disk.clone(), &dir, settings.limits)?;
     let meta = offline::meta_of_one(member, state.applied())?;
-    let (tell, told) = oneshot::channel();
+    let (sender, receiver) = oneshot::channel();
     let built = Box::new(move |result| {
-        // Nobody waits: this call was given up.
-        let _ = tell.send(result);
+        // The caller may have been cancelled.
+        let _ = sender.send(result);
     });
     let job = snapshots.build(&*parts.spawner, state, meta, built)?;
-    let built = told.await;
+    let built = receiver.await;
     job.join();
     let ended = || file::Error::Content("the task that builds the snapshot has stopped");
     Ok(built.map_err(|_| ended())??)
@@ -258,18 +257,19 @@ fn verify(
         dir: into.to_owned(),
         ..settings.clone()
     };
-    // As a start does it: the log begins anew behind the snapshot.
+    // Recover as at startup, which restarts the log after the snapshot.
     let recovered = core::recover(&settings, parts, identity.member, true)?;
     let last = recovered.log.log_state().last.map(|id| id.index);
     recovered.log.close();
-    match last == Some(state.applied()) {
-        true => Ok(()),
-        false => Err(OfflineError::Verify("the log")),
+    if last == Some(state.applied()) {
+        Ok(())
+    } else {
+        Err(OfflineError::Verify("the log"))
     }
 }
 
-/// Every member gets a tombstone and every incarnation dies, and what the members' transports shared goes: the new
-/// cluster makes its own. Done by entries, as any change of a state.
+/// Removes all members, declares all incarnations dead and deletes the reserved keys, which the new cluster recreates.
+/// Like every state change, this is done by applying entries.
 fn forget_members(state: &mut State, member: MemberId, info: &MemberInfo) -> Result<(), OpenError> {
     let known: Vec<_> = state.members().iter().map(|(id, _)| id).collect();
     for id in known {
@@ -319,16 +319,16 @@ fn close(state: &mut State, close: Close) -> Result<(), OpenError> {
     Ok(())
 }
 
-/// A row of another cluster refuses before anything is written, so that the same call with another `replaces` is no second
-/// try in a directory that is full. What the record says later decides all the same; without an answer it goes on.
+/// Fails before writing anything if the row names another cluster, so that the directory stays empty for a retry with
+/// another `replaces`. The later compare-and-set is what decides, so an unavailable record is ignored here.
 async fn refuse_early(parts: &Parts, replaces: Option<ClusterId>) -> Result<(), OfflineError> {
-    match limited(parts.founding.read()).await {
+    match with_timeout(parts.founding.read()).await {
         Ok(Some(row)) if Some(row.uuid) != replaces => Err(OfflineError::Replaces(row.uuid)),
         _ => Ok(()),
     }
 }
 
-/// The row of a cluster that has begun; where there is none, it is created.
+/// Writes the row for an already founded cluster, creating it if it is missing.
 async fn take_row(
     parts: &Parts,
     uuid: ClusterId,
@@ -336,16 +336,16 @@ async fn take_row(
 ) -> Result<(), OfflineError> {
     let founder = NOBODY;
     let new = Founding { uuid, founder };
-    for _ in 0..RECORD_CALLS {
+    for _ in 0..RECORD_ATTEMPTS {
         match put_row(parts, new, old).await? {
             Put::Done => return Ok(()),
             Put::Other(found) => return Err(OfflineError::Replaces(found)),
             Put::Missing => {}
         }
-        match limited(parts.founding.create(new)).await {
+        match with_timeout(parts.founding.create(new)).await {
             Ok(Created::Yes) => return Ok(()),
             Ok(Created::Exists(row)) if row.uuid == uuid => return Ok(()),
-            // Since the reading; or, after an answer that was lost, our own.
+            // A row was created after the read, or the reply was lost and ours may exist.
             Ok(Created::Exists(_)) | Err(RecordError::Unknown(_)) => {}
             Err(error) => return Err(error.into()),
         }
@@ -356,27 +356,27 @@ async fn take_row(
 
 enum Put {
     Done,
-    /// The row is of this cluster.
+    /// The row names another cluster.
     Other(ClusterId),
     Missing,
 }
 
-/// Puts `new` in the place of the row of `old`. A reading may be old, so only what `replace` has refused counts.
+/// Replaces the row of `old` with `new`. Reads may be stale, so a conflict counts only if `replace` also refused.
 async fn put_row(parts: &Parts, new: Founding, old: Option<ClusterId>) -> Result<Put, RecordError> {
     let record: &dyn FoundingRecord = &*parts.founding;
     let mut last = None;
-    for _ in 0..RECORD_CALLS {
+    for _ in 0..RECORD_ATTEMPTS {
         let replaced = match old {
-            Some(old) => limited(record.replace(old, new)).await,
+            Some(old) => with_timeout(record.replace(old, new)).await,
             None => Ok(false),
         };
-        let row = limited(record.read()).await;
+        let row = with_timeout(record.read()).await;
         match (replaced, row) {
             (Ok(true), _) => return Ok(Put::Done),
             (_, Ok(Some(row))) if row == new => return Ok(Put::Done),
             (Ok(false), Ok(Some(row))) if Some(row.uuid) != old => return Ok(Put::Other(row.uuid)),
             (Ok(false), Ok(None)) => return Ok(Put::Missing),
-            // A reading that is old, or no answer.
+            // The read was stale.
             (Ok(false), Ok(Some(_))) => {}
             (Err(error), _) | (_, Err(error)) => last = Some(error),
         }
@@ -385,9 +385,11 @@ async fn put_row(parts: &Parts, new: Founding, old: Option<ClusterId>) -> Result
     Err(last.unwrap_or_else(|| RecordError::Unknown("no answer".into())))
 }
 
-async fn limited<T>(call: impl Future<Output = Result<T, RecordError>>) -> Result<T, RecordError> {
-    let limited = timeout(RECORD_LIMIT, call).await;
-    limited.unwrap_or_else(|_| Err(RecordError::Unknown("the request timed out".into())))
+async fn with_timeout<T>(
+    call: impl Future<Output = Result<T, RecordError>>,
+) -> Result<T, RecordError> {
+    let result = timeout(RECORD_TIMEOUT, call).await;
+    result.unwrap_or_else(|_| Err(RecordError::Unknown("the request timed out".into())))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Who else runs: told from the rows of the state, so in the order of the entries, and the same on all members.
+//! Reports which peers are running. Events derive from the replicated state, so they follow log order on all members.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -7,14 +7,14 @@ use crate::ids::{Incarnation, MemberId};
 use crate::raft::machine::Machine;
 use crate::state::Members;
 
-/// What is told of another member.
+/// A change in another member's status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Peer {
     /// A run of it is registered.
     Up {
         member: MemberId,
         incarnation: Incarnation,
-        /// Where it can be reached, as it says.
+        /// The addresses that it advertises.
         addresses: Vec<String>,
     },
     /// That run is dead, by its lease, by a later run, or by the member's removal.
@@ -24,7 +24,7 @@ pub enum Peer {
     },
 }
 
-/// Tells of all other members, beginning with those that are up.
+/// Reports status changes of all other members, starting with those that are up.
 pub struct PeerWatch {
     machine: Machine,
     own: MemberId,
@@ -44,8 +44,8 @@ impl PeerWatch {
         }
     }
 
-    /// The next one; `None` when the store has ended. Runs that came and went between two calls are not told. Nothing
-    /// is lost when the future is dropped.
+    /// Returns the next event, or `None` once the store has closed. Runs that started and ended between two calls are
+    /// not reported. Cancel-safe.
     pub async fn next(&mut self) -> Option<Peer> {
         while self.waiting.is_empty() {
             self.seen = self.machine.wait_members(&self.seen).await?;
@@ -56,7 +56,7 @@ impl PeerWatch {
     }
 }
 
-/// From who was up to who is, as the rows say: who is gone first.
+/// Updates `up` from `rows` and returns the changes, with `Gone` events first.
 fn changes(up: &mut BTreeMap<MemberId, Incarnation>, rows: &Members, own: MemberId) -> Vec<Peer> {
     let live = |member: MemberId| rows.get(member).filter(|row| row.live);
     let mut told = Vec::new();

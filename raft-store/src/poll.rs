@@ -1,4 +1,4 @@
-//! The same question to several voters at once.
+//! Sends one request to several voters concurrently.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,28 +11,28 @@ use crate::link::messages::{Reply, Request};
 use crate::raft::core::Core;
 use crate::raft::members::Membership;
 
-/// Asks all of `whom`; who gives no reply within `limit` is left out.
+/// Sends `request` to all `voters`. Those that do not reply within `limit` are omitted.
 pub(crate) fn ask(
     core: &Core,
-    whom: impl IntoIterator<Item = MemberId>,
+    voters: impl IntoIterator<Item = MemberId>,
     request: &Request,
     limit: Duration,
 ) -> mpsc::UnboundedReceiver<(MemberId, Reply)> {
-    let (tell, told) = mpsc::unbounded_channel();
-    for voter in whom {
-        let (asked, tell, request) = (core.clone(), tell.clone(), request.clone());
+    let (sender, receiver) = mpsc::unbounded_channel();
+    for voter in voters {
+        let (asked, sender, request) = (core.clone(), sender.clone(), request.clone());
         core.tasks().spawn(async move {
             if let Ok(reply) = asked.link().call(voter, request, limit).await {
-                // Nobody may count any more.
-                let _ = tell.send((voter, reply));
+                // The caller may have stopped counting replies.
+                let _ = sender.send((voter, reply));
             }
         });
     }
-    told
+    receiver
 }
 
-/// When one has refused, the others are waited for so long: one that is cut off answers nothing at all, and who was asked
-/// too early agrees soon.
+/// How long to wait for more replies after the first refusal. It is short because a partitioned voter never replies,
+/// while a voter that was asked too early will agree on a retry.
 const AFTER_REFUSAL: Duration = Duration::from_millis(150);
 
 /// Asks the voters that are not among `agreed`, until a majority of each configuration has agreed. `false`: too few did.
@@ -54,8 +54,8 @@ pub(crate) async fn majority(
         match reply {
             Some((voter, reply)) if agrees(&reply) => drop(agreed.insert(voter)),
             Some(_) => {
-                let patience = core.clock().wait(AFTER_REFUSAL);
-                refused.get_or_insert_with(|| Instant::now() + patience);
+                let grace = core.clock().wait(AFTER_REFUSAL);
+                refused.get_or_insert_with(|| Instant::now() + grace);
             }
             None => return false,
         }

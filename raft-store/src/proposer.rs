@@ -6,8 +6,8 @@
 //! call without an answer is sent again under the same id: the window in the state makes that safe.
 //! An entry that openraft gives up needs no other care.
 //!
-//! A refused forward says only that the leader has not taken this batch. A call that nobody ever
-//! had is answered `NoQuorum`, and every other one without an answer `Unknown`.
+//! A refused forward means only that the leader has not accepted this batch. A proposal that no leader ever accepted
+//! fails with `NoQuorum`, and any other unanswered one with `Unknown`.
 
 mod queue;
 mod register;
@@ -33,12 +33,12 @@ use queue::Batch;
 
 /// Entries handed to the core and not yet applied.
 const ENTRIES_IN_FLIGHT: usize = 2;
-/// Between two attempts while nobody takes what waits.
-const PAUSE: Duration = Duration::from_millis(20);
-/// For space on the disk.
-const FULL_PAUSE: Duration = Duration::from_millis(100);
-/// For the answer to a forward, which is early: it only says that the leader has it.
-const FORWARD_LIMIT: Duration = Duration::from_secs(1);
+/// The delay between attempts while no leader accepts proposals.
+const RETRY_DELAY: Duration = Duration::from_millis(20);
+/// The delay between checks for free disk space.
+const DISK_FULL_DELAY: Duration = Duration::from_millis(100);
+/// The timeout for the reply to a forward, which only confirms that the leader has queued it.
+const FORWARD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The task behind a [`Queue`].
 pub(crate) struct Proposer {
@@ -87,7 +87,7 @@ impl Proposer {
                 };
                 match self.hand_over(batch).await {
                     Some(receiver) => unfinished.push_back(receiver),
-                    // The end of the store follows.
+                    // The store is about to stop.
                     None => return over.await,
                 }
             }
@@ -96,14 +96,14 @@ impl Proposer {
                 biased;
                 () = &mut over => return,
                 receipt = first(&mut unfinished) => receipt,
-                () = tokio::time::sleep(FULL_PAUSE), if no_space => continue,
+                () = tokio::time::sleep(DISK_FULL_DELAY), if no_space => continue,
                 () = self.queue.added(), if !full => continue,
             };
             unfinished.pop_front();
             match receipt {
                 Receipt::Applied => {}
-                Receipt::NotLeader => return tokio::time::sleep(PAUSE).await,
-                // The end of the store follows, which is told to everybody.
+                Receipt::NotLeader => return tokio::time::sleep(RETRY_DELAY).await,
+                // The store is about to stop, and notifies all waiters then.
                 Receipt::Ended => return over.await,
             }
         }
@@ -135,7 +135,7 @@ impl Proposer {
             let reply = tokio::select! {
                 biased;
                 () = &mut over => return,
-                reply = self.link.call(leader, request, FORWARD_LIMIT) => reply,
+                reply = self.link.call(leader, request, FORWARD_TIMEOUT) => reply,
             };
             match reply {
                 Ok(Reply::Forwarded(Forwarded::Queued)) => continue,
@@ -146,7 +146,7 @@ impl Proposer {
                     }
                 }
                 Ok(Reply::Unfit) | Err(LinkError::Unreachable) => self.queue.refused(&batch),
-                // Refused: the connection was, and the leader may have had the batch before.
+                // `Refused` refers to the connection: the leader may have received the batch earlier.
                 Ok(_) | Err(LinkError::NoReply | LinkError::Refused(_)) => {
                     self.queue.unknown(&batch);
                 }
@@ -154,7 +154,7 @@ impl Proposer {
             tokio::select! {
                 biased;
                 () = &mut over => return,
-                () = tokio::time::sleep(PAUSE) => {}
+                () = tokio::time::sleep(RETRY_DELAY) => {}
             }
         }
     }

@@ -7,7 +7,7 @@ pub trait Random: Send + Sync {
     /// Fills all of `bytes`.
     fn fill(&self, bytes: &mut [u8]);
 
-    /// Any number is as likely as any other.
+    /// A uniformly distributed number.
     fn u64(&self) -> u64 {
         let mut bytes = [0; 8];
         self.fill(&mut bytes);

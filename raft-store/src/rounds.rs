@@ -1,5 +1,5 @@
-//! Read barriers: one round with a quorum at a time serves all who wait. A read that comes while it
-//! runs waits for the next, since what it must see may have been written after the round began.
+//! Read barriers. One quorum round runs at a time and serves all waiting reads. A read that arrives during a round
+//! waits for the next, because it must see writes that may have completed after the round began.
 //!
 //! The leader notes its commit index and then has a majority answer an empty append. A member that
 //! follows asks the leader for that index. Both wait until their own apply has passed it.
@@ -18,34 +18,34 @@ use crate::link::messages::{NotServed, Reply, Request};
 use crate::raft::core::{Core, NoIndex};
 use crate::waiters::Waiters;
 
-/// Between two rounds when nobody answers.
-const PAUSE: Duration = Duration::from_millis(20);
-/// For the leader's answer; it may have to finish one round and run another.
-const ASK_LIMIT: Duration = Duration::from_secs(3);
+/// The delay after a failed round.
+const RETRY_DELAY: Duration = Duration::from_millis(20);
+/// The timeout for the leader's reply. The leader may have to finish one round and run another.
+const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Who waits for a round. Clones are handles to the same.
+/// The reads that wait for a round. Clones share their state.
 #[derive(Clone, Default)]
 pub(crate) struct Rounds(Arc<Shared>);
 
 #[derive(Default)]
 struct Shared {
     waiting: Mutex<Vec<Waiting>>,
-    /// The task that runs the rounds alone waits for it.
+    /// Wakes the task that runs the rounds, which is its only waiter.
     added: Notify,
 }
 
 enum Waiting {
-    /// A call here: told when what it must see is applied here.
+    /// A local read, woken once the read index has been applied here.
     Own(oneshot::Sender<()>),
-    /// A peer, which asks nobody but the leader: told the index.
+    /// A peer's request to the leader, answered with the read index.
     Peer(oneshot::Sender<Result<u64, NoIndex>>),
 }
 
 impl Waiting {
     fn is_gone(&self) -> bool {
         match self {
-            Self::Own(tell) => tell.is_closed(),
-            Self::Peer(tell) => tell.is_closed(),
+            Self::Own(sender) => sender.is_closed(),
+            Self::Peer(sender) => sender.is_closed(),
         }
     }
 }
@@ -67,27 +67,27 @@ impl Rounds {
 
     /// Waits until everything acknowledged before this call is applied here. `NoQuorum` at the deadline.
     pub(crate) async fn barrier(&self, waiters: &Waiters, deadline: Instant) -> Result<(), Error> {
-        let (tell, told) = oneshot::channel();
-        self.push(Waiting::Own(tell))?;
+        let (sender, receiver) = oneshot::channel();
+        self.push(Waiting::Own(sender))?;
         if waiters.is_closed() {
             return Err(Error::Closed);
         }
-        match timeout_at(deadline, told).await {
+        match timeout_at(deadline, receiver).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(_)) => Err(Error::Closed),
             Err(_) => Err(Error::NoQuorum),
         }
     }
 
-    /// The index that a read begun before this call must see; of a leader alone.
+    /// The index that a read started before this call must see. Only for use on the leader.
     pub(crate) async fn index(&self) -> Result<u64, NoIndex> {
-        let (tell, told) = oneshot::channel();
-        self.push(Waiting::Peer(tell))
+        let (sender, receiver) = oneshot::channel();
+        self.push(Waiting::Peer(sender))
             .map_err(|_| NoIndex::NoQuorum)?;
-        told.await.unwrap_or(Err(NoIndex::Ended))
+        receiver.await.unwrap_or(Err(NoIndex::Ended))
     }
 
-    /// How many wait.
+    /// The number of waiting reads.
     pub(crate) fn waiting(&self) -> usize {
         self.0.waiting.lock().len()
     }
@@ -109,16 +109,16 @@ impl Rounds {
             while !waiting.is_empty() {
                 match round(core, link).await {
                     Ok(index) => {
-                        tell_peers(&mut waiting, Ok(index));
+                        answer_peers(&mut waiting, Ok(index));
                         if !waiting.is_empty() && !core.machine().wait_applied(index).await {
                             return;
                         }
-                        tell_own(&mut waiting);
+                        wake_local_readers(&mut waiting);
                     }
                     Err(NoIndex::Ended) => return,
                     Err(why @ (NoIndex::NotLeader | NoIndex::NoQuorum)) => {
-                        tell_peers(&mut waiting, Err(why));
-                        tokio::time::sleep(PAUSE).await;
+                        answer_peers(&mut waiting, Err(why));
+                        tokio::time::sleep(RETRY_DELAY).await;
                         if !self.wait_leader(core, waiters, &mut waiting).await {
                             return;
                         }
@@ -131,7 +131,7 @@ impl Rounds {
         }
     }
 
-    /// Waits until somebody is known to lead; peers that ask meanwhile are told. `false`: the store has closed.
+    /// Waits until a leader is known, answering peers with `NotLeader` meanwhile. Returns `false` if the store has closed.
     async fn wait_leader(
         &self,
         core: &Core,
@@ -148,7 +148,7 @@ impl Rounds {
                 known = known => return known,
                 () = self.0.added.notified() => {
                     waiting.append(&mut self.0.waiting.lock());
-                    tell_peers(waiting, Err(NoIndex::NotLeader));
+                    answer_peers(waiting, Err(NoIndex::NotLeader));
                 }
             }
         }
@@ -164,7 +164,7 @@ async fn round(core: &Core, link: &dyn Link) -> Result<u64, NoIndex> {
     let replaced = core.wait_leadership(|| (core.leader() != Some(leader)).then_some(()));
     let reply = tokio::select! {
         biased;
-        reply = link.call(leader, Request::ReadIndex, ASK_LIMIT) => reply,
+        reply = link.call(leader, Request::ReadIndex, READ_INDEX_TIMEOUT) => reply,
         () = replaced => return Err(NoIndex::NotLeader),
     };
     match reply {
@@ -174,24 +174,24 @@ async fn round(core: &Core, link: &dyn Link) -> Result<u64, NoIndex> {
     }
 }
 
-fn tell_peers(waiting: &mut Vec<Waiting>, what: Result<u64, NoIndex>) {
+fn answer_peers(waiting: &mut Vec<Waiting>, what: Result<u64, NoIndex>) {
     let (peers, own) = std::mem::take(waiting)
         .into_iter()
         .partition::<Vec<_>, _>(|one| matches!(one, Waiting::Peer(_)));
     *waiting = own;
     for one in peers {
-        if let Waiting::Peer(tell) = one {
-            // It may have gone.
-            let _ = tell.send(what);
+        if let Waiting::Peer(sender) = one {
+            // The request may have been cancelled.
+            let _ = sender.send(what);
         }
     }
 }
 
-fn tell_own(waiting: &mut Vec<Waiting>) {
+fn wake_local_readers(waiting: &mut Vec<Waiting>) {
     for one in waiting.drain(..) {
-        if let Waiting::Own(tell) = one {
+        if let Waiting::Own(sender) = one {
             // Its deadline may have passed.
-            let _ = tell.send(());
+            let _ = sender.send(());
         }
     }
 }

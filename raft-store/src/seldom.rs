@@ -1,22 +1,22 @@
-//! What is said in the log once a minute, however often others make it happen.
+//! Rate limiting for log messages that peers can trigger.
 
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
-const EVERY: Duration = Duration::from_secs(60);
+const INTERVAL: Duration = Duration::from_secs(60);
 
 /// Limits a log message to once a minute. Each message has its own instance.
 #[derive(Default)]
 pub(crate) struct Seldom(Mutex<Option<Duration>>);
 
 impl Seldom {
-    /// Whether it may be said now. The first time it may.
+    /// Whether the message may be logged now. The first call returns `true`.
     pub(crate) fn may(&self, now: Duration) -> bool {
-        let mut said = self.0.lock();
-        let may = said.is_none_or(|at| now.saturating_sub(at) >= EVERY);
+        let mut logged = self.0.lock();
+        let may = logged.is_none_or(|at| now.saturating_sub(at) >= INTERVAL);
         if may {
-            *said = Some(now);
+            *logged = Some(now);
         }
         may
     }
@@ -29,9 +29,9 @@ mod tests {
     #[test]
     fn once_a_minute() {
         let seldom = Seldom::default();
-        let said = (0..600).filter(|second| seldom.may(Duration::from_secs(*second)));
+        let logged = (0..600).filter(|second| seldom.may(Duration::from_secs(*second)));
         assert_eq!(
-            said.collect::<Vec<_>>(),
+            logged.collect::<Vec<_>>(),
             (0..10).map(|minute| minute * 60).collect::<Vec<_>>()
         );
     }

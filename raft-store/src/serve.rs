@@ -1,4 +1,4 @@
-//! What this member answers when others ask: who it is, whom it talks to, and which part serves which request.
+//! Serves peers: provides this member's hello, checks theirs, and dispatches their requests.
 
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -44,10 +44,10 @@ pub(crate) struct Running {
 pub(crate) struct Server {
     who: Who,
     log: Log,
-    /// `None` on an empty disk; then found or heard of.
+    /// `None` on an empty disk, until this member founds or joins a cluster.
     cluster: Mutex<Option<ClusterId>>,
     standing: Standing,
-    /// Not held: they hold the link, which holds this.
+    /// Weak to avoid a cycle: the parts own the link, which owns this server.
     running: OnceLock<Weak<Running>>,
 }
 
@@ -74,7 +74,7 @@ impl Server {
 
     /// From now on requests are served, as long as somebody holds the parts.
     pub(crate) fn begin(&self, running: &Arc<Running>) {
-        // Begun once: a second beginning would be a second store over the same link.
+        // Set only once: a second call would mean a second store on the same link.
         let _ = self.running.set(Arc::downgrade(running));
     }
 
@@ -91,7 +91,7 @@ impl Serve for Server {
             member: self.who.member,
             nonce: self.who.nonce,
             formats: self.who.info.formats,
-            // Peers remember it, and bar a later run that has less.
+            // Peers remember the vote, and bar a later run that reports an older one.
             vote: self.log.durable_vote(),
             last: self.log.log_state().last,
             addresses: self.who.info.addresses.clone(),
@@ -124,7 +124,7 @@ impl Serve for Server {
     }
 
     fn serve(&self, from: MemberId, request: Request) -> BoxFuture<'static, Reply> {
-        // Who does not know yet where it belongs takes nothing from anybody.
+        // A member that does not know its cluster yet serves no requests.
         let belongs = self.cluster.lock().is_some();
         match self.running().filter(|_| belongs) {
             Some(running) => Box::pin(running.serve(from, request)),
@@ -146,7 +146,7 @@ impl Running {
         match request {
             Request::Forward(proposals) => match self.leads() {
                 Ok(()) if self.is_removed(from) => Reply::Forwarded(Forwarded::Removed),
-                // It would take it and propose nothing; so nobody has had it.
+                // The batch could be queued but not proposed. Refusing lets the sender know that it had no effect.
                 Ok(()) if self.core.log().is_full() => {
                     Reply::Forwarded(Forwarded::Not(NotServed::Busy))
                 }
@@ -158,7 +158,7 @@ impl Running {
                 Ok(()) => Reply::Forwarded(self.register(asked)),
                 Err(why) => Reply::Forwarded(Forwarded::Not(why)),
             },
-            // Two that each take the other for the leader would wait for each other.
+            // Otherwise two members that each consider the other the leader would deadlock.
             Request::ReadIndex if !self.core.is_leading() => {
                 Reply::ReadIndex(Err(self.not_leader()))
             }
@@ -195,10 +195,12 @@ impl Running {
     }
 
     fn leads(&self) -> Result<(), NotServed> {
-        match self.core.is_leading() {
-            true if self.core.has_quorum() => Ok(()),
-            true => Err(NotServed::NoQuorum),
-            false => Err(self.not_leader()),
+        if !self.core.is_leading() {
+            Err(self.not_leader())
+        } else if self.core.has_quorum() {
+            Ok(())
+        } else {
+            Err(NotServed::NoQuorum)
         }
     }
 

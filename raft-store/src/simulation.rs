@@ -1,5 +1,5 @@
-//! What a seeded simulation stands on besides simulated disks, networks, clocks and gates: its trace, and who runs its
-//! seeds. `raft-store/tests/README.md` says how this crate is simulated; whatever is built on it can be in the same way.
+//! Tracing and the seed runner for deterministic simulations. `raft-store/tests/README.md` describes how this crate is
+//! simulated. Crates built on it can be simulated in the same way.
 
 mod trace;
 
@@ -13,19 +13,18 @@ use tokio::runtime::Runtime;
 
 pub use trace::Trace;
 
-/// Of a seed on the wall's clock, far above what any takes.
+/// The wall-clock timeout for one seed, far above the normal run time.
 const WALL_LIMIT: Duration = Duration::from_secs(120);
 
 /// A run that has failed.
 pub struct Failure {
     pub what: String,
     pub steps: u64,
-    /// Its last lines.
+    /// The last lines of the trace.
     pub tail: String,
 }
 
 impl Failure {
-    /// What happened is all that is known.
     fn without_trace(what: String) -> Self {
         Failure {
             what,
@@ -36,12 +35,12 @@ impl Failure {
 }
 
 thread_local! {
-    /// The first panic of a task on this thread: a runtime holds it back.
+    /// The first panic of a task on this thread, which the runtime would otherwise swallow.
     static PANICKED: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Has panics of tasks noted, whoever catches them.
-fn note_panics() {
+/// Installs a hook that records panics, even if they are caught.
+fn record_panics() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         let before = panic::take_hook();
@@ -54,20 +53,20 @@ fn note_panics() {
     });
 }
 
-/// Runs a seed on a runtime of its own, which has this thread alone. It fails also where any of its tasks has panicked.
+/// Runs one seed on its own single-threaded runtime.
 ///
 /// # Errors
-/// Its failure.
+/// Fails if `run` fails or any task has panicked.
 pub fn alone<T>(
     runtime: Runtime,
     run: impl Future<Output = Result<T, Failure>>,
 ) -> Result<T, Failure> {
-    note_panics();
+    record_panics();
     PANICKED.take();
-    let came = runtime.block_on(run);
+    let result = runtime.block_on(run);
     drop(runtime);
     let panicked = PANICKED.take().map(Failure::without_trace);
-    came.and_then(|report| panicked.map_or(Ok(report), Err))
+    result.and_then(|report| panicked.map_or(Ok(report), Err))
 }
 
 fn number(name: &str) -> Option<u64> {
@@ -90,9 +89,9 @@ pub fn seeds<R: Send + 'static>(
     let count = number("SEEDS").unwrap_or(if is_long { count } else { count.div_ceil(4) });
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let (next, one) = (Arc::new(AtomicU64::new(first)), Arc::new(one));
-    let (tell, told) = mpsc::channel();
+    let (sender, results) = mpsc::channel();
     for _ in 0..(threads as u64).min(count) {
-        let (next, one, tell) = (next.clone(), one.clone(), tell.clone());
+        let (next, one, sender) = (next.clone(), one.clone(), sender.clone());
         std::thread::spawn(move || {
             loop {
                 let seed = next.fetch_add(1, Ordering::Relaxed);
@@ -104,16 +103,16 @@ pub fn seeds<R: Send + 'static>(
                     let what = "the simulation itself panicked".to_owned();
                     Err(Failure::without_trace(what))
                 });
-                if tell.send((seed, ran)).is_err() {
+                if sender.send((seed, ran)).is_err() {
                     return;
                 }
             }
         });
     }
-    drop(tell);
+    drop(sender);
     let (mut reports, mut failed) = (Vec::new(), Vec::new());
     for _ in 0..count {
-        match told.recv_timeout(WALL_LIMIT) {
+        match results.recv_timeout(WALL_LIMIT) {
             Ok((_, Ok(report))) => reports.push(report),
             Ok((seed, Err(Failure { what, steps, tail }))) => {
                 if number("SEEDS").is_none_or(|seeds| seeds == 1) {

@@ -1,4 +1,4 @@
-//! Who runs the jobs that own a file: threads in production; in simulation whoever steps them.
+//! Runs the jobs that own files: on threads in production, and step by step in simulation.
 
 use parking_lot::Mutex;
 use std::io;
@@ -12,17 +12,17 @@ use std::time::Duration;
 pub enum Next {
     /// Another step at once.
     Again,
-    /// Another step after this time: what a simulated disk takes. A waking does not shorten it.
+    /// Another step after this simulated disk latency. A wake-up does not shorten it.
     After(Duration),
     /// Another step when woken, at the latest after this time.
     Wait(Option<Duration>),
-    /// None; the job is dropped.
+    /// The job is finished, and is dropped.
     Done,
 }
 
 /// Work in steps that may block on I/O but never on other work. A step too many does no harm.
 pub trait Job: Send {
-    /// Does some of it. What does not go well a job tells those who wait for it.
+    /// Performs one step. The job itself reports failures to its waiters.
     fn step(&mut self) -> Next;
 }
 
@@ -34,7 +34,7 @@ pub struct Spawned {
 }
 
 impl Spawned {
-    /// One that nobody waits for.
+    /// A handle without a thread to join.
     pub fn new(waker: Waker) -> Self {
         let thread = None;
         Self { waker, thread }
@@ -51,11 +51,11 @@ impl Spawned {
 
 /// Runs jobs, each on its own.
 pub trait Spawner: Send + Sync {
-    /// Steps `job` until it is done. `name` is for people. An error: nothing can run it, and it is dropped.
+    /// Steps `job` until it is done. `name` is for diagnostics. On error, the job is dropped without running.
     fn spawn(&self, name: &'static str, job: Box<dyn Job>) -> io::Result<Spawned>;
 }
 
-/// Is dropped with its job.
+/// A job that only drops its value.
 struct Freed<T>(T);
 
 impl<T: Send> Job for Freed<T> {
@@ -64,9 +64,9 @@ impl<T: Send> Job for Freed<T> {
     }
 }
 
-/// Drops in a job what takes long to drop.
+/// Drops an expensive value in a background job.
 pub(crate) fn free(spawner: &dyn Spawner, what: impl Send + 'static) {
-    // Without a job it is dropped here.
+    // If spawning fails, the value is dropped here.
     let _ = spawner.spawn("free", Box::new(Freed(what)));
 }
 
@@ -123,7 +123,7 @@ impl Inline {
         }
     }
 
-    /// Steps each job until it waits; says whether one did anything before.
+    /// Steps each job until it waits. Returns whether any job made progress.
     fn round(&self) -> bool {
         let mut jobs = self.jobs.lock();
         let mut worked = false;

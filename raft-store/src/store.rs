@@ -1,4 +1,4 @@
-//! The handle that everybody uses: reads from the state here, writes through the proposer.
+//! The public handle of the store. Reads use the local state, and writes go through the proposer.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -62,12 +62,12 @@ struct Inner {
     spawner: Arc<dyn Spawner>,
 }
 
-/// What one write came to.
+/// The result of one write.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WriteOutcome {
     /// The key's revision. A delete of what was not there changes nothing and gives the store's revision.
     Written(Revision),
-    /// The condition did not hold. What is under the key now, which may be later than what the write met.
+    /// The condition failed. Contains the key's current value, which may be newer than the one that the write saw.
     Conflict(Option<Versioned>),
 }
 
@@ -81,9 +81,9 @@ pub enum Resolution {
     Applied(BatchOutcome),
     /// It was not applied and never will be.
     Never,
-    /// Its run is dead; nobody knows any more.
+    /// The proposing run is dead, so the outcome is no longer known.
     Dead,
-    /// Below the window; nobody knows any more.
+    /// The result has left the window, so the outcome is no longer known.
     Stale,
 }
 
@@ -94,16 +94,16 @@ pub struct Inspection {
     pub term: u64,
     pub leader: Option<MemberId>,
     pub leading: bool,
-    /// Of this run, without an answer.
+    /// This run's unanswered proposals.
     pub calls: usize,
-    /// Of other members, waiting here.
+    /// Queued proposals from other members.
     pub forwards: usize,
     pub commands: usize,
     pub reads: usize,
     pub log_last: Option<log::LogId>,
 }
 
-/// Tells of the end of a store that has failed; the process should end too.
+/// Reports that the store has failed, after which the process should exit.
 pub struct FatalWatch(tokio::sync::oneshot::Receiver<Fatal>);
 
 impl FatalWatch {
@@ -116,9 +116,12 @@ impl FatalWatch {
 impl Store {
     fn state(&self) -> Result<impl std::ops::Deref<Target = State>, Error> {
         let state = self.0.core.machine().read();
-        state.ok_or_else(|| match self.0.waiters.is_closed() {
-            true => Error::Closed,
-            false => Error::NotReady,
+        state.ok_or_else(|| {
+            if self.0.waiters.is_closed() {
+                Error::Closed
+            } else {
+                Error::NotReady
+            }
         })
     }
 
@@ -148,14 +151,15 @@ impl Store {
         }
     }
 
-    /// What is under `key` here, and the revision of the state it was read from. Never goes back, also over a restart.
-    /// [`Error::NotReady`] until all that was read before the start can be read again; waits for nobody.
+    /// Returns the local value of `key` and the state's revision, without waiting. Reads are monotonic, even across
+    /// restarts: this fails with [`Error::NotReady`] until everything that was readable before the restart is readable
+    /// again.
     pub fn get(&self, key: &[u8]) -> Result<(Option<Versioned>, Revision), Error> {
         let state = self.state()?;
         Ok((state.get(key), state.revision()))
     }
 
-    /// [`Store::get`] behind a [`Store::read_barrier`].
+    /// [`Store::get`] after a [`Store::read_barrier`].
     pub async fn get_linearizable(
         &self,
         key: &[u8],
@@ -184,8 +188,8 @@ impl Store {
 
     /// Puts `value` under `key` if `expect` holds. An owned key is orphaned when its owner dies.
     ///
-    /// Of what writes fail with, [`Error::Unknown`] alone leaves open whether it was done, and [`Error::Dead`] and
-    /// [`Error::Stale`] say that nobody can tell any more; after all others it was not and never will be.
+    /// After [`Error::Unknown`] the outcome is still open. After [`Error::Dead`] and [`Error::Stale`] it can no longer
+    /// be determined. After any other error, the write was not applied and never will be.
     pub async fn put_if(
         &self,
         key: &[u8],
@@ -224,7 +228,7 @@ impl Store {
         self.write_own(write, deadline).await
     }
 
-    /// Also keys of the store's own.
+    /// Writes without validation, so reserved keys are allowed.
     async fn write_own(&self, write: Write, deadline: Instant) -> Result<WriteOutcome, Error> {
         let key = write.key.clone();
         match self.propose(Op::Write(write), deadline).await? {
@@ -233,7 +237,7 @@ impl Store {
         }
     }
 
-    /// Each write with a result of its own; later ones see earlier ones, and nobody sees a part of them.
+    /// Applies writes in order, each with its own result. Readers never see a partial batch. Fails with
     /// [`Error::TooMany`] and [`Error::TooLarge`] above [`Limits::batch_writes`] and [`Limits::batch_bytes`]; otherwise
     /// it fails, as a whole, as [`Store::put_if`] does.
     pub async fn batch(
@@ -308,9 +312,9 @@ impl Store {
         })
     }
 
-    /// Saves what is applied here now as a snapshot file at `path`, below the root of the store's disk: all of it at one
-    /// entry's end, verified. [`crate::offline::restore`] makes a cluster of it. A file that is there is not overwritten.
-    /// Behind a [`Store::read_barrier`] it has everything acknowledged before.
+    /// Saves the locally applied state as a verified, consistent snapshot at `path`, relative to the root of the
+    /// store's disk. [`crate::offline::restore`] creates a cluster from it. An existing file is not overwritten. Call
+    /// [`Store::read_barrier`] first to include every acknowledged write.
     pub async fn save_snapshot(&self, path: &Path) -> Result<Saved, SaveError> {
         let captured = self.0.core.machine().to_save();
         let captured = captured.map_err(|_| Content("meta that cannot be encoded"))?;
@@ -329,17 +333,17 @@ impl Store {
         self.0.standing.now()
     }
 
-    /// This run's, once it is registered.
+    /// This run's incarnation, once it is registered.
     pub fn incarnation(&self) -> Option<Incarnation> {
         self.0.waiters.incarnation()
     }
 
-    /// The lease of this run: while it is held, nobody takes what this run owns. Whoever loses it should end.
+    /// This run's lease. While it is held, no other run takes over what this one owns. A process that loses it should exit.
     pub fn lease(&self) -> LeaseWatch {
         self.0.leases.watch()
     }
 
-    /// Hands leadership, which this member must have, to `to` or to whoever is nearest to it; who leads now.
+    /// Transfers leadership from this member to `to`, or to the most up-to-date voter. Returns the new leader.
     pub async fn hand_over(
         &self,
         to: Option<MemberId>,
@@ -353,13 +357,13 @@ impl Store {
         self.0.hand_over.drain(&self.0.waiters, deadline).await
     }
 
-    /// Tells which other members are up, as the entries say.
+    /// Watches which other members are up, according to the replicated state.
     pub fn peers(&self) -> PeerWatch {
         PeerWatch::new(self.0.core.machine().clone(), self.0.member)
     }
 
-    /// Opens a channel with a member: it ends with that member's run, or with the connection to it. Both sides open it
-    /// by its name (≤ 64 bytes), whichever first; what comes before waits.
+    /// Opens a channel to a member. It closes when that member's run or the connection ends. Both sides open it by name
+    /// (≤ 64 bytes), in either order. Data that arrives early is buffered.
     pub async fn channel(
         &self,
         name: &str,
@@ -388,7 +392,7 @@ impl Store {
         opened.unwrap_or(Err(ChannelError::Unreachable))
     }
 
-    /// What a simulation wants to know besides what it is shown.
+    /// Internal state that simulations need in addition to the observed events.
     #[doc(hidden)]
     pub fn inspect(&self) -> Inspection {
         let now = self.0.core.leadership();
@@ -409,12 +413,12 @@ impl Store {
     pub async fn shutdown(self) {
         self.0.core.shutdown().await;
         self.0.waiters.closed().await;
-        // A run that still talks would keep the next one out.
+        // Open connections would make peers refuse this member's next run.
         self.0.core.link().close();
         self.0.core.log().clone().close();
     }
 
-    /// Refuses what apply would, before it costs anything.
+    /// Rejects a write early if the state machine would refuse it.
     fn check(&self, write: &Write) -> Result<(), Error> {
         let limits = &self.0.limits;
         if write.key.is_empty() || write.key.len() > limits.key_bytes {
@@ -455,8 +459,9 @@ impl Store {
         }
     }
 
-    /// A write's result, with what is under the key now after a conflict. A store that has ended meanwhile cannot tell
-    /// that, and must not say that nothing was proposed: other writes of the batch are done.
+    /// Converts a write's result, adding the key's current value after a conflict. If the store has closed meanwhile,
+    /// the error is `Unknown`: it must not claim that nothing was proposed, because other writes of the batch were
+    /// applied.
     fn told(
         &self,
         id: ProposalId,
@@ -471,19 +476,18 @@ impl Store {
     }
 }
 
-/// Nobody has answered a call: `never` if nobody had it, and nobody will.
+/// The error for an unanswered proposal: `never` if no leader can have received it, otherwise `Unknown`.
 fn given_up(ticket: Ticket, place: Place, never: Error) -> Error {
     let id = ticket.id;
-    match place.leave() {
-        true => Error::Unknown(id),
-        false => {
-            ticket.forget();
-            never
-        }
+    if place.leave() {
+        Error::Unknown(id)
+    } else {
+        ticket.forget();
+        never
     }
 }
 
-/// Without what is under the key after a conflict: of a resolved proposal, nobody knows the key.
+/// Converts a result without looking up a conflicting value, because the key of a resolved proposal is unknown.
 fn outcome_of(outcome: state::WriteOutcome) -> Result<WriteOutcome, Refusal> {
     match outcome {
         state::WriteOutcome::Written(revision) => Ok(WriteOutcome::Written(revision)),

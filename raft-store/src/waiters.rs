@@ -1,13 +1,12 @@
-//! Who waits for which proposal of this run.
+//! Tracks the callers that wait for the results of this run's proposals.
 //!
 //! Each member applies each entry, so the member that made a call finds its result there. A caller
 //! so reads its own writes, and a lost reply costs nothing. When a snapshot is installed over the
 //! entry, the window in it has the result.
 //!
-//! The window keeps a bounded number of results. Counted from the lowest call that waits, no more
-//! calls are made than it holds (`made`): it would drop the lowest result before that is told. A
-//! call that was given up is remembered until somebody was told its result, or so much was made
-//! after it that the window has dropped it. Then it is `Stale`.
+//! The window keeps a limited number of results. Counting from the oldest waiting proposal, no more are started than it
+//! can hold (`made`), or it would drop that result before delivery. An abandoned proposal is remembered until its
+//! result is delivered, or until later proposals push it out of the window and it becomes `Stale`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,7 +25,7 @@ mod made;
 
 use made::Made;
 
-/// All who wait. Clones are handles to the same.
+/// The registry of waiting callers. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct Waiters(Arc<Shared>);
 
@@ -45,15 +44,15 @@ struct Inner {
     closed: bool,
     made: Made,
     waiting: BTreeMap<u64, Vec<(u64, oneshot::Sender<Told>)>>,
-    /// Waiters, not sequences.
+    /// The number of waiters. One sequence number may have several.
     count: usize,
-    /// Numbers waiters.
+    /// The next ticket number.
     ticket: u64,
-    /// Given up by their callers without a result: somebody may still ask.
+    /// Proposals that their callers abandoned without a result, and may still resolve.
     unresolved: BTreeSet<u64>,
 }
 
-/// A place in the queue for one result. Dropping it leaves.
+/// A registration for one result. Dropping it unregisters the waiter.
 pub(crate) struct Ticket {
     waiters: Waiters,
     pub(crate) id: ProposalId,
@@ -65,7 +64,7 @@ pub(crate) struct Ticket {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Told {
     Fate(Fate),
-    /// Nobody has taken it, and nobody will: the leader has no quorum.
+    /// No leader has accepted the proposal, and none will: the leader has no quorum.
     NoQuorum,
 }
 
@@ -93,7 +92,7 @@ impl Waiters {
         self.0.nonce
     }
 
-    /// This run's, once it is registered.
+    /// This run's incarnation, once it is registered.
     pub(crate) fn incarnation(&self) -> Option<Incarnation> {
         self.0.inner.lock().incarnation()
     }
@@ -133,7 +132,7 @@ impl Waiters {
         self.0.changed.wait(|| self.is_closed().then_some(())).await;
     }
 
-    /// What the registration of this run came to; `None` when the store has closed.
+    /// Waits for the outcome of this run's registration. Returns `None` if the store has closed.
     pub(crate) async fn registered(&self) -> Option<Registered> {
         let ready = || {
             let inner = self.0.inner.lock();
@@ -150,8 +149,8 @@ impl Waiters {
         self.0.inner.lock().registered = None;
     }
 
-    /// A place for a new proposal of so many writes. `Busy` if too many wait, or the window would drop the result of one
-    /// that waits.
+    /// Issues a ticket for a new proposal. Fails with `Busy` if there are too many waiters, or if the window would drop
+    /// a result that is still awaited.
     pub(crate) fn begin(&self, writes: usize) -> Result<Ticket, Error> {
         let mut inner = self.0.inner.lock();
         if inner.closed {
@@ -164,7 +163,7 @@ impl Waiters {
         if inner.draining {
             return Err(Error::Draining);
         }
-        // What is asked for again from below the floor may be gone already, and holds nobody up.
+        // Results below the floor may be gone already, so waiting for them does not block new proposals.
         let lowest = inner.waiting.range(inner.made.floor()..).next();
         let lowest = lowest.map_or(inner.made.next(), |(lowest, _)| *lowest);
         if inner.count >= PROPOSALS_IN_FLIGHT || !inner.made.has_room(lowest, writes) {
@@ -178,7 +177,7 @@ impl Waiters {
         Ok(self.wait_for(&mut inner, id))
     }
 
-    /// Another place for a proposal made before.
+    /// Issues another ticket for an earlier proposal.
     pub(crate) fn again(&self, id: ProposalId) -> Result<Ticket, Error> {
         let mut inner = self.0.inner.lock();
         if inner.closed {
@@ -223,7 +222,7 @@ impl Waiters {
         lowest.unwrap_or(inner.made.next())
     }
 
-    /// Answers what an entry has settled.
+    /// Delivers the results of an applied entry.
     pub(crate) fn applied(&self, body: &EntryBody, applied: Applied) {
         let mut inner = self.0.inner.lock();
         let asked = match &body.close {
@@ -233,7 +232,7 @@ impl Waiters {
         if let Some(Closed::Registered { outcome, .. }) = asked
             && inner.incarnation().is_none()
         {
-            // A question that was asked twice says nothing new.
+            // Once the run is registered, a repeated registration is ignored.
             inner.registered = Some(outcome);
         }
         let own = inner.incarnation();
@@ -253,7 +252,7 @@ impl Waiters {
         }
     }
 
-    /// Answers what a snapshot has settled that was installed over its entries.
+    /// Delivers the results of entries that an installed snapshot has replaced.
     pub(crate) fn installed(&self, state: &State) {
         let mut inner = self.0.inner.lock();
         let Some(own) = inner.incarnation() else {
@@ -266,9 +265,10 @@ impl Waiters {
         };
         let sequences: Vec<_> = inner.waiting.keys().copied().collect();
         for sequence in sequences {
-            let fate = match sequence < window.floor() {
-                true => Some(Fate::Stale),
-                false => window.result(sequence).cloned().map(Fate::Known),
+            let fate = if sequence < window.floor() {
+                Some(Fate::Stale)
+            } else {
+                window.result(sequence).cloned().map(Fate::Known)
             };
             if let Some(fate) = fate {
                 inner.answer(sequence, &fate);
@@ -276,7 +276,7 @@ impl Waiters {
         }
     }
 
-    /// Tells those who wait for these that nobody has taken them.
+    /// Answers the waiters of these proposals with `NoQuorum`.
     pub(crate) fn refuse(&self, sequences: &[u64]) {
         let mut inner = self.0.inner.lock();
         for sequence in sequences {
@@ -284,7 +284,7 @@ impl Waiters {
         }
     }
 
-    /// Answers everybody that nobody knows: the store has ended.
+    /// Releases all waiters without a result, because the store has stopped.
     pub(crate) fn close(&self) {
         let mut inner = self.0.inner.lock();
         inner.closed = true;
@@ -308,7 +308,7 @@ impl Inner {
         }
     }
 
-    /// Whoever still waits waits for what no entry can do any more: what was applied was answered.
+    /// Fails all remaining waiters. Applied proposals have been answered, and no more can be applied.
     fn die(&mut self) {
         self.dead = true;
         let sequences: Vec<_> = self.waiting.keys().copied().collect();
@@ -322,11 +322,11 @@ impl Inner {
     }
 
     fn tell(&mut self, sequence: u64, what: &Told) {
-        // Without a waiter it stays unresolved: who gave it up may still ask, and the window must have it then.
+        // Without a waiter the proposal stays unresolved, so that the window keeps its result for a later `resolve`.
         let Some(waiting) = self.waiting.remove(&sequence) else {
             return;
         };
-        // That nobody took a repetition says nothing of what was proposed before it.
+        // A refused retry says nothing about the outcome of the original proposal.
         if let Told::Fate(_) = what {
             self.unresolved.remove(&sequence);
         }
@@ -339,12 +339,12 @@ impl Inner {
 }
 
 impl Ticket {
-    /// What became of it; `None` when the store has ended.
+    /// Waits for the outcome. Returns `None` if the store has stopped.
     pub(crate) async fn fate(&mut self) -> Option<Told> {
         (&mut self.told).await.ok()
     }
 
-    /// Leaves without a trace: nothing was proposed.
+    /// Drops the ticket without marking it unresolved, because nothing was proposed.
     pub(crate) fn forget(self) {
         let (waiters, sequence) = (self.waiters.clone(), self.id.sequence);
         drop(self);
@@ -355,7 +355,7 @@ impl Ticket {
 impl Drop for Ticket {
     fn drop(&mut self) {
         let mut inner = self.waiters.0.inner.lock();
-        // Told in the moment in which it is given up: its caller does not know.
+        // The result arrived just as the caller gave up, so the caller has not seen it.
         if self.told.try_recv().is_ok() {
             inner.unresolved.insert(self.id.sequence);
         }

@@ -1,7 +1,7 @@
-//! Watches of a prefix: what follows a scan, event by event, or `Resync`; never silence.
+//! Prefix watches. A watcher receives every event after its scan, or `Resync`. Events are never dropped silently.
 //!
-//! The hub is told each entry's events after the state that readers see has them, so a watcher that is told `Resync{at}`
-//! finds at least revision `at` when it scans.
+//! Events are published after readers can see them in the state, so a watcher that receives `Resync{at}` finds at least
+//! revision `at` when it scans.
 
 use crate::ids::{Incarnation, Revision};
 use crate::limits::{RECENT_EVENTS_BYTES, WATCH_BACKLOG_BYTES, WATCHES};
@@ -17,7 +17,7 @@ use std::task::{Context, Poll, Waker};
 
 mod queue;
 
-/// Why there is no watch.
+/// Why a watch could not be created.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error("there are {limit} watches already")]
@@ -26,7 +26,7 @@ pub enum Error {
     Closed,
 }
 
-/// What a watcher is told. Revisions never fall.
+/// An event delivered to a watcher. Revisions never decrease.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Event {
     /// `revision` is the key's from now on; `owner`: the run that owns it.
@@ -36,14 +36,14 @@ pub enum Event {
         revision: Revision,
         owner: Option<Incarnation>,
     },
-    /// By a caller, or since its owner is dead. After an installed snapshot `revision` is that of the new state.
+    /// Deleted by a caller, or because its owner died. After a snapshot install, `revision` is that of the new state.
     Removed { key: Bytes, revision: Revision },
     /// All keys owned by `owner`, whatever their prefix, read as orphaned from here on.
     Orphaned {
         owner: Incarnation,
         revision: Revision,
     },
-    /// Something was missed. Nothing more comes until [`Watch::resume`] behind a new scan.
+    /// Events were missed. No more arrive until the watcher scans again and calls [`Watch::resume`].
     Resync { at: Revision },
 }
 
@@ -52,9 +52,9 @@ pub enum Event {
 pub struct HubLimits {
     /// Watches at one time.
     pub watches: usize,
-    /// Of events that wait for one watcher: keys, values, and 64 for each.
+    /// Maximum bytes queued for one watcher: keys, values, and 64 per event.
     pub backlog_bytes: usize,
-    /// Of recent events, in the same bytes, for watches that begin at an older revision.
+    /// Maximum bytes of recent events kept for watches that start at an older revision.
     pub recent_bytes: usize,
 }
 
@@ -77,7 +77,7 @@ struct Inner {
     ring: Ring,
     /// Watchers by prefix.
     watchers: BTreeMap<Bytes, Vec<Arc<Mutex<Queue>>>>,
-    /// How many prefixes have each length: an event looks up its key's beginnings of these lengths alone.
+    /// The number of prefixes of each length. An event looks up only the prefixes of its key that have these lengths.
     lengths: BTreeMap<usize, usize>,
     count: usize,
     closed: bool,
@@ -105,7 +105,7 @@ pub fn installed(old: &State, new: &State, limit: usize) -> Option<Vec<state::Ev
     }
     events.sort_by_key(state::Event::revision);
     events.append(&mut gone);
-    // Dead since: those that lived, and those that came and went and have left keys.
+    // Newly dead runs: those alive in `old`, and those that started and died in between and left keys.
     let lived = old.windows().map(|(owner, _)| owner);
     let ended = lived.filter(|owner| new.window(*owner).is_none());
     let known: BTreeSet<_> = old.orphaned_owners().collect();
@@ -132,7 +132,7 @@ impl Hub {
         })))
     }
 
-    /// Tells the events of an entry. A revision left out makes everybody scan again.
+    /// Publishes the events of an entry. A gap in the revisions makes all watchers resync.
     pub fn publish(&self, events: &[state::Event]) {
         let mut wake = Vec::new();
         let mut inner = self.0.lock();
@@ -151,7 +151,7 @@ impl Hub {
         wake.into_iter().for_each(Waker::wake);
     }
 
-    /// Tells what [`installed`] found (`None`: `Resync`), `at` being the revision of the new state.
+    /// Publishes the result of [`installed`], or `Resync` for `None`. `at` is the revision of the new state.
     pub fn install(&self, events: Option<&[state::Event]>, at: Revision) {
         let mut wake = Vec::new();
         self.0.lock().restart(events, at, &mut wake);
@@ -184,7 +184,7 @@ impl Hub {
         Ok(Watch { hub, queue })
     }
 
-    /// Ends all watches, after what waits for them.
+    /// Closes all watches. Queued events are still delivered.
     pub fn close(&self) {
         let mut wake = Vec::new();
         let mut inner = self.0.lock();
@@ -197,17 +197,17 @@ impl Hub {
         wake.into_iter().for_each(Waker::wake);
     }
 
-    /// Watches that there are.
+    /// The number of open watches.
     pub fn watches(&self) -> usize {
         self.0.lock().count
     }
 }
 
 impl Inner {
-    /// The watchers that a key concerns; all without one.
-    fn each(&self, key: Option<&[u8]>, mut tell: impl FnMut(&mut Queue)) {
+    /// Visits the watchers whose prefix matches `key`, or all watchers for `None`.
+    fn each(&self, key: Option<&[u8]>, mut visit: impl FnMut(&mut Queue)) {
         let mut row = |row: &Vec<Arc<Mutex<Queue>>>| {
-            row.iter().for_each(|queue| tell(&mut queue.lock()));
+            row.iter().for_each(|queue| visit(&mut queue.lock()));
         };
         let Some(key) = key else {
             return self.watchers.values().for_each(row);
@@ -220,7 +220,7 @@ impl Inner {
         }
     }
 
-    /// Begins the ring anew at `at`, behind a change that is not in it.
+    /// Restarts the ring at `at`, after a change that it does not contain.
     fn restart(&mut self, events: Option<&[state::Event]>, at: Revision, wake: &mut Vec<Waker>) {
         self.ring.restart(at);
         let limit = self.limits.backlog_bytes;
@@ -229,7 +229,7 @@ impl Inner {
                 for event in events {
                     queue.push(event, limit, wake);
                 }
-                // Its place in the ring is gone with the ring: a backlog given up must lead behind the install.
+                // The ring was cleared, so a pending `Resync` must name at least the installed revision.
                 queue.resync = queue.resync.map(|waiting| waiting.max(at));
             }
             None => queue.give_up(at, wake),
@@ -238,14 +238,14 @@ impl Inner {
 
     fn replay(&self, queue: &mut Queue, from: Revision) {
         queue.after = from;
-        let mut nobody = Vec::new();
+        let mut unused_wakers = Vec::new();
         match self.ring.after(from) {
             Some(events) => {
                 for event in events {
-                    queue.push(event, self.limits.backlog_bytes, &mut nobody);
+                    queue.push(event, self.limits.backlog_bytes, &mut unused_wakers);
                 }
             }
-            None => queue.give_up(self.ring.last, &mut nobody),
+            None => queue.give_up(self.ring.last, &mut unused_wakers),
         }
     }
 
@@ -294,7 +294,7 @@ impl Watch {
         self.queue.lock().take()
     }
 
-    /// Goes on behind a scan at the revision `from`; what still waited is dropped.
+    /// Resumes after a scan at revision `from`. Queued events are dropped.
     pub fn resume(&mut self, from: Revision) {
         let inner = self.hub.0.lock();
         let mut queue = self.queue.lock();

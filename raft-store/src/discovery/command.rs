@@ -1,4 +1,4 @@
-//! Addresses that a command prints, one a line as in a file. It runs in a process group of its own, which ends with it.
+//! Reads addresses from a command's output, one per line. The command gets its own process group, killed afterwards.
 
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
@@ -13,9 +13,8 @@ use super::{Discovery, DiscoveryError, file::lines};
 use crate::limits::DISCOVERY_BYTES;
 use crate::transport::BoxFuture;
 
-/// One run.
-const LIMIT: Duration = Duration::from_secs(8);
-const GLANCE: Duration = Duration::from_millis(10);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(8);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Discovers members by running a command. A failure of the command is an error, and so is output over [`DISCOVERY_BYTES`].
 #[derive(Debug, Clone)]
@@ -26,7 +25,7 @@ pub struct Command {
     limit: Duration,
 }
 
-/// Ends the group while its leader has not been waited for, so that the number is nobody else's.
+/// Kills the process group before its leader is reaped, so that the id cannot have been reused.
 struct Group(Option<Pid>);
 
 impl Group {
@@ -49,11 +48,11 @@ fn failed(error: impl std::fmt::Display) -> DiscoveryError {
 }
 
 impl Command {
-    /// No shell is between: `program` is a path or is looked for in `PATH`.
+    /// No shell is used: `program` is a path, or is looked up in `PATH`.
     pub fn new(program: impl Into<String>, arguments: Vec<String>) -> Self {
         let program = program.into();
         let name = format!("command {program}");
-        let limit = LIMIT;
+        let limit = COMMAND_TIMEOUT;
         Self {
             program,
             arguments,
@@ -84,13 +83,14 @@ impl Command {
 }
 
 fn succeeded(status: ExitStatus) -> Result<(), DiscoveryError> {
-    match status.success() {
-        true => Ok(()),
-        false => Err(DiscoveryError(format!("the command failed with {status}"))),
+    if status.success() {
+        Ok(())
+    } else {
+        Err(DiscoveryError(format!("the command failed with {status}")))
     }
 }
 
-/// What it prints, once it has ended. It is not waited for: its group is still to be ended.
+/// Returns the command's output once it has exited. Does not reap it, because its group must be killed first.
 async fn output(child: &mut Child, leader: Option<Pid>) -> Result<String, DiscoveryError> {
     let out = child.stdout.take().ok_or_else(|| failed("no output"))?;
     let mut bytes = Vec::new();
@@ -106,7 +106,7 @@ async fn output(child: &mut Child, leader: Option<Pid>) -> Result<String, Discov
     let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
     while let Some(leader) = leader {
         match waitid(WaitId::Pid(leader), options) {
-            Ok(None) | Err(Errno::INTR) => sleep(GLANCE).await,
+            Ok(None) | Err(Errno::INTR) => sleep(POLL_INTERVAL).await,
             Ok(Some(_)) | Err(_) => break,
         }
     }
@@ -157,7 +157,7 @@ mod tests {
         assert!(error.contains("printed more than"), "{error}");
     }
 
-    /// Of the name given to a sleep that would outlive the test.
+    /// Whether a `sleep` process with `mark` in its command line is running.
     fn runs(mark: &str) -> bool {
         let processes = std::fs::read_dir("/proc").expect("there is one");
         let mut lines = processes.flatten().map(|process| {
@@ -183,12 +183,12 @@ mod tests {
                 .await
                 .is_err()
         );
-        // Killed at once, gone when somebody has waited for them.
+        // The processes are killed at once, but disappear only when reaped.
         for _ in 0..500 {
             if !runs(&mark) {
                 return;
             }
-            sleep(GLANCE).await;
+            sleep(POLL_INTERVAL).await;
         }
         panic!("a process of the group goes on");
     }

@@ -11,15 +11,15 @@ use tokio::time::timeout;
 use super::{Discovery, DiscoveryError};
 use crate::transport::BoxFuture;
 
-/// One question; a search asks two at most.
-const LIMIT: Duration = Duration::from_secs(4);
+/// A search makes at most two queries.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Discovers members through address or SRV records. A name that does not exist has no addresses.
 pub struct Dns {
     resolver: TokioResolver,
-    /// With a dot at its end: nothing is appended to it.
+    /// Ends with a dot, so that no search domain is appended.
     domain: String,
-    /// `None`: a service's name, whose records say the ports.
+    /// `None` for SRV lookups, whose records contain the ports.
     port: Option<u16>,
     name: String,
 }
@@ -48,7 +48,7 @@ impl Dns {
 
     async fn ask(&self, kind: RecordType) -> Result<Vec<RData>, DiscoveryError> {
         let asked = self.resolver.lookup(self.domain.as_str(), kind);
-        match timeout(LIMIT, asked).await {
+        match timeout(QUERY_TIMEOUT, asked).await {
             Ok(Ok(found)) => {
                 let answers = found.answers().iter();
                 Ok(answers.map(|record| record.data.clone()).collect())
@@ -59,7 +59,7 @@ impl Dns {
         }
     }
 
-    /// Sorted: name servers turn their answers round, which is no change.
+    /// The result is sorted, so that round-robin answers do not look like changes.
     async fn search(&self) -> Result<Vec<String>, DiscoveryError> {
         let Some(port) = self.port else {
             let found = self.ask(RecordType::SRV).await?;
@@ -86,7 +86,7 @@ fn system() -> Result<TokioResolver, DiscoveryError> {
     built.map_err(|error| DiscoveryError(error.to_string()))
 }
 
-/// A member that is not there yet must not be so for as long as its absence may be remembered.
+/// Disables the cache, so that a cached negative answer cannot hide a new member.
 fn fresh(
     mut builder: ResolverBuilder<TokioRuntimeProvider>,
 ) -> ResolverBuilder<TokioRuntimeProvider> {

@@ -1,4 +1,4 @@
-//! A file with one address a line, read again and again: who writes it needs no signal. `#` begins a comment.
+//! A file with one address per line. It is polled, so changes need no signal. `#` starts a comment.
 
 use std::io::{ErrorKind, Read};
 use std::path::PathBuf;
@@ -37,7 +37,7 @@ impl AddressFile {
     }
 }
 
-/// The addresses of a text of lines.
+/// Parses one address per line.
 pub(super) fn lines(text: &str) -> Result<Vec<String>, DiscoveryError> {
     if text.len() > DISCOVERY_BYTES {
         return Err(DiscoveryError(format!("more than {DISCOVERY_BYTES} bytes")));

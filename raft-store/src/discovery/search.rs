@@ -1,4 +1,4 @@
-//! Asks each way of discovery again and again, bounds what it says, and passes it on to the address book.
+//! Polls each discovery source, limits its results, and passes them to the address book.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,17 +13,17 @@ use crate::limits::{ADDRESS_BYTES, DISCOVERED_ADDRESSES};
 use crate::link::AddressBook;
 use crate::random::Random;
 
-/// One call.
+/// The timeout for one query of a source.
 const LIMIT: Duration = Duration::from_secs(10);
-/// Behind a failure; doubled each time, and up to half of it more.
+/// The delay after a failure. It doubles each time, with up to 50% jitter added.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LAST_PAUSE: Duration = Duration::from_secs(60);
 
-/// What was found so far. Clones are handles to the same.
+/// The addresses found so far. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct Search(Arc<Mutex<Vec<Source>>>);
 
-/// What one way has said last.
+/// The latest result of one discovery source.
 #[derive(Default)]
 struct Source {
     addresses: Vec<String>,
@@ -31,7 +31,7 @@ struct Source {
 }
 
 impl Search {
-    /// Asks each way of the parts, in a task of its own.
+    /// Spawns one polling task per source.
     pub(crate) fn start(parts: &Parts, book: &AddressBook) -> Self {
         let sources = parts.discovery.iter().map(|_| Source::default());
         let search = Self(Arc::new(Mutex::new(sources.collect())));
@@ -46,7 +46,7 @@ impl Search {
         search
     }
 
-    /// All addresses, and whether every way has answered.
+    /// All addresses, and whether every source has answered.
     pub(crate) fn found(&self) -> (Vec<String>, bool) {
         let sources = self.0.lock();
         let mut found: Vec<String> = Vec::new();
@@ -111,7 +111,7 @@ impl Search {
     }
 }
 
-/// The first so many that are addresses, each once.
+/// The first [`DISCOVERED_ADDRESSES`] distinct valid addresses.
 fn usable(found: &[String]) -> Vec<String> {
     let mut usable: Vec<String> = Vec::new();
     for address in found {

@@ -63,7 +63,7 @@ impl Disk for FileDisk {
         options.read(true);
         options.write(how != Open::Read);
         options.create_new(how == Open::Create);
-        // What a member writes, its key among it, concerns nobody else on the machine.
+        // Only the owner may read a member's files, which include its private key.
         options.mode(0o600);
         let file = options.open(self.root.join(path))?;
         Ok(Box::new(RealFile(file)))
@@ -125,7 +125,7 @@ impl File for RealFile {
 
     fn allocate(&mut self, len: u64) -> io::Result<()> {
         match rustix::fs::fallocate(&self.0, FallocateFlags::empty(), 0, len) {
-            // A file system without it: the length at least; who fills with zeros claims the space.
+            // Without fallocate, only set the length. Filling the file with zeros then reserves the space.
             Err(Errno::OPNOTSUPP | Errno::NOSYS) => self.0.set_len(len.max(self.len()?)),
             other => Ok(other?),
         }

@@ -1,7 +1,7 @@
 //! The disk as a parameter: the few operations that durability is built from.
 //!
-//! Nothing is durable before [`File::sync_data`] has said so, and no name before [`Disk::sync_dir`]. After a failed
-//! sync nobody may sync that file again and believe it: the system may have forgotten what it could not write.
+//! Data is durable only after [`File::sync_data`], and file names only after [`Disk::sync_dir`]. After a failed sync, a
+//! retry on that file cannot be trusted: the kernel may have discarded the data that it could not write.
 
 mod file;
 mod sim;
@@ -26,12 +26,12 @@ pub enum Open {
 
 /// A directory tree. Paths are relative to its root.
 pub trait Disk: Send + Sync {
-    /// `NotFound` or `AlreadyExists` where `how` says otherwise. The name of one that was created is durable after
-    /// `sync_dir` of its directory.
+    /// Fails with `NotFound` or `AlreadyExists` if the file's existence contradicts `how`. A new file's name is durable
+    /// after `sync_dir` of its directory.
     fn open(&self, path: &Path, how: Open) -> io::Result<Box<dyn File>>;
     /// Replaces `to` if it exists. Durable after `sync_dir` of the directory.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
-    /// Takes the name away. Durable after `sync_dir` of the directory.
+    /// Unlinks the file. Durable after `sync_dir` of the directory.
     fn remove(&self, path: &Path) -> io::Result<()>;
     /// Makes a directory, and those above it; it may exist. Durable on return.
     fn create_dir(&self, dir: &Path) -> io::Result<()>;
@@ -51,14 +51,14 @@ pub trait File: Send + Sync {
     fn write_at(&mut self, buf: &[u8], at: u64) -> io::Result<()>;
     /// Claims `len` bytes from the start; what was not written reads as zeros. Fails with `StorageFull` early.
     fn allocate(&mut self, len: u64) -> io::Result<()>;
-    /// Makes what was written durable. Returns the time that it takes in simulation, and before which nothing may count
-    /// on it; zero on a real disk.
+    /// Makes written data durable. Returns the simulated latency, which must pass before the caller relies on the sync.
+    /// It is zero on a real disk.
     fn sync_data(&mut self) -> io::Result<Duration>;
-    /// For those who do not wait for that time, since nothing else runs yet: it is over when this returns.
+    /// Completes a simulated sync at once, for callers that skip its latency because nothing else is running yet.
     fn wait_for_sync(&mut self) {}
-    /// Bytes, those claimed too.
+    /// The length in bytes, including allocated space.
     fn len(&self) -> io::Result<u64>;
-    /// Whether there are none.
+    /// Whether the length is zero.
     fn is_empty(&self) -> io::Result<bool> {
         Ok(self.len()? == 0)
     }

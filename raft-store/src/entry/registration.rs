@@ -1,4 +1,4 @@
-//! What a member says of itself when a run of it begins.
+//! The information that a member registers at the start of each run.
 
 use super::maybe_incarnation;
 use crate::codec::{self, Reader, Writer};
@@ -12,7 +12,7 @@ use crate::limits::{
 pub struct Registration {
     pub member: MemberId,
     pub nonce: BootNonce,
-    /// The member's last incarnation as this run knows it: a registration that was long on its way ends no later run.
+    /// The member's latest incarnation known to this run. It stops a delayed registration from ending a later run.
     pub latest: Option<Incarnation>,
     pub info: MemberInfo,
 }
@@ -61,7 +61,6 @@ impl Registration {
 }
 
 impl MemberInfo {
-    /// Appends it.
     pub(crate) fn encode(&self, to: &mut Writer) {
         to.varint(self.addresses.len() as u64);
         for address in &self.addresses {
@@ -72,7 +71,6 @@ impl MemberInfo {
         to.u16(self.formats.1);
     }
 
-    /// The next one of `from`.
     pub(crate) fn decode(from: &mut Reader<'_>) -> Result<Self, codec::Error> {
         let count = from.count(MEMBER_ADDRESSES, 1, "addresses")?;
         let addresses = (0..count).map(|_| text(from, ADDRESS_BYTES, "address"));

@@ -1,4 +1,4 @@
-//! From the start of a run to its place in a cluster, and the watch over the founding record from then on.
+//! Founds, joins or resumes a cluster at startup, and then monitors the founding record.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -13,10 +13,10 @@ use crate::raft::core::Core;
 use crate::serve::Server;
 use crate::waiters::Waiters;
 
-/// Between two looks who is at the addresses that were found, until this run is registered.
+/// How often the discovered addresses are greeted until this run is registered.
 const GREET_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The task that does it.
+/// The task that establishes and monitors this member's place in a cluster.
 pub(crate) struct Belong {
     pub(crate) settling: Settling,
     pub(crate) server: Arc<Server>,
@@ -25,7 +25,7 @@ pub(crate) struct Belong {
 }
 
 impl Belong {
-    /// Runs until the store has closed. What cannot be settled ends the store.
+    /// Runs until the store has closed. Fails the store if it cannot found, join or resume a cluster.
     pub(crate) async fn run(self) {
         let waiters = self.waiters.clone();
         let core = self.core.clone();
@@ -48,15 +48,15 @@ impl Belong {
         let settled = self.settling.run().await;
         let settled = settled.map_err(|error| error.to_string())?;
         let cluster = settled.cluster();
-        // Also when it goes on: a cluster begun offline has nothing of the kind yet.
-        let goes_on = matches!(settled, Settled::Resume(_));
-        let makes = match settled {
+        // A resuming founder also sets up the CA, because a cluster created offline has none yet.
+        let resuming = matches!(settled, Settled::Resume(_));
+        let is_founder = match settled {
             Settled::Found(_) => true,
             Settled::Resume(_) => founder,
             Settled::Join(_) => false,
         };
-        if makes {
-            let found = parts.transport.found(goes_on).await;
+        if is_founder {
+            let found = parts.transport.found(resuming).await;
             found.map_err(|error| {
                 format!("cannot set up the cluster's CA and certificates: {error}")
             })?;
@@ -66,7 +66,7 @@ impl Belong {
             self.core.found().await?;
         }
         if !matches!(settled, Settled::Resume(_)) {
-            // To peers this was an empty disk.
+            // Peers still know this member from a hello without a cluster.
             link.renew();
         }
         let keep = Keep {
@@ -76,7 +76,7 @@ impl Belong {
             cluster,
         };
         let leading = || self.core.is_leading();
-        // Who joins has no rows that say where others are: if the one that it knew ends, nothing else leads back to them.
+        // A joining member has no replicated peer addresses yet. If its only contact fails, only discovery finds the others.
         let greets = async {
             loop {
                 sleep(parts.clock.wait(GREET_INTERVAL)).await;

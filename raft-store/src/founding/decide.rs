@@ -1,4 +1,4 @@
-//! The decision as a function of what is known: found, join, go on, wait or refuse.
+//! A pure function that decides whether to found, join, resume, wait or refuse.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -12,14 +12,14 @@ use crate::ids::{ClusterId, MemberId};
 pub(super) enum Row {
     /// It gave no answer, or one that leaves open what happened.
     Unknown,
-    /// A reading, which may be old.
+    /// A read found no row. Reads may be stale.
     Missing,
     Read(Founding),
-    /// The answer of `create`: so it is.
+    /// The result of `create`, which is authoritative.
     Sure(Founding),
 }
 
-/// What is known when it has to be decided.
+/// The inputs of the decision.
 #[derive(Debug, Clone)]
 pub(super) struct View {
     pub(super) member: MemberId,
@@ -28,9 +28,9 @@ pub(super) struct View {
     /// It has no vote, no entry and no snapshot: this member has promised nothing to anybody.
     pub(super) log_empty: bool,
     pub(super) row: Row,
-    /// Clusters of whose log a peer holds some.
+    /// Clusters for which some peer has log entries.
     pub(super) held: BTreeSet<ClusterId>,
-    /// Every address that is known was asked who is there, and nobody there has kept it to itself.
+    /// Every known address was tried, and no peer refused to report its state.
     pub(super) looked: bool,
     pub(super) may_found: bool,
 }
@@ -48,7 +48,7 @@ pub(super) enum Decision {
     Join(ClusterId),
     /// Look again later.
     Wait(Reason),
-    /// A person must help.
+    /// An operator must intervene.
     Refuse(Reason),
 }
 
@@ -70,7 +70,7 @@ pub(super) enum Reason {
     },
     /// Peers hold several, and the record has no row.
     Several(BTreeSet<ClusterId>),
-    /// Peers go on with what this member has founded, and its log is empty.
+    /// Peers still run the cluster that this member founded, but its own log is empty.
     SetBack(ClusterId),
     /// There is a log, and the identity says nothing of a cluster.
     NoIdentity,
@@ -127,9 +127,9 @@ fn list(clusters: &BTreeSet<ClusterId>) -> String {
     names.join(", ")
 }
 
-/// See [`Decision`]. A log decides by itself. Without one: a row that names another is joined as soon as a peer holds
-/// that cluster; without a row the one cluster that peers hold is joined; and only where no peer holds any, and every
-/// address was asked, is the row claimed. Founding follows from a claim that was answered.
+/// An existing log determines the cluster. Otherwise, if the row names another founder, the member joins once a peer
+/// holds that cluster. Without a row, it joins the single cluster that peers hold. It claims the row only if no peer
+/// holds a cluster and every address was tried, and founds only after the claim is confirmed.
 pub(super) fn decide(view: &View) -> Decision {
     if !view.log_empty {
         let belongs = view.belongs.ok_or(Reason::NoIdentity);
@@ -140,7 +140,7 @@ pub(super) fn decide(view: &View) -> Decision {
         Row::Read(row) | Row::Sure(row) => others_row(view, row),
         Row::Missing => no_row(view),
         Row::Unknown => match view.belongs {
-            // The record is needed to found; this was decided before.
+            // Only founding needs the record. The decision to join was made earlier.
             Some(Belongs {
                 cluster,
                 founder: false,
@@ -181,7 +181,7 @@ fn no_row(view: &View) -> Decision {
         match (view.held.contains(&cluster), founder) {
             (true, true) => return Decision::Refuse(Reason::SetBack(cluster)),
             (true, false) => return Decision::Join(cluster),
-            // There is a cluster somewhere: a record that forgets is no reason to found another.
+            // A cluster exists, so a lost row is no reason to found another.
             (false, false) => return Decision::Wait(Reason::MembersOf(cluster)),
             (false, true) => {}
         }
@@ -205,7 +205,7 @@ pub(super) enum Assessment {
     Fine,
     /// The leader puts this row, if there is none.
     Create(Founding),
-    /// The leader puts this row in the place of that of its cluster: the founding is over.
+    /// The leader replaces its cluster's row with this one, to mark founding as complete.
     Retire(Founding),
     /// Another cluster has taken the row.
     Other(ClusterId),
@@ -217,8 +217,8 @@ pub(super) fn over(uuid: ClusterId) -> Founding {
     Founding { uuid, founder }
 }
 
-/// See [`Assessment`]. What a leader puts names nobody, so that no directory set back to before its first entry founds
-/// under that UUID again.
+/// The rows that a leader writes name no founder, so that a directory rolled back to before its first entry cannot
+/// found a cluster with the same UUID again.
 pub(super) fn assess(cluster: ClusterId, row: Option<Founding>, leading: bool) -> Assessment {
     match row {
         Some(row) if row.uuid != cluster => Assessment::Other(row.uuid),

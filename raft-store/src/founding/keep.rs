@@ -1,5 +1,5 @@
-//! The record of a cluster that runs: its leader puts the row again when it is missing, everybody looks whether it names
-//! another cluster.
+//! Monitors the founding record of a running cluster. The leader restores a missing row, and every member checks
+//! whether the row names another cluster.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -14,11 +14,11 @@ use super::{Created, Founding, FoundingRecord, RecordError, Standing};
 use crate::clock::Clock;
 use crate::ids::ClusterId;
 
-/// Between two looks when all is well, and when it is not or nobody knows.
-const CALM: Duration = Duration::from_secs(60);
-const WATCHFUL: Duration = Duration::from_secs(5);
+/// The normal interval. `RECHECK_INTERVAL` applies after a conflict or an error.
+const CHECK_INTERVAL: Duration = Duration::from_secs(60);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The task that does it, until it is dropped.
+/// The monitoring task. It runs until dropped.
 pub(crate) struct Keep {
     pub(crate) record: Arc<dyn FoundingRecord>,
     pub(crate) clock: Arc<dyn Clock>,
@@ -28,44 +28,49 @@ pub(crate) struct Keep {
 
 impl Keep {
     pub(crate) async fn run(self, leading: impl Fn() -> bool) -> Infallible {
-        // A reading may be old: only the second one in a row counts. What `create` answers is so.
+        // A read may be stale, so only two conflicting reads in a row count. The result of `create` is authoritative.
         let mut suspected = None;
         loop {
-            let other = match self.look(leading()).await {
+            let other = match self.check(leading()).await {
                 Ok(Seen::Own) => None,
                 Ok(Seen::Other(other)) => Some(other),
                 Ok(Seen::MaybeOther(other)) if suspected == Some(other) => Some(other),
                 Ok(Seen::MaybeOther(other)) => {
                     suspected = Some(other);
-                    sleep(self.clock.wait(WATCHFUL)).await;
+                    sleep(self.clock.wait(RECHECK_INTERVAL)).await;
                     continue;
                 }
                 Err(error) => {
-                    // Nothing follows from it: the cluster goes on without the record.
+                    // The cluster keeps running without the record.
                     tracing::warn!(%error, "cannot check the founding record");
                     self.standing.looked();
-                    sleep(self.clock.wait(WATCHFUL)).await;
+                    sleep(self.clock.wait(RECHECK_INTERVAL)).await;
                     continue;
                 }
             };
             suspected = other;
             self.standing.disputed(self.cluster, other);
-            let pause = if other.is_some() { WATCHFUL } else { CALM };
+            let pause = if other.is_some() {
+                RECHECK_INTERVAL
+            } else {
+                CHECK_INTERVAL
+            };
             sleep(self.clock.wait(pause)).await;
         }
     }
 
-    async fn look(&self, leading: bool) -> Result<Seen, RecordError> {
-        let row = self.limited(self.record.read()).await?;
+    async fn check(&self, leading: bool) -> Result<Seen, RecordError> {
+        let row = self.with_timeout(self.record.read()).await?;
         match assess(self.cluster, row, leading) {
             Assessment::Fine => Ok(Seen::Own),
             Assessment::Create(row) => self.create(row).await,
             Assessment::Retire(row) => {
-                let done = self.limited(self.record.replace(self.cluster, row));
-                match done.await? {
-                    true => Ok(Seen::Own),
-                    // Another row by now; `create` says which.
-                    false => self.create(row).await,
+                let done = self.with_timeout(self.record.replace(self.cluster, row));
+                if done.await? {
+                    Ok(Seen::Own)
+                } else {
+                    // The row has changed; `create` returns the current one.
+                    self.create(row).await
                 }
             }
             Assessment::Other(_) if leading => self.create(over(self.cluster)).await,
@@ -74,7 +79,7 @@ impl Keep {
     }
 
     async fn create(&self, row: Founding) -> Result<Seen, RecordError> {
-        match self.limited(self.record.create(row)).await? {
+        match self.with_timeout(self.record.create(row)).await? {
             Created::Yes => {
                 tracing::warn!(cluster = %row.uuid, "the founding record was missing and has been written again");
                 Ok(Seen::Own)
@@ -84,12 +89,12 @@ impl Keep {
         }
     }
 
-    async fn limited<T>(
+    async fn with_timeout<T>(
         &self,
         call: impl Future<Output = Result<T, RecordError>>,
     ) -> Result<T, RecordError> {
-        let limited = timeout(self.clock.wait(RECORD_LIMIT), call).await;
-        limited.unwrap_or_else(|_| Err(RecordError::Unknown("the request timed out".into())))
+        let result = timeout(self.clock.wait(RECORD_LIMIT), call).await;
+        result.unwrap_or_else(|_| Err(RecordError::Unknown("the request timed out".into())))
     }
 }
 

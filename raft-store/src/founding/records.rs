@@ -23,7 +23,7 @@ const MAGIC: [u8; 8] = *b"raftfoun";
 const FORMAT: u16 = 1;
 const BYTES: usize = 38;
 /// How soon a lock that another process has is tried again.
-const LOCK_AGAIN: Duration = Duration::from_millis(10);
+const LOCK_RETRY_DELAY: Duration = Duration::from_millis(10);
 
 fn encode(founding: Founding) -> Vec<u8> {
     let mut to = Writer::new(BYTES);
@@ -60,7 +60,7 @@ fn decode(bytes: &[u8]) -> Result<Founding, RecordError> {
     }
 }
 
-/// Before anything was changed.
+/// For errors that occur before anything was changed.
 fn unavailable(error: io::Error) -> RecordError {
     RecordError::Unavailable(error.to_string())
 }
@@ -69,7 +69,7 @@ fn unknown(error: io::Error) -> RecordError {
     RecordError::Unknown(error.to_string())
 }
 
-/// A file that all members of one machine name. Its calls block for as long as a small file takes.
+/// A record in a file shared by all members on one machine. Its calls block briefly on file I/O.
 #[derive(Debug, Clone)]
 pub struct FileRecord {
     path: PathBuf,
@@ -87,8 +87,8 @@ impl FileRecord {
         self.path.with_file_name(name)
     }
 
-    /// Nobody else changes the file while what this returns lives, or after the death of the process. Who has the lock
-    /// may be stopped, so the thread does not wait for it: it may be all that a member has.
+    /// Locks the record until the returned file is dropped or the process exits. Polls instead of blocking, because the
+    /// holder may be suspended and this may be the member's only thread.
     async fn lock(&self) -> Result<fs::File, RecordError> {
         let locked = self.locked().await;
         locked.map_err(|error| self.unavailable(&error))
@@ -102,7 +102,7 @@ impl FileRecord {
             match rustix::fs::flock(&lock, FlockOperation::NonBlockingLockExclusive) {
                 Ok(()) => return Ok(lock),
                 Err(Errno::INTR) => {}
-                Err(Errno::WOULDBLOCK) => sleep(LOCK_AGAIN).await,
+                Err(Errno::WOULDBLOCK) => sleep(LOCK_RETRY_DELAY).await,
                 Err(error) => return Err(error.into()),
             }
         }
@@ -116,12 +116,12 @@ impl FileRecord {
         }
     }
 
-    /// Before anything was changed. Whoever reads it has to know which file it is about.
+    /// For errors that occur before anything was changed. The message names the file.
     fn unavailable(&self, error: &io::Error) -> RecordError {
         RecordError::Unavailable(format!("{}: {error}", self.path.display()))
     }
 
-    /// Under the lock.
+    /// The caller must hold the lock.
     fn store(&self, founding: Founding) -> io::Result<()> {
         let unfinished = self.beside(".unfinished");
         let mut file = fs::File::create(&unfinished)?;

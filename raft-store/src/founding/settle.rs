@@ -1,4 +1,4 @@
-//! Carrying the decision out: reads the record, asks around, notes, claims, until it is settled.
+//! Carries out the founding decision: reads the record, queries peers and claims the row, until the cluster is known.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -17,20 +17,20 @@ use crate::identity::{Belongs, Identity, mint};
 use crate::ids::ClusterId;
 use crate::link::{Hello, Link, LinkError, Refused};
 
-/// One call of the record.
+/// The timeout for one request to the founding record.
 pub(super) const RECORD_LIMIT: Duration = Duration::from_secs(5);
 /// Discovery that has not answered by then is not waited for any more: the record decides.
 const LOOKING_LIMIT: Duration = Duration::from_secs(30);
-/// Between two looks; doubled each time, and up to half of it more.
+/// The delay between attempts. It doubles each time, with up to 50% jitter added.
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
 const LAST_PAUSE: Duration = Duration::from_secs(5);
 /// How soon a change among peers is seen.
-const GLANCE: Duration = Duration::from_millis(50);
+const PEER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Where this member belongs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Settled {
-    /// The log says so.
+    /// The existing log determines the cluster.
     Resume(ClusterId),
     /// Consensus is to be initialised.
     Found(ClusterId),
@@ -53,7 +53,7 @@ pub(crate) enum Unsettled {
     Open(#[from] OpenError),
 }
 
-/// A member that does not know yet.
+/// A member that is still determining its cluster.
 pub(crate) struct Settling {
     pub(crate) parts: Parts,
     pub(crate) dir: PathBuf,
@@ -66,13 +66,13 @@ pub(crate) struct Settling {
     pub(crate) standing: Standing,
 }
 
-/// The cluster of whose log a peer holds some.
+/// The peer's cluster, if the peer has log entries.
 fn held(hello: &Hello) -> Option<ClusterId> {
     hello.cluster.filter(|_| hello.last.is_some())
 }
 
 impl Settling {
-    /// Waits as long as it takes. What it answers is noted in the identity, durably.
+    /// Runs without a timeout. The result is stored durably in the identity file.
     pub(crate) async fn run(mut self) -> Result<Settled, Unsettled> {
         let begun = self.parts.clock.now();
         let mut pause = FIRST_PAUSE;
@@ -83,20 +83,20 @@ impl Settling {
                 None if self.log_empty => self.read().await,
                 None => Row::Unknown,
             };
-            let (held, looked) = self.look(begun).await;
+            let (held, looked) = self.query_peers(begun).await;
             match decide(&self.view(row, &held, looked)) {
                 Decision::Resume(cluster) => return Ok(self.settled(Settled::Resume(cluster))),
                 Decision::Found(cluster) => {
-                    self.note(cluster, true).await?;
+                    self.save_cluster(cluster, true).await?;
                     return Ok(self.settled(Settled::Found(cluster)));
                 }
                 Decision::Join(cluster) => {
-                    self.note(cluster, false).await?;
+                    self.save_cluster(cluster, false).await?;
                     return Ok(self.settled(Settled::Join(cluster)));
                 }
                 Decision::Claim(uuid) => {
                     let uuid = uuid.unwrap_or_else(|| mint(&*self.parts.random));
-                    self.note(uuid, true).await?;
+                    self.save_cluster(uuid, true).await?;
                     match self.claim(uuid).await {
                         Row::Unknown => self.wait(Reason::Record, &held, &mut pause).await,
                         row => claimed = Some(row),
@@ -149,7 +149,7 @@ impl Settling {
         }
     }
 
-    /// Asks the record to put this member's row. Unknown: it may be there.
+    /// Tries to insert this member's row. After `Unknown`, the row may or may not exist.
     async fn claim(&self, uuid: ClusterId) -> Row {
         let founder = self.identity.member;
         let own = Founding { uuid, founder };
@@ -165,14 +165,14 @@ impl Settling {
         }
     }
 
-    /// Which clusters peers hold, and whether every address was asked; whoever is there must have said what it holds.
-    async fn look(&self, begun: Duration) -> (BTreeSet<ClusterId>, bool) {
+    /// Returns the clusters that peers hold, and whether every address was tried without a peer refusing the connection.
+    async fn query_peers(&self, begun: Duration) -> (BTreeSet<ClusterId>, bool) {
         if !self.log_empty {
             return (BTreeSet::new(), false);
         }
-        let mut held = self.glance();
+        let mut held = self.connected_clusters();
         let (addresses, answered) = self.search.found();
-        // All at once: what does not answer holds up nobody else.
+        // Greet concurrently, so that an unresponsive address does not delay the others.
         let greetings: Vec<_> = addresses
             .into_iter()
             .map(|address| {
@@ -192,7 +192,7 @@ impl Settling {
         for greeting in greetings {
             match greeting.await {
                 Ok((_, Ok(hello))) => held.extend(self::held(&hello)),
-                // Somebody is there, and may have a cluster: with a wrong secret, or without a leader there.
+                // A peer exists and may have a cluster. The secret may be wrong, or its cluster may have no leader.
                 Ok((address, Err(LinkError::Refused(why)))) => {
                     silent = true;
                     turned_away = turned_away.or((why == Refused::Certificate).then_some(address));
@@ -201,17 +201,17 @@ impl Settling {
             }
         }
         self.standing.turned_away(turned_away);
-        held.extend(self.glance());
+        held.extend(self.connected_clusters());
         let waited = self.parts.clock.now().saturating_sub(begun);
         (held, !silent && (answered || waited >= LOOKING_LIMIT))
     }
 
-    /// What connected peers hold.
-    fn glance(&self) -> BTreeSet<ClusterId> {
+    /// The clusters that connected peers hold.
+    fn connected_clusters(&self) -> BTreeSet<ClusterId> {
         self.link.peers().iter().filter_map(held).collect()
     }
 
-    async fn note(&mut self, cluster: ClusterId, founder: bool) -> Result<(), OpenError> {
+    async fn save_cluster(&mut self, cluster: ClusterId, founder: bool) -> Result<(), OpenError> {
         let belongs = Belongs { cluster, founder };
         let disk = &*self.parts.disk;
         let took = self.identity.belong(disk, &self.dir, belongs)?;
@@ -227,9 +227,9 @@ impl Settling {
         *pause = (*pause * 2).min(LAST_PAUSE);
         let looking = !self.search.found().1;
         while clock.now() < over {
-            sleep(clock.wait(GLANCE)).await;
+            sleep(clock.wait(PEER_POLL_INTERVAL)).await;
             let answered = looking && self.search.found().1;
-            if answered || !self.glance().is_subset(held) {
+            if answered || !self.connected_clusters().is_subset(held) {
                 return;
             }
         }

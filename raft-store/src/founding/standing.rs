@@ -1,4 +1,4 @@
-//! What others may know of how this member comes to belong: its cluster, what it waits for, an alarm.
+//! The status of founding or joining: this member's cluster, what it is waiting for, and any conflict.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,15 +11,15 @@ use crate::ids::{ClusterId, MemberId};
 use crate::link::Refused;
 use crate::seldom::Seldom;
 
-/// How a member stands to its cluster.
+/// A member's status with respect to its cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Belonging {
     /// `None`: not decided yet.
     pub cluster: Option<ClusterId>,
     /// What is missing before this member can serve.
     pub waiting: Option<Waiting>,
-    /// The founding record names this other cluster. Until a person has helped, the member is not ready; it goes on as
-    /// before otherwise, and changes its cluster never.
+    /// The founding record names this other cluster. The member is not ready until an operator intervenes. Otherwise it
+    /// runs as before, and it never switches clusters.
     pub other: Option<ClusterId>,
 }
 
@@ -27,12 +27,12 @@ pub struct Belonging {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Waiting {
     pub what: String,
-    /// For so long.
+    /// How long the member has been waiting.
     pub time: Duration,
 }
 
-/// What a person has to know of a refusal. `None`: nothing is wrong here.
-fn says(why: Refused) -> Option<&'static str> {
+/// Explains a refusal to the operator. Returns `None` if it indicates no problem with this member.
+fn refusal_message(why: Refused) -> Option<&'static str> {
     match why {
         Refused::Reverted => Some(
             "its disk was restored to an earlier state and lacks acknowledged data; start with an empty directory",
@@ -45,27 +45,27 @@ fn says(why: Refused) -> Option<&'static str> {
     }
 }
 
-/// Clones are handles to the same.
+/// Tracks the status reported as [`Belonging`]. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct Standing(Arc<Shared>);
 
 struct Shared {
     clock: Arc<dyn Clock>,
-    now: Mutex<Now>,
-    said: Seldom,
+    now: Mutex<State>,
+    log_limit: Seldom,
     changed: Bell,
 }
 
 #[derive(Default)]
-struct Now {
+struct State {
     cluster: Option<ClusterId>,
     waiting: Option<(String, Duration)>,
     other: Option<ClusterId>,
     /// Who has last refused this member, and why.
     refused: Option<(MemberId, Refused)>,
-    /// An address where a member is that this one cannot talk to.
+    /// The address of a member with which authentication failed.
     turned_away: Option<String>,
-    /// The record of the cluster was looked at, or gave no answer.
+    /// The founding record has been checked at least once, successfully or not.
     looked: bool,
 }
 
@@ -74,7 +74,7 @@ impl Standing {
         Self(Arc::new(Shared {
             clock,
             now: Mutex::default(),
-            said: Seldom::default(),
+            log_limit: Seldom::default(),
             changed: Bell::default(),
         }))
     }
@@ -82,7 +82,7 @@ impl Standing {
     pub(crate) fn now(&self) -> Belonging {
         let now = self.0.now.lock();
         let refused = now.refused.and_then(|(by, why)| {
-            let why = says(why)?;
+            let why = refusal_message(why)?;
             Some(format!("; member {by} refuses this member: {why}"))
         });
         let turned_away = now.turned_away.as_ref().map(|address| {
@@ -123,7 +123,7 @@ impl Standing {
         self.0.now.lock().cluster = Some(cluster);
     }
 
-    /// Says so once; the time counts from there.
+    /// Records what the member is waiting for. A new reason is logged and restarts the timer.
     pub(super) fn waits(&self, what: String) {
         let mut now = self.0.now.lock();
         if now
@@ -142,25 +142,26 @@ impl Standing {
         (now.waiting, now.refused, now.turned_away) = (None, None, None);
     }
 
-    /// The address, of those that were asked, where a member is that this one cannot talk to.
+    /// Records the address of a member with which authentication failed, if any.
     pub(super) fn turned_away(&self, at: Option<String>) {
         self.0.now.lock().turned_away = at;
     }
 
-    /// A peer does not talk to this member. All of them say so again and again.
+    /// Records a refusal by a peer. Refusals repeat, so logging is rate-limited.
     pub(crate) fn refused(&self, by: MemberId, why: Refused) {
         let mut now = self.0.now.lock();
         if why == Refused::Removed && now.refused.is_some() {
-            // It may have been removed for just that.
+            // Keep the earlier reason, which may be the cause of the removal.
             return;
         }
         now.refused = Some((by, why));
-        if let Some(why) = says(why).filter(|_| self.0.said.may(self.0.clock.now())) {
+        if let Some(why) = refusal_message(why).filter(|_| self.0.log_limit.may(self.0.clock.now()))
+        {
             tracing::error!(%by, why, "a peer refuses this member");
         }
     }
 
-    /// Says so at each change.
+    /// Records whether the founding record names another cluster, and logs each change.
     pub(super) fn disputed(&self, own: ClusterId, other: Option<ClusterId>) {
         self.note(own, other);
         self.looked();

@@ -1,10 +1,10 @@
-//! A run's own lease: what it may believe at a time, from what it was granted. Pure; times are of its own clock.
+//! Derives the state of this run's lease from its granted renewals. Does no I/O; times come from the member's clock.
 
 use std::time::Duration;
 
 use crate::limits::{LEASE, LEASE_MARGIN, SUSPEND_EARLY};
 
-/// What a run may believe of its lease.
+/// The state of a run's own lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lease {
     /// Not yet: this run is not registered, or its first renewal is under way.
@@ -14,7 +14,7 @@ pub enum Lease {
     /// Renewals are late, and this run may have been declared dead after its [`crate::Settings::failure_timeout`]. It must not
     /// act on what it owns. The lease is held again if a renewal is granted before this time, and lost otherwise.
     Suspended { until: Duration },
-    /// For ever: what this run owns, others may take. It should end and begin again as another incarnation.
+    /// Lost permanently: others may take over what this run owns. The process should restart as a new incarnation.
     Lost,
 }
 
@@ -36,7 +36,7 @@ impl Holder {
         }
     }
 
-    /// What holds at `now`. A lease that was lapsed when somebody looked never comes back.
+    /// The state at `now`. A lease that was once observed as expired stays lost.
     pub(super) fn at(&mut self, now: Duration) -> Lease {
         let Lease::Held { until } = self.lease else {
             return self.lease;
@@ -60,8 +60,8 @@ impl Holder {
         }
     }
 
-    /// This member leads, and a quorum has answered what it sent at `sent`. Unlike a grant this holds for all the time
-    /// from `sent` on, also when nobody looked meanwhile.
+    /// Extends the leader's own lease, after a quorum acknowledged a message sent at `sent`. Unlike a grant, this also
+    /// extends a lease whose expiry has not been observed yet.
     pub(super) fn proven(&mut self, sent: Duration, now: Duration) {
         match self.lease {
             Lease::Awaited => self.granted(sent, now),

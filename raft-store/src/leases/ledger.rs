@@ -1,12 +1,11 @@
 //! The leader's side of leases: when it last heard from each run, and who may be called dead. Pure;
 //! times are of its own clock.
 //!
-//! A holder counts `LEASE - LEASE_MARGIN` from the moment it sent the renewal that was granted. A
-//! grant needs a quorum that answered the leader after its receipt, so whoever leads next began to
-//! lead after the sending as well. Each leader waits `LEASE + LEASE_MARGIN` from the later of its
-//! beginning and the last receipt: the holder has stopped by then, at any two rates within one
-//! percent. What is left, 0.87 s, also covers a leader that learns a moment late that it leads no
-//! more.
+//! A holder counts `LEASE - LEASE_MARGIN` from when it sent the granted renewal. A grant requires a quorum response
+//! after the leader received the renewal, so any later leader took office after it was sent. Each leader waits `LEASE +
+//! LEASE_MARGIN` from the later of taking office and the last receipt. By then the holder has stopped, if both clock
+//! rates are within one percent. The remaining 0.87 s also covers a leader that learns slightly late that it was
+//! deposed.
 //!
 //! A run with a failure timeout counts that time less `SUSPEND_EARLY`, and a leader waits at least
 //! that time less `HEAD_START`, from the same moments. The 250 ms between them are three times what
@@ -21,7 +20,7 @@ use std::time::Duration;
 use crate::ids::Incarnation;
 use crate::limits::{LEASE, LEASE_MARGIN, SUSPEND_EARLY};
 
-/// Who did not look for so long was stopped itself, and could not receive what was sent to it.
+/// A gap this long between checks means that the leader itself was paused, and could not receive renewals.
 const STOPPED: Duration = Duration::from_secs(2);
 /// The same for failure timeouts, which leave less room.
 const LATE: Duration = Duration::from_millis(750);
@@ -44,7 +43,7 @@ pub(super) enum Noted {
     Received,
     /// It is being declared dead.
     Condemned,
-    /// Of a term that is over.
+    /// The leader's term has ended.
     Over,
 }
 
@@ -52,23 +51,22 @@ pub(super) enum Noted {
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
     term: u64,
-    /// Each election is a beginning, and each time that this member went on after it had been stopped.
+    /// When this member was elected, or last resumed after a pause.
     began: Duration,
-    looked: Duration,
+    last_active: Duration,
     /// Since when this member has had a quorum and was never late. Silence before that may have been its own fault.
-    attentive: Duration,
+    responsive_since: Duration,
     /// When failure timeouts were last looked at.
     checked: Duration,
     heard: BTreeMap<Incarnation, Duration>,
     /// Those that have sent a renewal in this term.
     renewed: BTreeSet<Incarnation>,
-    /// By this leader, in this term: never granted anything again, whether or not an entry that ends it is committed, or
-    /// proposed, yet.
+    /// Runs whose renewals this leader refuses for the rest of its term, even before their death is proposed or committed.
     condemned: BTreeSet<Incarnation>,
 }
 
 impl Ledger {
-    /// This member leads `term` at `now`. Whether that term is not over.
+    /// Records that this member leads `term` at `now`. Returns `false` if that term has ended.
     fn lead(&mut self, term: u64, now: Duration) -> bool {
         if term < self.term {
             return false;
@@ -77,14 +75,14 @@ impl Ledger {
             *self = Self {
                 term,
                 began: now,
-                attentive: now,
+                responsive_since: now,
                 checked: now,
                 ..Self::default()
             };
-        } else if now.saturating_sub(self.looked) >= STOPPED {
+        } else if now.saturating_sub(self.last_active) >= STOPPED {
             self.began = now;
         }
-        self.looked = now;
+        self.last_active = now;
         true
     }
 
@@ -101,7 +99,7 @@ impl Ledger {
         Noted::Received
     }
 
-    /// A run is granted nothing any more, and declared dead when what it was granted before is over.
+    /// Stops granting renewals to a run. It is declared dead once its current lease expires.
     pub(super) fn condemn(&mut self, term: u64, incarnation: Incarnation, now: Duration) {
         if self.lead(term, now) && self.condemned.insert(incarnation) {
             tracing::info!(%incarnation, term, "revoking the lease of a member");
@@ -113,7 +111,7 @@ impl Ledger {
         self.term == term && self.condemned.contains(&incarnation)
     }
 
-    /// Looked at several times a second. Which of the `live` are to be declared dead: the same ones again until they are.
+    /// Returns the `live` runs whose leases have expired, on every call until they are dead. Called several times a second.
     pub(super) fn dead(
         &mut self,
         term: u64,
@@ -139,8 +137,8 @@ impl Ledger {
         dead
     }
 
-    /// Looked at with [`Ledger::dead`]. Which of `runs` are to be declared dead after their failure timeouts, and how long it is
-    /// until the next one may be.
+    /// Called together with [`Ledger::dead`]. Returns the runs whose failure timeouts have expired, and the time until
+    /// the next one can expire.
     pub(super) fn timed_out(
         &mut self,
         term: u64,
@@ -153,14 +151,15 @@ impl Ledger {
             return (dead, next);
         }
         if !has_quorum || now.saturating_sub(self.checked) >= LATE {
-            self.attentive = now;
+            self.responsive_since = now;
         }
         self.checked = now;
         for Timed { run, timeout, led } in runs.iter().copied() {
             let heard = *self.heard.entry(run).or_insert(now);
-            let deadline = match led && !self.renewed.contains(&run) {
-                true => self.attentive + timeout - HEAD_START,
-                false => self.attentive.max(heard) + timeout,
+            let deadline = if led && !self.renewed.contains(&run) {
+                self.responsive_since + timeout - HEAD_START
+            } else {
+                self.responsive_since.max(heard) + timeout
             };
             if now < deadline {
                 next = next.min(deadline - now);

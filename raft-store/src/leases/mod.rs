@@ -1,8 +1,8 @@
-//! Leases: of this run, renewed with whoever leads; and of all runs, while this member leads.
+//! Renews this run's lease with the leader, and tracks the leases of all runs while this member leads.
 //!
-//! A lease is the one promise that stands on clocks. `ledger` says why a run stops believing in it
-//! before anybody calls the run dead. Heartbeats are the rounds behind a grant, so a renewal costs
-//! no round of its own. The leader holds its own lease by the answers of its quorum.
+//! Leases are the only guarantee that depends on clocks. `ledger` explains why a holder stops using its lease before it
+//! can be declared dead. Heartbeats confirm grants, so a renewal needs no extra round. The leader's own lease is
+//! extended by the responses of its quorum.
 //!
 //! A new leader costs nobody a lease: the last grant is 1.5 s and a round old at most, and each run
 //! asks the new leader at once.
@@ -36,7 +36,7 @@ use ledger::Ledger;
 
 pub use holder::Lease;
 
-/// Clones are handles to the same.
+/// The lease state of this member, as holder and as leader. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Leases(Arc<Shared>);
 
@@ -44,11 +44,11 @@ struct Shared {
     core: Core,
     waiters: Waiters,
     queue: Queue,
-    /// Of this run, if it is shorter than a lease.
+    /// This run's failure timeout, if it is shorter than a lease.
     failure_timeout: Option<Duration>,
     holder: Mutex<Holder>,
     ledger: Mutex<Ledger>,
-    /// The lease of this run was granted for the first time, or is lost.
+    /// Rung when this run's lease is first granted, and when it is lost.
     changed: Bell,
 }
 
@@ -70,7 +70,7 @@ impl Leases {
         LeaseWatch(self.clone())
     }
 
-    /// Of this run.
+    /// The state of this run's lease.
     fn state(&self) -> Lease {
         let dead = self.0.waiters.is_dead();
         let proven = self.proven();
@@ -91,26 +91,26 @@ impl Leases {
 
     fn change(&self, change: impl FnOnce(&mut Holder, Duration)) -> Lease {
         let mut holder = self.0.holder.lock();
-        // Under the lock: no later change has an earlier time.
+        // Read the clock under the lock, so that the holder never sees time go backwards.
         let now = self.0.core.clock().now();
         let before = holder.clone();
         change(&mut holder, now);
         let after = holder.at(now);
-        let told = before.tells() != holder.tells();
+        let has_changed = before.tells() != holder.tells();
         drop(holder);
-        if told {
+        if has_changed {
             self.0.changed.ring();
         }
         after
     }
 }
 
-/// The lease of this run. Clones see the same.
+/// A handle for observing this run's lease.
 #[derive(Clone)]
 pub struct LeaseWatch(Leases);
 
 impl LeaseWatch {
-    /// What holds now, by the clock: also right after the process was stopped, before any of its timers has run.
+    /// The current state. It is computed from the clock, so it is correct even right after a pause, before any timer has fired.
     pub fn state(&self) -> Lease {
         self.0.state()
     }
@@ -130,7 +130,7 @@ impl LeaseWatch {
         self.0.0.changed.wait(ready).await
     }
 
-    /// Waits until it is lost. The store's end counts as that.
+    /// Waits until the lease is lost, which includes the store stopping.
     pub async fn lost(&self) {
         let shared = &self.0.0;
         loop {

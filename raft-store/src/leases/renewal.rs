@@ -1,4 +1,4 @@
-//! Renews the lease of this run with whoever leads, this member too.
+//! Renews this run's lease with the leader, which may be this member.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,13 +13,13 @@ use crate::link::messages::{Renewed, Reply, Request};
 
 /// Between renewals while they are granted quickly.
 const INTERVAL: Duration = Duration::from_millis(1500);
-/// A run with a failure timeout renews so often within that time instead.
+/// A run with a failure timeout instead renews this many times per timeout.
 const RENEWALS_PER_TIMEOUT: u32 = 6;
 /// A grant that takes longer is slow: what is left of the lease has to cover an election on the same network.
 const SLOW_GRANT: Duration = Duration::from_millis(500);
 /// Between renewals while they are slow, refused or unanswered. Earlier requests stay open.
 const SHORT_INTERVAL: Duration = Duration::from_millis(200);
-/// For an answer, which takes two round trips and a heartbeat interval.
+/// A reply takes two round trips and a heartbeat interval.
 const TIMEOUT: Duration = Duration::from_millis(2500);
 /// After this much silence another voter may be leading already.
 const LEADER_SILENT: Duration = Duration::from_secs(1);
@@ -30,19 +30,19 @@ impl Leases {
         tokio::select! {
             biased;
             () = self.0.waiters.ended() => {}
-            () = self.renew_on() => {}
+            () = self.renewal_loop() => {}
             () = self.announce() => {}
         }
         self.lose();
     }
 
-    async fn renew_on(&self) {
+    async fn renewal_loop(&self) {
         let core = &self.0.core;
         let clock = core.clock();
         let incarnation = self.0.waiters.run().await;
         let failure_timeout = self.0.failure_timeout;
         let interval = failure_timeout.map_or(INTERVAL, |time| time / RENEWALS_PER_TIMEOUT);
-        // When the newest renewal was sent that has been granted.
+        // The send time of the newest granted renewal.
         let mut newest: Option<Duration> = None;
         let mut open = FuturesUnordered::new();
         let (mut due, mut known) = (clock.now(), core.leadership());

@@ -1,4 +1,4 @@
-//! What a leader does about leases: grants renewals, declares the silent dead, has the keys of the dead removed.
+//! The leader's lease duties: granting renewals, declaring silent runs dead, and removing their keys.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,18 +11,17 @@ use crate::ids::{Incarnation, MemberId};
 use crate::link::messages::{NotServed, Renewed};
 use crate::raft::core::Leadership;
 
-/// Between two looks at who was heard.
 const EXPIRY_POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// Between two entries that remove keys of the dead: what callers write goes in between, and along with them.
-const CLEAN_UP: Duration = Duration::from_millis(20);
-/// Whether a quorum has answered is looked at so often.
+/// The pause between entries that remove orphaned keys, which leaves room for callers' writes.
+const CLEAN_UP_INTERVAL: Duration = Duration::from_millis(20);
+/// How often a pending renewal checks whether a quorum has responded.
 const GRANT_POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// A renewal is not granted later than this: whoever asked has asked again.
-const GRANT_LIMIT: Duration = Duration::from_millis(1500);
+/// A pending renewal is abandoned after this time. Its sender has retried by then.
+const GRANT_TIMEOUT: Duration = Duration::from_millis(1500);
 
 impl Leases {
-    /// What becomes of a renewal by a run of `from` that has just been received. Granted, if this member still leads
-    /// when a quorum has answered what it sent after the receipt, and the run is seen to live by then.
+    /// Handles a renewal from `from`. It is granted once a quorum acknowledges a message sent after its receipt,
+    /// provided that this member still leads and the run is still live.
     pub(crate) async fn renewed(&self, from: MemberId, incarnation: Incarnation) -> Renewed {
         let core = &self.0.core;
         let known = core.leadership();
@@ -30,7 +29,7 @@ impl Leases {
         if !known.leading {
             return not_leader();
         }
-        let (received, noted) = self.note(known.term, incarnation);
+        let (received, noted) = self.record_receipt(known.term, incarnation);
         match noted {
             Noted::Received => {}
             Noted::Condemned => return Renewed::Lost,
@@ -43,7 +42,7 @@ impl Leases {
             {
                 return renewed;
             }
-            if core.clock().now().saturating_sub(received) >= GRANT_LIMIT {
+            if core.clock().now().saturating_sub(received) >= GRANT_TIMEOUT {
                 return Renewed::Not(NotServed::NoQuorum);
             }
             tokio::time::sleep(core.clock().wait(GRANT_POLL_INTERVAL)).await;
@@ -51,47 +50,47 @@ impl Leases {
         not_leader()
     }
 
-    /// A run that does not know yet which it is, since it still catches up, asks again. It is not dead, and is granted
-    /// nothing.
+    /// Records a sign of life from a run that repeats its registration because it is still catching up. This prevents
+    /// its expiry, but grants no lease.
     pub(crate) fn heard(&self, incarnation: Incarnation) {
         let known = self.0.core.leadership();
         if known.leading {
-            self.note(known.term, incarnation);
+            self.record_receipt(known.term, incarnation);
         }
     }
 
-    /// Grants a run nothing any more while this member leads `term`; it is declared dead when its lease is over.
+    /// Refuses a run's renewals while this member leads `term`. The run is declared dead when its lease expires.
     pub(crate) fn condemn(&self, term: u64, incarnation: Incarnation) {
         let mut ledger = self.0.ledger.lock();
         ledger.condemn(term, incarnation, self.0.core.clock().now());
     }
 
-    fn note(&self, term: u64, incarnation: Incarnation) -> (Duration, Noted) {
+    fn record_receipt(&self, term: u64, incarnation: Incarnation) -> (Duration, Noted) {
         let mut ledger = self.0.ledger.lock();
         let received = self.0.core.clock().now();
         (received, ledger.received(term, incarnation, received))
     }
 
-    /// When what a quorum has answered was sent, if this member leads as it did when it was asked.
+    /// The send time of the latest message that a quorum acknowledged, if the leadership is still `known`.
     fn answered(&self, known: Leadership) -> Option<Duration> {
         let core = &self.0.core;
         let answered = core.quorum_clock();
         answered.filter(|_| core.leadership() == known)
     }
 
-    /// A leader holds its own lease by the answers of a quorum alone. A lone voter, whom nobody can take anything from,
-    /// so holds it also when it was stopped for long.
+    /// The leader's own lease depends only on quorum responses. A sole voter therefore keeps its lease even after a
+    /// long pause, which is safe because no other member can take over.
     pub(super) fn proven(&self) -> Option<Duration> {
         let core = &self.0.core;
         let known = core.leadership();
         let run = self.0.waiters.incarnation().filter(|_| known.leading)?;
         let answered = self.answered(known)?;
-        let lives = self.judge(known.term, core.member(), run) == Some(Renewed::Granted);
-        (lives && !self.0.ledger.lock().condemns(known.term, run)).then_some(answered)
+        let is_live = self.judge(known.term, core.member(), run) == Some(Renewed::Granted);
+        (is_live && !self.0.ledger.lock().condemns(known.term, run)).then_some(answered)
     }
 
-    /// `None`: not everything is applied here that says whether the run lives. That is all entries of earlier terms,
-    /// which may end it, and the one that registered it.
+    /// Checks whether the run is live. Returns `None` until its registration and all entries of earlier terms, which
+    /// may declare it dead, are applied here.
     fn judge(&self, term: u64, from: MemberId, incarnation: Incarnation) -> Option<Renewed> {
         let machine = self.0.core.machine();
         let applied = machine.applied()?;
@@ -100,10 +99,11 @@ impl Leases {
         }
         let state = machine.read()?;
         let row = state.members().get(from);
-        let lives = row.is_some_and(|row| row.live && row.incarnation == incarnation);
-        Some(match lives {
-            true => Renewed::Granted,
-            false => Renewed::Lost,
+        let is_live = row.is_some_and(|row| row.live && row.incarnation == incarnation);
+        Some(if is_live {
+            Renewed::Granted
+        } else {
+            Renewed::Lost
         })
     }
 
@@ -113,17 +113,17 @@ impl Leases {
         tokio::select! {
             biased;
             () = waiters.closed() => {}
-            () = self.look_on() => {}
+            () = self.expiry_loop() => {}
         }
     }
 
-    async fn look_on(&self) {
+    async fn expiry_loop(&self) {
         let clock = self.0.core.clock();
         let mut followed = None;
         loop {
             let known = self.0.core.leadership();
             let pause = if known.leading {
-                self.look(known.term, followed)
+                self.check_expiry(known.term, followed)
             } else {
                 followed = known.leader.or(followed);
                 EXPIRY_POLL_INTERVAL
@@ -132,8 +132,8 @@ impl Leases {
         }
     }
 
-    /// This member leads `term`, and followed that member before. Returns how long to wait for the next look.
-    fn look(&self, term: u64, followed: Option<MemberId>) -> Duration {
+    /// Expires leases as the leader of `term`. `followed` is the previous leader. Returns the delay until the next check.
+    fn check_expiry(&self, term: u64, followed: Option<MemberId>) -> Duration {
         let core = &self.0.core;
         let has_quorum = core.has_quorum();
         let Some(state) = core.machine().read() else {
@@ -159,14 +159,14 @@ impl Leases {
         }
         if let Some(owner) = orphaned {
             self.command(Close::CleanUp(owner), term);
-            return CLEAN_UP;
+            return CLEAN_UP_INTERVAL;
         }
-        next.clamp(CLEAN_UP, EXPIRY_POLL_INTERVAL)
+        next.clamp(CLEAN_UP_INTERVAL, EXPIRY_POLL_INTERVAL)
     }
 
-    /// Commands may be lost with the leadership, and are harmless when repeated: each look asks again.
+    /// Commands are idempotent and may be lost when the leader changes, so every check repeats them.
     fn command(&self, close: Close, term: u64) {
-        // Busy: the next look asks again.
+        // If the queue is full, the next check retries.
         let _ = self.0.queue.command_of(term, close);
     }
 }

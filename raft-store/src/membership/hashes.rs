@@ -1,5 +1,5 @@
-//! Members compare the hashes of their states behind the same entries. One whose hash no majority of the voters shares
-//! stops: what it would answer is wrong.
+//! Members compare their state hashes at the same log index. A member whose hash differs from that of a majority of the
+//! voters stops, because it would serve wrong data.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::pin::pin;
@@ -10,16 +10,15 @@ use crate::poll;
 use crate::raft::core::Core;
 use crate::waiters::Waiters;
 
-/// The state is hashed behind each entry whose index is a multiple of this.
+/// The state is hashed after each entry whose index is a multiple of this.
 const EVERY_ENTRIES: u64 = 64;
-/// Hashes kept, the newest.
+/// How many recent hashes are kept.
 const KEPT: usize = 64;
-/// Between two comparisons.
-const COMPARE: Duration = Duration::from_secs(10);
-/// For an answer.
-const ANSWER: Duration = Duration::from_secs(2);
+const COMPARE_INTERVAL: Duration = Duration::from_secs(10);
+/// The timeout for one reply.
+const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Hashes behind entries, oldest first.
+/// Log indexes and the state hashes after them, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Hashes(VecDeque<(u64, u128)>);
 
@@ -45,7 +44,7 @@ impl Hashes {
         self.0.iter_mut().for_each(|(_, hash)| *hash ^= 1);
     }
 
-    /// One that the others have as well, unless they are far behind: the last but one.
+    /// The second newest hash, which the other members also have unless they lag far behind.
     pub(crate) fn newest(&self) -> Option<(u64, u128)> {
         self.0.get(self.0.len().saturating_sub(2)).copied()
     }
@@ -55,7 +54,7 @@ impl Hashes {
 pub(crate) async fn run(core: Core, waiters: Waiters) {
     let compare = async {
         loop {
-            tokio::time::sleep(core.clock().wait(COMPARE)).await;
+            tokio::time::sleep(core.clock().wait(COMPARE_INTERVAL)).await;
             if let Some(reason) = compare(&core).await {
                 core.fail(reason).await;
             }
@@ -74,7 +73,7 @@ async fn compare(core: &Core) -> Option<String> {
     let membership = core.membership();
     let mut others = membership.all_voters();
     others.remove(&core.member());
-    let mut replies = poll::ask(core, others, &Request::StateHash { index, hash }, ANSWER);
+    let mut replies = poll::ask(core, others, &Request::StateHash { index, hash }, TIMEOUT);
     let mut differ = BTreeSet::new();
     while let Some((voter, reply)) = replies.recv().await {
         if matches!(
@@ -105,16 +104,16 @@ mod tests {
         }
         let leads = leader(&members).expect("somebody leads");
         for put in 0..200 {
-            let put = leads.put(&format!("key {put}"), false, ANSWER).await;
+            let put = leads.put(&format!("key {put}"), false, TIMEOUT).await;
             put.expect("it leads");
         }
-        tokio::time::sleep(COMPARE * 2).await;
+        tokio::time::sleep(COMPARE_INTERVAL * 2).await;
         let open = |member: &&crate::test_cluster::Member| !member.waiters.is_closed();
         assert_eq!(members.iter().filter(open).count(), 3);
         let wrong = members.iter().find(|member| member.id != leads.id);
         let wrong = wrong.expect("there are three");
         wrong.core.machine().plant_other_hashes();
-        tokio::time::sleep(COMPARE * 2).await;
+        tokio::time::sleep(COMPARE_INTERVAL * 2).await;
         assert!(wrong.waiters.is_closed());
         assert_eq!(members.iter().filter(open).count(), 2);
     }

@@ -1,8 +1,7 @@
 //! Who is a member, a learner, a voter: decided by the leader alone, one change at a time. From a
 //! member's side: raft-store/DESIGN.md, "The life of a member".
 //!
-//! `sight` gathers what the leader sees, `step` computes the next change from it, `reconciler`
-//! takes it.
+//! `sight` collects the leader's observations, `step` computes the next change from them, and `reconciler` applies it.
 
 pub(crate) mod hashes;
 mod reconciler;

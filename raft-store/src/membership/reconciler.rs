@@ -1,10 +1,9 @@
 //! The one task that changes the membership: on the leader, one change at a time, each computed
-//! from a membership read behind a quorum round.
+//! from a membership read after a quorum round.
 //!
-//! In openraft a change of voters is two entries within one call that has no deadline. A leader
-//! that is lost meanwhile leaves the joint configuration behind. So each change runs in a task of
-//! its own, which a later term does not wait for, and a joint configuration is the first thing that
-//! a look sees: the same change again ends it.
+//! In openraft, a voter change is two entries within one call that has no deadline. If the leader fails in between, the
+//! joint configuration remains. Each change therefore runs in its own task, which later terms do not wait for. Every
+//! pass first checks for a joint configuration, and completes it by repeating the change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
@@ -28,18 +27,16 @@ use crate::proposer::Queue;
 use crate::raft::core::Core;
 use crate::waiters::Waiters;
 
-/// Between two looks.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// Behind a change that failed.
-const AFTER_FAILURE: Duration = Duration::from_secs(1);
-/// A removal is given up when nobody has asked for it for so long.
-const ASKED_WITHIN: Duration = Duration::from_secs(10);
-/// Removals asked for at once.
-const REMOVALS: usize = 64;
-/// For handing over before the leader leaves.
-const HAND_OVER: Duration = Duration::from_secs(2);
+/// The delay after a failed change.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// A removal is abandoned unless its request is repeated within this time.
+const REMOVAL_REQUEST_TTL: Duration = Duration::from_secs(10);
+const MAX_PENDING_REMOVALS: usize = 64;
+/// The timeout for transferring leadership before the leader leaves.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Clones are handles to the same.
+/// A handle to the membership reconciler. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct Reconciler(Arc<Shared>);
 
@@ -50,16 +47,16 @@ struct Shared {
     leases: Leases,
     rules: Rules,
     limits: Limits,
-    board: Mutex<Board>,
+    state: Mutex<State>,
 }
 
 #[derive(Default)]
-struct Board {
+struct State {
     sight: Sight,
-    /// The last view, of this term.
+    /// The latest view, with its term.
     seen: Option<(u64, View)>,
     next: String,
-    /// Who asked for the removal of whom, last.
+    /// When the removal of each member was last requested.
     leaving: BTreeMap<MemberId, Duration>,
     /// The last change has failed: the next one waits until then.
     pause: Duration,
@@ -83,26 +80,26 @@ impl Reconciler {
             leases,
             rules,
             limits,
-            board: Mutex::default(),
+            state: Mutex::default(),
         }))
     }
 
-    /// What comes next, for people; only the leader knows.
+    /// A description of the next step for operators. Only the leader has one.
     pub(crate) fn next(&self) -> Option<String> {
         let leads = self.0.core.is_leading();
-        leads.then(|| self.0.board.lock().next.clone())
+        leads.then(|| self.0.state.lock().next.clone())
     }
 
     /// What the leader sees, if this member leads.
     pub(crate) fn seen(&self) -> Option<View> {
         let leadership = self.0.core.leadership();
-        let board = self.0.board.lock();
-        let seen = board.seen.as_ref();
+        let state = self.0.state.lock();
+        let seen = state.seen.as_ref();
         let seen = seen.filter(|(term, _)| leadership.leading && *term == leadership.term);
         seen.map(|(_, view)| view.clone())
     }
 
-    /// Somebody wants `member` removed. It is as long as it is asked for again and again.
+    /// Requests the removal of `member`. The request expires unless it is repeated.
     pub(crate) fn remove(&self, member: MemberId) -> Removing {
         let core = &self.0.core;
         let rows = core.machine().members();
@@ -112,7 +109,7 @@ impl Reconciler {
         if !core.is_leading() {
             return Removing::Not(NotServed::NotLeader(core.leader()));
         }
-        // A new leader may not have applied yet what says that there is one.
+        // A new leader may not have applied the member's registration yet.
         let known = self
             .seen()
             .is_none_or(|seen| seen.members.contains_key(&member));
@@ -120,15 +117,15 @@ impl Reconciler {
             return Removing::Unknown;
         }
         let now = core.clock().now();
-        let mut board = self.0.board.lock();
-        if board.leaving.len() >= REMOVALS && !board.leaving.contains_key(&member) {
+        let mut state = self.0.state.lock();
+        if state.leaving.len() >= MAX_PENDING_REMOVALS && !state.leaving.contains_key(&member) {
             return Removing::Not(NotServed::Busy);
         }
-        board.leaving.insert(member, now);
+        state.leaving.insert(member, now);
         Removing::Wanted
     }
 
-    /// Whether a member is on its way out and in no membership any more: no new run of it begins.
+    /// Whether a member is being removed and has already left the Raft membership. It may not register a new run.
     pub(crate) fn sees_off(&self, member: MemberId) -> bool {
         let rules = &self.0.rules;
         let seen = self.seen();
@@ -148,7 +145,7 @@ impl Reconciler {
     /// Makes `to` a second voter and then the leader. Its reconciler takes this member's vote away.
     pub(crate) async fn pass_vote(&self, to: MemberId, deadline: Instant) {
         let core = &self.0.core;
-        self.0.board.lock().is_passing_vote = true;
+        self.0.state.lock().is_passing_vote = true;
         let passing = async {
             while core.is_leading() {
                 let voters = BTreeSet::from([core.member(), to]);
@@ -163,7 +160,7 @@ impl Reconciler {
         };
         // A joint configuration that is left behind is finished by the next leader.
         let _ = tokio::time::timeout_at(deadline, passing).await;
-        self.0.board.lock().is_passing_vote = false;
+        self.0.state.lock().is_passing_vote = false;
     }
 
     /// Runs until the store has closed.
@@ -187,7 +184,7 @@ impl Reconciler {
         tokio::time::sleep(self.0.core.clock().wait(POLL_INTERVAL)).await;
     }
 
-    /// One look, and perhaps the beginning of one step.
+    /// Runs one reconciliation pass, which starts at most one step.
     async fn round(&self) {
         let Some((term, next)) = self.look() else {
             return;
@@ -198,7 +195,7 @@ impl Reconciler {
         if self.is_busy(term) {
             return;
         }
-        // What was seen may be old: who leads now may be another, and the membership another's.
+        // The view may be stale: another leader may have changed the membership.
         let core = &self.0.core;
         let Ok(index) = core.read_index().await else {
             return;
@@ -211,30 +208,30 @@ impl Reconciler {
         }
         tracing::info!(%step, reason, "changing the membership");
         let (done, end) = oneshot::channel();
-        self.0.board.lock().running = Some((term, end));
+        self.0.state.lock().running = Some((term, end));
         let this = self.clone();
-        // Not dropped when this member leads no more: a change has two entries.
+        // Not cancelled on loss of leadership, because a change consists of two entries.
         core.tasks().spawn(async move {
             this.take(&step, term).await;
-            // The board may have forgotten it.
+            // The receiver may have been dropped.
             let _ = done.send(());
         });
     }
 
     /// A change of this term has not ended, or has just failed, or leadership is on its way to another.
     fn is_busy(&self, term: u64) -> bool {
-        let mut board = self.0.board.lock();
-        let runs = match &mut board.running {
+        let mut state = self.0.state.lock();
+        let runs = match &mut state.running {
             Some((of, end)) if *of == term => {
                 matches!(end.try_recv(), Err(oneshot::error::TryRecvError::Empty))
             }
             _ => false,
         };
         if !runs {
-            board.running = None;
+            state.running = None;
         }
-        let pauses = self.0.core.clock().now() < board.pause;
-        runs || pauses || board.is_passing_vote || self.0.hand_over.is_under_way()
+        let pauses = self.0.core.clock().now() < state.pause;
+        runs || pauses || state.is_passing_vote || self.0.hand_over.is_under_way()
     }
 
     async fn take(&self, step: &Step, term: u64) {
@@ -246,7 +243,7 @@ impl Reconciler {
             Step::AddLearner(id) => core.add_learner(*id).await.map_err(text),
             Step::RemoveLearner(id) => core.remove_learner(*id).await.map_err(text),
             Step::HandOver(to) => {
-                let deadline = Instant::now() + core.clock().wait(HAND_OVER);
+                let deadline = Instant::now() + core.clock().wait(TRANSFER_TIMEOUT);
                 let done = self.0.hand_over.run(Some(*to), deadline).await;
                 done.map(|_| ()).map_err(text)
             }
@@ -257,7 +254,7 @@ impl Reconciler {
             Ok(()) => tracing::info!(%step, "the membership has changed"),
             Err(error) => {
                 tracing::warn!(%step, error, "the membership change failed");
-                self.0.board.lock().pause = core.clock().now() + AFTER_FAILURE;
+                self.0.state.lock().pause = core.clock().now() + RETRY_DELAY;
             }
         }
     }
@@ -272,27 +269,27 @@ impl Reconciler {
         let leadership = core.leadership();
         let term = leadership.leading.then_some(leadership.term)?;
         let now = core.clock().now();
-        let mut board = self.0.board.lock();
+        let mut state = self.0.state.lock();
         let (members, rows) = (core.membership().members(), core.machine().members());
-        // Who is out of the membership does not come back.
+        // A removal no longer expires once the member has left the Raft membership.
         let is_out = |id: &MemberId| !members.contains(id) && rows.get(*id).is_some();
-        let asked = |at: &Duration| now.saturating_sub(*at) <= ASKED_WITHIN;
-        board.leaving.retain(|id, at| asked(at) || is_out(id));
-        let leaving = board.leaving.keys().copied().collect();
-        let look = self.what_is(term, now, leaving);
-        let view = board.sight.view(&look, &self.0.rules);
+        let asked = |at: &Duration| now.saturating_sub(*at) <= REMOVAL_REQUEST_TTL;
+        state.leaving.retain(|id, at| asked(at) || is_out(id));
+        let leaving = state.leaving.keys().copied().collect();
+        let look = self.observe(term, now, leaving);
+        let view = state.sight.view(&look, &self.0.rules);
         let next = next_step(&view, &self.0.rules);
         for ending in view.ending(&self.0.rules) {
             if let Some(row) = look.rows.get(ending) {
                 self.0.leases.condemn(term, row.incarnation);
             }
         }
-        board.next = next.to_string();
-        board.seen = Some((term, view));
+        state.next = next.to_string();
+        state.seen = Some((term, view));
         Some((term, next))
     }
 
-    fn what_is(&self, term: u64, now: Duration, leaving: BTreeSet<MemberId>) -> Look {
+    fn observe(&self, term: u64, now: Duration, leaving: BTreeSet<MemberId>) -> Look {
         let core = &self.0.core;
         let membership = core.membership();
         let machine = core.machine();

@@ -1,12 +1,12 @@
-//! Tombstones: whoever has one is told so, and a member that has one ends. A refused hello carries
-//! no vote, so a removed member changes no term.
+//! Notifies removed members of their tombstones, and stops this member if it has one. A refused hello carries no vote,
+//! so a removed member cannot change the term.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::raft::core::Core;
 
-/// Whether this member was removed. Clones are handles to the same.
+/// Whether this member was removed. Clones share the flag.
 #[derive(Clone, Default)]
 pub(crate) struct Removed(Arc<AtomicBool>);
 
@@ -15,7 +15,7 @@ impl Removed {
         self.0.load(Ordering::Acquire)
     }
 
-    /// It was: said by its own state, or by a peer that has it from its own.
+    /// Stops the store, because the local state or a peer reports that this member was removed.
     pub(crate) async fn told(&self, core: &Core) {
         if !self.0.swap(true, Ordering::AcqRel) {
             let member = core.member();
@@ -26,7 +26,7 @@ impl Removed {
         }
     }
 
-    /// Says hello to everybody again when somebody was removed, until the store has ended.
+    /// Repeats the hello with all peers after each removal, until the store stops.
     pub(crate) async fn run(self, core: Core) {
         let mut members = core.machine().members();
         let mut known = members.tombstones().count();

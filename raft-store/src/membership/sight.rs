@@ -1,4 +1,4 @@
-//! What the leader sees at one moment, and since when: a [`View`] of it.
+//! Builds a [`View`] from the leader's successive observations.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -9,12 +9,12 @@ use crate::ids::MemberId;
 use crate::raft::members::Membership;
 use crate::state::Members;
 
-/// Whoever has not answered within this time does not answer.
+/// A member that has not responded within this time counts as unresponsive.
 const ANSWERS_WITHIN: Duration = Duration::from_millis(1500);
-/// Lengths of the log that are remembered; one a look.
+/// How many samples of the log's length are kept. Each observation adds at most one.
 const LENGTHS: usize = 64;
 
-/// One look. Times are those of the leader's clock.
+/// One observation of the cluster. Times are on the leader's clock.
 pub(crate) struct Look {
     pub(crate) now: Duration,
     pub(crate) term: u64,
@@ -22,9 +22,9 @@ pub(crate) struct Look {
     pub(crate) membership: Membership,
     pub(crate) committed: bool,
     pub(crate) rows: std::sync::Arc<Members>,
-    /// Up to where the log of each matches.
+    /// Each member's matched log index.
     pub(crate) matched: BTreeMap<MemberId, Option<u64>>,
-    /// When what each answered last was sent, under the present vote.
+    /// The send time of the last message that each member answered, under the current vote.
     pub(crate) answered: BTreeMap<MemberId, Duration>,
     pub(crate) connected: BTreeSet<MemberId>,
     pub(crate) barred: BTreeSet<MemberId>,
@@ -36,20 +36,20 @@ pub(crate) struct Look {
     pub(crate) format_known: u16,
 }
 
-/// What is remembered from look to look, of one term.
+/// The history kept between observations within one term.
 #[derive(Default)]
 pub(crate) struct Sight {
     term: u64,
     began: Duration,
     steady_since: BTreeMap<MemberId, Duration>,
-    /// When there were last six members.
+    /// When there were last at least six members.
     many: Duration,
     /// How many bytes were written when the log ended at an index, oldest first.
     lengths: VecDeque<(u64, u64)>,
 }
 
 impl Sight {
-    /// Takes a look into account.
+    /// Records an observation and returns the resulting view.
     pub(crate) fn view(&mut self, look: &Look, rules: &Rules) -> View {
         if look.term != self.term {
             *self = Self {
@@ -97,22 +97,24 @@ impl Sight {
         let leads = id == look.leader;
         let answered = look.answered.get(&id).copied();
         let in_membership = look.membership.is_voter(id) || look.membership.learners.contains(&id);
-        let answering = match in_membership {
-            _ if leads => true,
-            true => answered.is_some_and(|at| look.now.saturating_sub(at) <= ANSWERS_WITHIN),
-            false => look.connected.contains(&id),
+        let answering = if leads {
+            true
+        } else if in_membership {
+            answered.is_some_and(|at| look.now.saturating_sub(at) <= ANSWERS_WITHIN)
+        } else {
+            look.connected.contains(&id)
         };
-        let heard = match answering {
-            true => look.now,
-            false => answered.unwrap_or(self.began).max(self.began),
+        let heard = if answering {
+            look.now
+        } else {
+            answered.unwrap_or(self.began).max(self.began)
         };
         let (lowest, highest) = row.map_or((0, 0), |row| row.info.formats);
-        let steady = match answering && (leads || self.is_close(id, look, rules)) {
-            true => *self.steady_since.entry(id).or_insert(look.now),
-            false => {
-                self.steady_since.remove(&id);
-                look.now
-            }
+        let steady = if answering && (leads || self.is_close(id, look, rules)) {
+            *self.steady_since.entry(id).or_insert(look.now)
+        } else {
+            self.steady_since.remove(&id);
+            look.now
         };
         Seen {
             live: row.map(|row| row.live),
@@ -134,7 +136,7 @@ impl Sight {
         if look.last.saturating_sub(matched) <= rules.close_entries {
             return true;
         }
-        // The newest length that it has: no more than what was written after that is missing.
+        // The member lacks at most the bytes written since the newest sample that it has reached.
         let had = self.lengths.iter().rev().find(|(last, _)| *last <= matched);
         had.is_some_and(|(_, bytes)| look.written_bytes.saturating_sub(*bytes) <= rules.close_bytes)
     }
@@ -223,7 +225,7 @@ mod tests {
             second(&mut sight, &look(113, &[1, 1])).steady,
             Duration::ZERO
         );
-        // So is one that does not answer, or whom another leader knew.
+        // A missed response or a new term also resets the steady time.
         let mut silent = look(120, &[1, 1]);
         silent.answered = BTreeMap::from([(MemberId(2), Duration::from_secs(118))]);
         let seen = second(&mut sight, &silent);

@@ -1,4 +1,4 @@
-//! The next change of membership: a pure function of what the leader sees. The rules, in the order they are looked at:
+//! Computes the next membership change as a pure function of the leader's view. The rules, in order:
 //!
 //! 1. A joint configuration is finished before anything else; an uncommitted membership is waited for.
 //!    One that is barred gets its tombstone before that.
@@ -19,7 +19,7 @@ use crate::ids::MemberId;
 #[cfg(test)]
 mod tests;
 
-/// Members that answer, from which on there are five voters; and below which, back to three.
+/// The cluster grows to five voters at `FIVE_FROM` responding members, and returns to three below `THREE_BELOW`.
 const FIVE_FROM: usize = 8;
 pub(super) const THREE_BELOW: usize = 6;
 
@@ -30,11 +30,11 @@ pub(crate) enum Step {
     Finish(BTreeSet<MemberId>),
     /// Replaces all voters by these.
     Voters(BTreeSet<MemberId>),
-    /// The leader goes: another leads first.
+    /// Transfers leadership before the leader leaves.
     HandOver(MemberId),
     AddLearner(MemberId),
     RemoveLearner(MemberId),
-    /// A tombstone for one that is in no membership, or that is barred.
+    /// Writes a tombstone for a member that is barred or outside the Raft membership.
     Remove(MemberId),
     /// Raises the cluster's format.
     Format(u16),
@@ -44,7 +44,7 @@ pub(crate) enum Step {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Next {
     Do(Step, &'static str),
-    /// Something is wanted that cannot be yet.
+    /// A change is needed but not possible yet.
     Waits(&'static str),
     Rests,
 }
@@ -89,27 +89,28 @@ pub(crate) fn majority(of: usize) -> usize {
 /// Decides the next membership change from the leader's view. It has no side effects.
 pub(crate) fn next_step(view: &View, rules: &Rules) -> Next {
     if let [_, .., last] = view.voters.as_slice() {
-        return match view.committed {
-            true => Next::Do(
+        return if view.committed {
+            Next::Do(
                 Step::Finish(last.clone()),
                 "an earlier change was interrupted",
-            ),
-            false => Next::Waits("a membership change is not committed yet"),
+            )
+        } else {
+            Next::Waits("a membership change is not committed yet")
         };
     }
     if !view.committed {
         return Next::Waits("a membership change is not committed yet");
     }
-    if let Some((step, reason)) = of_the_barred(view) {
+    if let Some((step, reason)) = barred_step(view) {
         return Next::Do(step, reason);
     }
-    let voters = of_voters(view, rules);
+    let voters = voter_step(view, rules);
     if let Next::Do(..) = voters {
         return voters;
     }
-    let others = [of_those_who_go(view, rules), of_joiners(view, rules)];
+    let others = [removal_step(view, rules), join_step(view, rules)];
     let others = others.into_iter().flatten().next();
-    if let Some((step, reason)) = others.or_else(|| of_format(view)) {
+    if let Some((step, reason)) = others.or_else(|| format_step(view)) {
         return Next::Do(step, reason);
     }
     match (voters, view.ending(rules).next()) {
@@ -118,7 +119,7 @@ pub(crate) fn next_step(view: &View, rules: &Rules) -> Next {
     }
 }
 
-/// Whether a voter is worth keeping; the lowest first.
+/// A member's suitability as a voter, best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Worth {
     /// A voter that answers or was heard a moment ago, or a learner that is ready.
@@ -155,7 +156,7 @@ pub(super) fn may_vote(view: &View, rules: &Rules, id: MemberId) -> bool {
         && !view.is_going(id, rules)
 }
 
-/// It has been.
+/// A learner that may vote and has been steady for long enough.
 fn is_ready(view: &View, rules: &Rules, id: MemberId) -> bool {
     let steady = |seen: &Seen| seen.steady >= rules.steady;
     may_vote(view, rules, id) && view.members.get(&id).is_some_and(steady)
@@ -168,7 +169,7 @@ fn wanted(view: &View, rules: &Rules) -> (usize, &'static str) {
     let fit = view.members.keys().filter(is_fit).count();
     let answering = |id: &&MemberId| is_fit(id) && view.is_alive(**id);
     let answering = view.members.keys().filter(answering).count();
-    // Also because this leader has only begun to look.
+    // Learners that will be ready soon, including those that a new leader has not observed for long enough.
     let is_soon = |id: &&MemberId| may_vote(view, rules, **id) && !is_ready(view, rules, **id);
     let soon = view.learners.iter().filter(is_soon).count();
     let goes = voters.iter().any(|id| view.is_going(*id, rules));
@@ -186,8 +187,8 @@ fn wanted(view: &View, rules: &Rules) -> (usize, &'static str) {
     }
 }
 
-/// The best `size` of voters and ready learners: what is worth most, then the zone that has fewest, then who votes already.
-/// `kept` is among them in any case.
+/// Picks the best `size` of the voters and ready learners, always including `kept`. Ranks by [`Worth`], then prefers
+/// the leader, the least represented zone, and existing voters.
 fn pick(view: &View, rules: &Rules, size: usize, kept: Option<MemberId>) -> BTreeSet<MemberId> {
     let rated = |id: &MemberId| worth(view, rules, *id).map(|worth| (*id, worth));
     let mut rated: Vec<_> = view.members.keys().filter_map(rated).collect();
@@ -212,18 +213,18 @@ fn pick(view: &View, rules: &Rules, size: usize, kept: Option<MemberId>) -> BTre
     picked
 }
 
-fn of_voters(view: &View, rules: &Rules) -> Next {
+fn voter_step(view: &View, rules: &Rules) -> Next {
     let now = view.resting();
     let (size, mut reason) = wanted(view, rules);
     let mut next = pick(view, rules, size, None);
     let is_unfit = |id: &&MemberId| worth(view, rules, **id) != Some(Worth::Fit);
     let heir = |id: &&MemberId| view.is_alive(**id) && !view.is_going(**id, rules);
-    // Who has been close behind for longest: it has caught up soonest.
+    // Prefer the voter that has been steady longest, because it will catch up soonest.
     let steady = |id: &&MemberId| view.members.get(id).map(|seen| seen.steady);
     let heirs = now.intersection(&next).filter(heir);
     let heir = heirs.max_by_key(steady).copied();
     if heir.is_none() {
-        // None of them could lead the change: it takes two.
+        // No remaining voter can take over as leader, so the change takes two steps.
         next = pick(view, rules, size, Some(view.leader));
     }
     if next == *now {
@@ -251,9 +252,9 @@ fn of_voters(view: &View, rules: &Rules) -> Next {
     }
 }
 
-/// That a member is barred is in the memory of whoever found it out; a tombstone bars it everywhere and for ever, also
-/// where nobody can take its place yet. Not before its run is over: what it owns becomes others'.
-fn of_the_barred(view: &View) -> Option<(Step, &'static str)> {
+/// A bar exists only in the memory of the member that imposed it. A tombstone makes it permanent and cluster-wide, even
+/// without a replacement. The member's run must be dead first, because others then take over what it owns.
+fn barred_step(view: &View) -> Option<(Step, &'static str)> {
     let barred =
         |(_, seen): &(&MemberId, &Seen)| seen.barred && !seen.removed && seen.live != Some(true);
     let (id, _) = view.members.iter().find(barred)?;
@@ -262,7 +263,7 @@ fn of_the_barred(view: &View) -> Option<(Step, &'static str)> {
 
 const LOST: &str = "its disk lost acknowledged data";
 
-fn of_those_who_go(view: &View, rules: &Rules) -> Option<(Step, &'static str)> {
+fn removal_step(view: &View, rules: &Rules) -> Option<(Step, &'static str)> {
     let goes = |id: &&MemberId| !view.is_voter(**id) && view.is_going(**id, rules);
     for id in view.members.keys().filter(goes) {
         let seen = &view.members[id];
@@ -282,7 +283,7 @@ fn of_those_who_go(view: &View, rules: &Rules) -> Option<(Step, &'static str)> {
     None
 }
 
-fn of_joiners(view: &View, rules: &Rules) -> Option<(Step, &'static str)> {
+fn join_step(view: &View, rules: &Rules) -> Option<(Step, &'static str)> {
     let joins = |id: &&MemberId| {
         let seen = &view.members[*id];
         let can = seen.live == Some(true) && seen.answering && seen.reads_format;
@@ -292,7 +293,7 @@ fn of_joiners(view: &View, rules: &Rules) -> Option<(Step, &'static str)> {
     Some((Step::AddLearner(*id), "it has registered"))
 }
 
-fn of_format(view: &View) -> Option<(Step, &'static str)> {
+fn format_step(view: &View) -> Option<(Step, &'static str)> {
     let (now, common) = view.formats;
     let raise = (Step::Format(common), "every member supports it");
     (common > now).then_some(raise)

@@ -5,24 +5,24 @@ use std::time::Duration;
 
 use crate::ids::MemberId;
 
-/// Times and numbers of the rules; those of production are the default.
+/// Thresholds for membership changes. The defaults are the production values.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rules {
-    /// A learner becomes a voter when it has been close behind and answering for so long.
+    /// A learner can become a voter after it has been caught up and responding for this long.
     pub steady: Duration,
-    /// A voter that has not answered for so long is lost: a learner may take its place.
+    /// A voter that has not responded for this long is lost, and a learner may replace it.
     pub lost: Duration,
-    /// Five voters go back to three when there were fewer than six members for so long.
+    /// Five voters return to three after there have been fewer than six members for this long.
     pub few: Duration,
-    /// A member that was declared dead is removed for ever after so long.
+    /// A dead member is removed permanently after this long.
     pub remove_dead: Duration,
-    /// Above so many dead members, those longest dead are removed earlier…
+    /// Above this many dead members, those dead longest are removed early.
     pub dead_kept: usize,
-    /// …but not before this time.
+    /// The minimum time before a dead member is removed early.
     pub remove_dead_least: Duration,
-    /// Closer behind than this is caught up, by entries…
+    /// A member counts as caught up if it lags by at most this many entries.
     pub close_entries: u64,
-    /// …or by bytes of the log.
+    /// A member also counts as caught up if it lags by at most this many bytes.
     pub close_bytes: u64,
 }
 
@@ -44,18 +44,18 @@ impl Default for Rules {
 /// One member as the leader sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Seen {
-    /// Its row in the state says that its run lives. `None`: there is no row.
+    /// Whether its run is live according to the state. `None` if it is not registered.
     pub(crate) live: Option<bool>,
     pub(crate) zone: String,
     /// It reads the format of the cluster.
     pub(crate) reads_format: bool,
     /// It answers now.
     pub(crate) answering: bool,
-    /// How long it has answered and been close behind without a break. Zero: it is not.
+    /// How long it has been responding and caught up without interruption.
     pub(crate) steady: Duration,
-    /// How long it has not answered. Zero: it does.
+    /// How long it has been unresponsive.
     pub(crate) silent: Duration,
-    /// It has less on its disk than it acknowledged: it is asked nothing any more.
+    /// Its disk has lost acknowledged data, so it receives no more requests.
     pub(crate) barred: bool,
     /// Somebody asked for its removal.
     pub(crate) leaving: bool,
@@ -63,7 +63,7 @@ pub(crate) struct Seen {
     pub(crate) removed: bool,
 }
 
-/// The whole.
+/// The leader's view of the whole cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct View {
     /// This member.
@@ -96,7 +96,7 @@ impl View {
         self.is_voter(id) || self.learners.contains(&id)
     }
 
-    /// Answers, and what it answers counts.
+    /// Whether the member is the leader, or responds and is not barred.
     pub(crate) fn is_alive(&self, id: MemberId) -> bool {
         let seen = self.members.get(&id);
         id == self.leader || seen.is_some_and(|seen| seen.answering && !seen.barred)
@@ -124,8 +124,8 @@ impl View {
         seen.removed || seen.leaving || seen.barred || self.is_expired(id, rules)
     }
 
-    /// Members that are to be removed and are in no membership any more, whose run lives: it must end first, or it would
-    /// believe in a lease while others take what it owns.
+    /// Members being removed that have left the Raft membership but whose run is live. The run must end first, or it
+    /// would still rely on its lease while others take over what it owns.
     pub(crate) fn ending(&self, rules: &Rules) -> impl Iterator<Item = MemberId> {
         let ends = |(id, seen): &(&MemberId, &Seen)| {
             seen.live == Some(true) && !self.is_in_membership(**id) && self.is_going(**id, rules)
@@ -141,7 +141,7 @@ impl View {
         if !seen.is_dead() || seen.silent < rules.remove_dead_least {
             return false;
         }
-        // Ties go by id, so that the number is what it says.
+        // Break ties by id, so that exactly `dead_kept` members are kept.
         let longer = |(other, theirs): &(&MemberId, &Seen)| {
             theirs.is_dead() && (theirs.silent, *other) >= (seen.silent, &id)
         };

@@ -1,5 +1,5 @@
-//! What waits to be proposed: calls of this run, kept until they are answered; and, while this member leads, forwards
-//! of other members and commands of the store itself, which whoever sent them repeats.
+//! The proposal queue. This run's proposals stay until they are answered. On the leader it also holds forwarded
+//! proposals and internal commands, which their senders retry.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::ids::ProposalId;
 use crate::limits::{COMMANDS_WAITING, ENTRY_BYTES, ENTRY_PROPOSALS, PROPOSALS_IN_FLIGHT};
 use crate::waiters::Waiters;
 
-/// What a proposal's numbers may add when `lowest_unanswered` is filled in.
+/// Bytes reserved for `lowest_unanswered`, which is filled in later.
 const NUMBERS_BYTES: usize = 10;
 
 /// The queue of calls and commands that wait to be proposed. A clone is another handle to the same queue.
@@ -23,7 +23,7 @@ pub(crate) struct Queue(Arc<Shared>);
 #[derive(Default)]
 struct Shared {
     inner: Mutex<Inner>,
-    /// The proposer alone waits for it.
+    /// Wakes the proposer, which is its only waiter.
     added: Notify,
 }
 
@@ -32,11 +32,11 @@ struct Inner {
     /// Calls of this run by sequence.
     own: BTreeMap<u64, Own>,
     waiting: VecDeque<Waiting>,
-    /// Of `waiting`.
+    /// The number of forwarded proposals in `waiting`.
     foreign: usize,
-    /// Those with a term close an entry of that term or none.
+    /// A command with a term is proposed only in that term.
     commands: VecDeque<(Option<u64>, Close)>,
-    /// Numbers places.
+    /// The number of the next [`Place`].
     places: u64,
     held: bool,
 }
@@ -47,7 +47,7 @@ struct Own {
     bytes: usize,
     /// It is in `waiting`.
     waits: bool,
-    /// Somebody may have it: before it was last taken, and now.
+    /// Whether a leader may have received the proposal before the latest attempt. `sent` includes that attempt.
     sent_before: bool,
     sent: bool,
 }
@@ -62,7 +62,7 @@ enum Waiting {
 pub(crate) struct Batch {
     pub(crate) proposals: Vec<Proposal>,
     pub(crate) command: Option<Close>,
-    /// Sequences of those of this run.
+    /// The sequence numbers of this run's proposals in the batch.
     own: Vec<u64>,
 }
 
@@ -74,7 +74,7 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// Leaves; whether anybody may have it. Nobody new gets it.
+    /// Removes the proposal, so that it is not sent again. Returns whether a leader may have received it.
     pub(crate) fn leave(&self) -> bool {
         let mut inner = self.queue.0.inner.lock();
         let own = inner.own.get(&self.sequence);
@@ -168,8 +168,8 @@ impl Queue {
         Ok(())
     }
 
-    /// Has the leader propose a command of the store itself. It may be lost with the leadership, so whoever wants it
-    /// asks until it is applied; the same one is not added twice. `Busy` if too many wait.
+    /// Queues an internal command, unless it is queued already. It may be lost when the leader changes, so the caller
+    /// retries until it is applied. Fails with `Busy` if the queue is full.
     pub(crate) fn command(&self, command: Close) -> Result<(), Error> {
         self.add_command((None, command))
     }
@@ -193,7 +193,7 @@ impl Queue {
         Ok(())
     }
 
-    /// Nothing is taken and nothing forwarded is let in until it is released: leadership is being handed over.
+    /// Pauses or resumes the queue for a leadership transfer. A paused queue yields no batches and rejects forwards.
     pub(crate) fn hold(&self, held: bool) {
         self.0.inner.lock().held = held;
         self.0.added.notify_one();
@@ -247,7 +247,7 @@ impl Queue {
         (!empty).then_some(batch)
     }
 
-    /// [`Queue::take`] of a member that follows, when something waits.
+    /// Waits for the next batch that a follower should forward.
     pub(super) async fn next(&self, waiters: &Waiters) -> Batch {
         loop {
             if let Some(batch) = self.take(waiters, None) {
@@ -257,12 +257,12 @@ impl Queue {
         }
     }
 
-    /// Something was added.
+    /// Waits until something is added.
     pub(super) async fn added(&self) {
         self.0.added.notified().await;
     }
 
-    /// Nobody has a batch that was taken: it waits again, as if it had not been taken.
+    /// Requeues a batch that the leader definitely did not accept.
     pub(super) fn refused(&self, batch: &Batch) {
         let mut inner = self.0.inner.lock();
         for sequence in batch.own.iter().rev() {
@@ -273,26 +273,26 @@ impl Queue {
         inner.wait_again(&batch.own);
     }
 
-    /// Nobody knows whether somebody has a batch that was taken: it waits again.
+    /// Requeues a batch that the leader may have received.
     pub(super) fn unknown(&self, batch: &Batch) {
         self.0.inner.lock().wait_again(&batch.own);
     }
 
-    /// Of a batch that was refused, those calls that nobody ever had.
+    /// The proposals of a refused batch that no leader has ever accepted.
     pub(super) fn never_sent(&self, batch: &Batch) -> Vec<u64> {
         let inner = self.0.inner.lock();
         let never = |sequence: &&u64| inner.own.get(sequence).is_some_and(|own| !own.sent);
         batch.own.iter().filter(never).copied().collect()
     }
 
-    /// Another leader, or another term: every call of this run that has no answer waits again.
+    /// Requeues all of this run's unanswered proposals after a change of leader or term.
     pub(super) fn all_again(&self) {
         let mut inner = self.0.inner.lock();
         let all: Vec<_> = inner.own.keys().copied().collect();
         inner.wait_again(&all);
     }
 
-    /// This member leads no more: what others sent is repeated by them.
+    /// Drops forwards and commands after losing leadership. Their senders retry.
     pub(super) fn forget_foreign(&self) {
         let mut inner = self.0.inner.lock();
         inner.commands.clear();

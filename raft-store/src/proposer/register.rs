@@ -1,12 +1,11 @@
 //! Asks for the incarnation of this run: through its own queue when it leads, else through the
 //! leader.
 //!
-//! The question names the last incarnation that the run knows, read behind a round, and the nonce
-//! of the run. So a run that asks twice is told the same, and a question that was long on its way
-//! cannot end a later run.
+//! The request contains the run's nonce and the latest incarnation that it knows, read after a barrier. A repeated
+//! request therefore gets the same answer, and a delayed one cannot end a later run.
 //!
-//! A member that still catches up does not see the answer, and asks on. That counts as a sign of
-//! life and grants nothing.
+//! A member that is still catching up cannot see the result, and keeps retrying. That counts as a sign of life, but
+//! grants no lease.
 
 use std::sync::Arc;
 
@@ -22,20 +21,19 @@ use crate::rounds::Rounds;
 use crate::state::Registered;
 use crate::waiters::Waiters;
 
-/// A run that others keep overtaking gives up: its directory is used twice.
-const REGISTRATIONS: usize = 8;
-/// Between two attempts while nobody takes the question.
-const PAUSE: Duration = Duration::from_millis(100);
-/// For one answer to the question, and for the round before a repeated question.
-const ASK_LIMIT: Duration = Duration::from_secs(1);
-/// For the round before the first question, which takes up to three round trips.
-const FIRST_ROUND_LIMIT: Duration = Duration::from_secs(4);
-/// While there are too many members.
+/// A run that is superseded this often gives up: another process is using the same directory.
+const MAX_ATTEMPTS: usize = 8;
+const RETRY_DELAY: Duration = Duration::from_millis(100);
+/// The timeout for one reply, and for the read barrier before a retry.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
+/// The read barrier before the first request takes up to three round trips.
+const FIRST_ROUND_TIMEOUT: Duration = Duration::from_secs(4);
+/// The retry delay while the cluster has too many members.
 const FULL_PAUSE: Duration = Duration::from_secs(5);
 /// Members asked in one attempt.
 const ASKED_AT_ONCE: usize = 16;
-/// For its being applied here; then it is asked again.
-const APPLY_LIMIT: Duration = Duration::from_secs(2);
+/// How long to wait for the registration to be applied locally before retrying.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Registers this run with the leader to obtain its incarnation number.
 pub(crate) struct Registrar {
@@ -52,9 +50,9 @@ impl Registrar {
     /// Runs until this run is registered, or never will be.
     pub(crate) async fn run(self) {
         let mut overtaken = 0;
-        while overtaken < REGISTRATIONS {
+        while overtaken < MAX_ATTEMPTS {
             self.waiters.register_again();
-            match self.ask_until_told().await {
+            match self.register().await {
                 Some(Registered::Superseded(_)) => overtaken += 1,
                 Some(Registered::As(_)) | None => return,
                 Some(Registered::Full) => self.wait_for_room().await,
@@ -68,7 +66,7 @@ impl Registrar {
         tracing::error!("another process is registering with this member's id");
     }
 
-    /// The dead are removed some day.
+    /// Dead members are eventually removed, which makes room.
     async fn wait_for_room(&self) {
         tracing::warn!(
             "the cluster has the maximum number of members: waiting until one is removed"
@@ -85,26 +83,26 @@ impl Registrar {
     }
 
     /// `None`: the store has closed.
-    async fn ask_until_told(&self) -> Option<Registered> {
+    async fn register(&self) -> Option<Registered> {
         let mut known = None;
         loop {
             if self.waiters.is_closed() {
                 return None;
             }
-            // While this member catches up the question is repeated as it was: this run lives, says that.
-            let limit = known.map_or(FIRST_ROUND_LIMIT, |_| ASK_LIMIT);
+            // While catching up, repeat the previous request to show that this run is alive.
+            let limit = known.map_or(FIRST_ROUND_TIMEOUT, |_| REQUEST_TIMEOUT);
             known = self.latest(limit).await.or(known);
             if let Some(latest) = known
                 && self.ask(latest).await
-                && let Ok(told) = timeout(APPLY_LIMIT, self.waiters.registered()).await
+                && let Ok(outcome) = timeout(APPLY_TIMEOUT, self.waiters.registered()).await
             {
-                return told;
+                return outcome;
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 
-    /// The last incarnation of this member, read behind a round. An empty log knows none, and gets no round either.
+    /// This member's latest incarnation, read after a barrier. With an empty log there is none, and no barrier is possible.
     async fn latest(&self, limit: Duration) -> Option<Option<Incarnation>> {
         if self.core.log().log_state().last.is_none() {
             return Some(None);
@@ -116,7 +114,7 @@ impl Registrar {
         Some(state.members().get(self.member).map(|row| row.incarnation))
     }
 
-    /// Whether somebody has taken the question.
+    /// Sends the registration. Returns whether a leader has queued it.
     async fn ask(&self, latest: Option<Incarnation>) -> bool {
         let asked = Registration {
             member: self.member,
@@ -138,7 +136,7 @@ impl Registrar {
                 return false;
             };
             let request = Request::Register(asked.clone());
-            match self.link.call(to, request, ASK_LIMIT).await {
+            match self.link.call(to, request, REQUEST_TIMEOUT).await {
                 Ok(Reply::Forwarded(Forwarded::Queued)) => return true,
                 Ok(Reply::Forwarded(Forwarded::Not(NotServed::NotLeader(Some(leader))))) => {
                     hint = Some(leader).filter(|leader| *leader != to);

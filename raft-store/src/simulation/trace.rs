@@ -1,4 +1,4 @@
-//! What happened in a run, in order: a hash over all of it, and its last lines for a person.
+//! The trace of a simulation run: a hash of all events in order, and the last lines for debugging.
 
 use std::collections::VecDeque;
 use std::fmt::Arguments;
@@ -19,7 +19,7 @@ struct Inner {
     began: Instant,
     steps: u64,
     lines: VecDeque<String>,
-    /// The first thing that must never happen and did.
+    /// The first invariant violation.
     violation: Option<String>,
     /// Lines go to standard output as well.
     loud: bool,
@@ -38,7 +38,7 @@ impl Trace {
         })))
     }
 
-    /// One thing that happened, for people too.
+    /// Records an event in the hash and in the readable trace.
     pub fn note(&self, what: Arguments<'_>) {
         let mut inner = self.0.lock();
         let at = inner.began.elapsed();
@@ -54,7 +54,7 @@ impl Trace {
         inner.lines.push_back(line);
     }
 
-    /// One thing that happened, for the hash alone.
+    /// Records an event in the hash only.
     pub fn bytes(&self, what: &[u8]) {
         let mut inner = self.0.lock();
         inner.steps += 1;
@@ -71,7 +71,7 @@ impl Trace {
         self.0.lock().steps
     }
 
-    /// Something must never happen and did. The first is kept.
+    /// Records an invariant violation. The first one is kept.
     pub fn violated(&self, what: String) {
         self.note(format_args!("VIOLATION {what}"));
         self.0.lock().violation.get_or_insert(what);
@@ -81,7 +81,7 @@ impl Trace {
         self.0.lock().violation.clone()
     }
 
-    /// What a person gets of a failed run.
+    /// The last lines, for the report of a failed run.
     pub fn tail(&self) -> String {
         let inner = self.0.lock();
         let lines: Vec<_> = inner.lines.iter().map(String::as_str).collect();

@@ -11,18 +11,18 @@ use crate::limits::RECORD_OVERHEAD_BYTES;
 use bytes::Bytes;
 use std::sync::Arc;
 
-/// What came of an entry.
+/// The result of applying an entry.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Applied {
     /// One for each proposal, in their order.
     pub answers: Vec<Answer>,
-    /// Of the closing command.
+    /// The result of the closing command.
     pub closed: Option<Closed>,
-    /// Each with the revision after the one before.
+    /// The events, with consecutive revisions.
     pub events: Vec<Event>,
 }
 
-/// What came of a proposal.
+/// The result of one proposal.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Answer {
     pub id: ProposalId,
@@ -32,7 +32,7 @@ pub struct Answer {
 /// Whether a proposal has been applied, now or before.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Fate {
-    /// Now, or earlier under the same id.
+    /// Applied now, or earlier under the same id.
     Known(Outcome),
     /// Below the window; not applied now.
     Stale,
@@ -40,7 +40,7 @@ pub enum Fate {
     Dead,
 }
 
-/// What came of a closing command.
+/// The result of a closing command.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Closed {
     Registered {
@@ -57,7 +57,7 @@ pub enum Closed {
     Format(u16),
 }
 
-/// One revision.
+/// A state change. Each has its own revision.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Event {
     Put(Record),
@@ -96,7 +96,7 @@ pub(super) fn store_bytes(map: &Map) -> u64 {
 }
 
 impl State {
-    /// Notes an entry that says nothing to the state (a leader's first, a membership).
+    /// Advances past an entry that does not affect the state, such as a leader's first entry or a membership.
     pub fn pass(&mut self, index: u64) -> Result<(), Error> {
         let applied = self.applied;
         // The entry that founds a cluster has index 0.
@@ -171,8 +171,8 @@ impl State {
         if key.is_empty() || key.len() > self.limits.key_bytes {
             return WriteOutcome::Refused(WriteRefusal::KeyBytes);
         }
-        let is = self.map.get(key);
-        let revision = is.map(Record::revision);
+        let current = self.map.get(key);
+        let revision = current.map(Record::revision);
         let holds = match write.expect {
             Expect::Any => true,
             Expect::Absent => revision.is_none(),
@@ -182,13 +182,13 @@ impl State {
             return WriteOutcome::Conflict(revision);
         }
         match &write.action {
-            Action::Delete if is.is_none() => WriteOutcome::Written(self.revision),
+            Action::Delete if current.is_none() => WriteOutcome::Written(self.revision),
             Action::Delete => {
                 events.push(self.remove(key));
                 WriteOutcome::Written(self.revision)
             }
             Action::Put { value, owner } => {
-                let replaced = is.map_or(0, |is| is.payload_bytes() + RECORD_OVERHEAD_BYTES);
+                let replaced = current.map_or(0, |old| old.payload_bytes() + RECORD_OVERHEAD_BYTES);
                 if let Some(refusal) = self.refuses(write, *owner, replaced) {
                     return WriteOutcome::Refused(refusal);
                 }
@@ -202,7 +202,7 @@ impl State {
         }
     }
 
-    /// What a put must not exceed; one that makes the store no larger always may.
+    /// Checks a put against the limits. The total size limit never blocks a put that does not grow the store.
     fn refuses(
         &self,
         write: &Write,
@@ -286,7 +286,7 @@ impl State {
         let limits = (self.limits.members, self.cluster_format);
         let outcome = self.members.judge(asked, incarnation, limits);
         if outcome == Registered::As(incarnation) {
-            // The run before ended, or this one would not be: one data directory, one process.
+            // The previous run must have ended, because only one process can use a data directory.
             if let Some(latest) = asked.latest {
                 self.die(latest, events);
             }

@@ -2,8 +2,8 @@
 //! changes one summand, and neither order nor chunking matters. It finds defects and damage, not an
 //! adversary who composes sums.
 
-/// Begins the bytes of all items that are not records: as a record's header it would be a key of 1,023 bytes with an
-/// owner of seven, longer than any key let in.
+/// Prefixes every item that is not a record. As a record header it would mean a key of 1,023 bytes, which exceeds the
+/// key limit, and a seven-byte owner.
 const NOT_A_RECORD: [u8; 2] = [0xff, 0xff];
 
 /// One summand.
@@ -13,7 +13,7 @@ pub(crate) fn item(bytes: &[u8]) -> u128 {
     u128::from_le_bytes(*first)
 }
 
-/// The bytes of an item that is not a record: a kind, numbers of 8 bytes, and what has a length of its own.
+/// The hash input for an item that is not a record: a kind, 8-byte numbers and length-prefixed byte strings.
 pub(crate) struct Item(Vec<u8>);
 
 impl Item {

@@ -25,7 +25,7 @@ pub use iter::Iter;
 
 /// Most records of a chunk, and most chunks of a branch.
 pub(crate) const FULL: usize = 128;
-/// Below this, one joins its neighbour if both together are at most [`JOINED`].
+/// A smaller chunk or branch merges with a neighbour if their combined size is at most [`JOINED`].
 const SPARSE: usize = 32;
 const JOINED: usize = 96;
 
@@ -47,7 +47,7 @@ pub struct Map {
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Usage {
     pub keys: usize,
-    /// Of keys and values.
+    /// The total size of the keys and values.
     pub payload_bytes: u64,
 }
 
@@ -56,7 +56,7 @@ impl Map {
         Self::default()
     }
 
-    /// Records in it.
+    /// The number of records.
     pub fn len(&self) -> usize {
         self.records
     }
@@ -175,7 +175,7 @@ impl Map {
         branch.chunks.last().map(|child| &*child.node)
     }
 
-    /// As [`Map::append_chunk`] with all sums; `false`, and nothing done, unless the keys rise from the map's last on.
+    /// Appends a chunk and updates the totals. Returns `false` without changes if it is too large or its keys are out of order.
     pub(crate) fn append(&mut self, records: Vec<Record>) -> bool {
         let Some(first) = records.first() else {
             return true;
@@ -302,22 +302,23 @@ impl Map {
         found
     }
 
-    /// The chunk at a place, a number of a branch and of a chunk in it, and the place behind it; the first is (0, 0).
+    /// Returns the chunk at a (branch, chunk) position, and the next position. The first position is (0, 0).
     pub(crate) fn chunk_at(
         &self,
         (branch, chunk): (usize, usize),
     ) -> Option<(&Chunk, (usize, usize))> {
         let chunks = &self.branches.get(branch)?.node.chunks;
         let found = &chunks.get(chunk)?.node;
-        let behind = match chunk + 1 == chunks.len() {
-            true => (branch + 1, 0),
-            false => (branch, chunk + 1),
+        let behind = if chunk + 1 == chunks.len() {
+            (branch + 1, 0)
+        } else {
+            (branch, chunk + 1)
         };
         Some((found, behind))
     }
 }
 
-/// The left one of two neighbours that `at` joins, if it is sparse and one of them has room.
+/// If node `at` is sparse and can merge with a neighbour, returns the index of the left node of that pair.
 fn neighbour(at: usize, size: impl Fn(usize) -> usize) -> Option<usize> {
     if size(at) >= SPARSE {
         return None;

@@ -27,11 +27,11 @@ pub struct Members {
     rows: BTreeMap<MemberId, Member>,
     /// Kept for ever; shared, so that a row's change does not copy them.
     tombstones: Arc<BTreeSet<MemberId>>,
-    /// Of their hashes.
+    /// The sum of the tombstones' hashes.
     tombstones_sum: u128,
 }
 
-/// What a registration came to.
+/// The outcome of a registration.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Registered {
     /// This run's incarnation; the same again if it asks twice.
@@ -40,9 +40,9 @@ pub enum Registered {
     Superseded(Option<Incarnation>),
     /// The id has a tombstone.
     Removed,
-    /// There are as many members as may be.
+    /// The member limit has been reached.
     Full,
-    /// Its build does not read the cluster's format, this one.
+    /// The member's build does not support this cluster format.
     Format(u16),
 }
 
@@ -81,8 +81,8 @@ impl Members {
         self.tombstones.iter().copied()
     }
 
-    /// What a registration in the entry `at` comes to, before anything is changed.
-    /// The limit of members, and the cluster format.
+    /// Determines the outcome of a registration in entry `at` without changing anything. `limit` is the maximum number
+    /// of members, and `format` the cluster format.
     pub(crate) fn judge(
         &self,
         asked: &Registration,

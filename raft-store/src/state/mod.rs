@@ -35,7 +35,7 @@ use record::Record;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Why an entry cannot be applied. The member stops: passing over it would part it from the others.
+/// Why an entry cannot be applied. The member stops, because skipping the entry would make its state diverge.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error("entry {index} was to be applied after entry {applied}")]
@@ -46,11 +46,11 @@ pub enum Error {
     Index { index: u64 },
 }
 
-/// A value with what is known of it.
+/// A value with its metadata.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Versioned {
     pub value: Bytes,
-    /// Of the write that put it.
+    /// The revision of the write that stored the value.
     pub revision: Revision,
     pub owner: Option<Incarnation>,
     /// The owner is dead; the key waits for its removal.
@@ -69,7 +69,7 @@ pub struct Item {
 pub struct State {
     map: Map,
     owners: Owners,
-    /// Of live incarnations, and of no other.
+    /// The result windows. Exactly the live incarnations have one.
     windows: BTreeMap<Incarnation, Arc<Window>>,
     members: Arc<Members>,
     revision: Revision,
@@ -119,7 +119,7 @@ impl State {
         }
     }
 
-    /// As if it had been put.
+    /// Inserts a record directly, without an entry.
     #[cfg(test)]
     pub(crate) fn plant(&mut self, record: Record) {
         self.map.put(record);
@@ -173,8 +173,8 @@ impl State {
         apply::store_bytes(&self.map)
     }
 
-    /// Keys and bytes of each prefix up to and with the first `/` (keys without one: the whole key), in order, at most
-    /// `limit` of them; whether that is all.
+    /// Usage for at most `limit` prefixes, in order, and whether the list is complete. A prefix extends through the
+    /// first `/`, or is the whole key if there is none.
     pub fn usage(&self, limit: usize) -> (Vec<(Bytes, Usage)>, bool) {
         let mut found = Vec::new();
         let mut from = Vec::new();

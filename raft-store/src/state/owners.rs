@@ -1,4 +1,4 @@
-//! Who owns keys, and whose keys are orphaned. Which keys those are is found in the map, which skips what never saw an owner.
+//! Tracks key counts per owner, and dead owners. The keys themselves are found in the map, which skips unrelated chunks.
 
 use super::hash::Item;
 use crate::ids::Incarnation;
@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 /// Owners that have keys, and the dead among them.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Owners {
-    /// Keys of each; never 0.
+    /// The number of keys per owner, never 0.
     keys: BTreeMap<Incarnation, u64>,
-    /// Dead ones that still have keys: the last key removed, none above it is gone, none up to it is left.
+    /// Dead owners that still have keys, each with its cleanup cursor: the last key removed.
     orphans: BTreeMap<Incarnation, Box<[u8]>>,
 }
 
@@ -56,7 +56,7 @@ impl Owners {
         self.orphans.get(&owner).map(|upto| &**upto)
     }
 
-    /// Notes how far the removal came; nothing if no key is left.
+    /// Advances the cleanup cursor, unless the owner has no keys left.
     pub(crate) fn remove_upto(&mut self, owner: Incarnation, key: &[u8]) {
         if let Some(upto) = self.orphans.get_mut(&owner) {
             *upto = Box::from(key);

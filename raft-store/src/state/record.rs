@@ -46,7 +46,7 @@ fn number(bytes: &[u8]) -> u64 {
 }
 
 impl Record {
-    /// `key` of 1 to [`KEY_BYTES_CEILING`] bytes, `owner` in 1 ..= [`Incarnation::CEILING`]: checked by whoever lets them in.
+    /// The caller must ensure that `key` has 1 to [`KEY_BYTES_CEILING`] bytes and `owner` is in 1 ..= [`Incarnation::CEILING`].
     pub fn new(key: &[u8], value: &[u8], revision: Revision, owner: Option<Incarnation>) -> Self {
         assert!(
             !key.is_empty() && key.len() <= KEY_BYTES_CEILING,
@@ -76,7 +76,7 @@ impl Record {
         Self(whole)
     }
 
-    /// A record as [`Record::as_bytes`] gave it; `None` when it is none, or not in its one shortest form.
+    /// Parses the output of [`Record::as_bytes`]. Returns `None` if it is invalid or not in canonical form.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let header = *bytes.first_chunk::<HEADER>()?;
         let shape = Shape::of(header);
@@ -95,7 +95,7 @@ impl Record {
         Shape::of([self.0[0], self.0[1]])
     }
 
-    /// All of it, in the form above.
+    /// The encoded record.
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
     }

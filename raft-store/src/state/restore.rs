@@ -1,4 +1,4 @@
-//! Taking a state apart for a snapshot and putting it together again, with all that can be checked checked.
+//! Exposes the parts of a state for snapshots, and rebuilds a validated state from them.
 
 use super::State;
 use super::members::Member;
@@ -8,7 +8,7 @@ use crate::ids::{Incarnation, MemberId, Revision};
 use crate::limits::Limits;
 use std::sync::Arc;
 
-/// The numbers of a state, against which what was read is checked.
+/// A summary of a state, against which the restored data is verified.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Head {
     pub revision: Revision,
@@ -18,7 +18,7 @@ pub(crate) struct Head {
     pub hash: u128,
 }
 
-/// A state growing from a snapshot. Each part says what is wrong with it.
+/// A state being rebuilt from a snapshot. Each method validates the part that it adds.
 pub(crate) struct Restore {
     state: State,
     head: Head,
@@ -53,7 +53,7 @@ impl State {
 }
 
 impl State {
-    /// Goes on so much later: what others may have counted since, and is lost, is never counted again.
+    /// Advances the index and the revision, so that numbers which lost members may have used are never reused.
     pub(crate) fn leap(&mut self, by: u64) {
         self.applied += by;
         self.revision.0 += by;
@@ -95,7 +95,7 @@ impl Restore {
         check(!twice, "a window twice")
     }
 
-    /// A result of the window of `incarnation`, which came before.
+    /// Adds a result to the window of `incarnation`, which must have been restored already.
     pub(crate) fn result(
         &mut self,
         incarnation: Incarnation,
@@ -115,7 +115,7 @@ impl Restore {
         Ok(())
     }
 
-    /// Neighbouring records, above all before.
+    /// Adds consecutive records, whose keys must sort after all earlier ones.
     pub(crate) fn records(&mut self, records: Vec<Record>) -> Checked {
         let head = self.head;
         for record in &records {
@@ -134,7 +134,7 @@ impl Restore {
         check(new, "an orphaned owner twice, alive, or without keys")
     }
 
-    /// The state, if it is the one that `head` told of.
+    /// Returns the state if it matches `head`.
     pub(crate) fn finish(self) -> Result<State, &'static str> {
         let Self { state, head } = self;
         let live = state.members.iter().filter(|(_, member)| member.live);

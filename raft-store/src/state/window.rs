@@ -1,8 +1,8 @@
 //! Results of one incarnation's proposals, so that each is applied at most once and answered again
 //! as before.
 //!
-//! A result is 16 bytes a write, whatever was written: a conflict names the key's revision and not
-//! its value. The caller reads that here, where this revision or a later one is to be seen.
+//! A result takes 16 bytes per write, because a conflict stores only the key's revision. The caller reads the value
+//! from the local state, which has that revision or a later one.
 
 use super::hash::Item;
 use crate::codec::{self, Reader, Writer};
@@ -14,7 +14,7 @@ use std::sync::Arc;
 /// Most bytes of one encoded result: a batch with a conflict each.
 pub(crate) const OUTCOME_BYTES: usize = 16 * 1024;
 
-/// What one write came to.
+/// The result of one write.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum WriteOutcome {
     /// Done; the key's revision. A delete of what was not there changes nothing and gives the store's revision.
@@ -37,7 +37,7 @@ pub enum WriteRefusal {
     OwnerDead,
 }
 
-/// What a proposal came to, as the window keeps it.
+/// The result of a proposal, as stored in the window.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Outcome {
     Write(WriteOutcome),
@@ -53,7 +53,7 @@ pub enum Outcome {
 pub(crate) enum Known<'a> {
     New,
     Stored(&'a Outcome),
-    /// Below the window: applied or never to be, nobody knows any more.
+    /// Below the window: it will not be applied now, but whether it was applied earlier is no longer known.
     Stale,
 }
 
@@ -65,9 +65,9 @@ pub struct Window {
     floor: u64,
     /// From `floor` on.
     results: VecDeque<Option<Outcome>>,
-    /// That `results` are of.
+    /// The total number of writes in `results`.
     writes: usize,
-    /// Of the hashes of all results.
+    /// The sum of the hashes of all results.
     sum: u128,
 }
 
@@ -83,7 +83,7 @@ impl Window {
         }
     }
 
-    /// Whose run it is.
+    /// The member that the incarnation belongs to.
     pub fn member(&self) -> MemberId {
         self.member
     }
@@ -93,7 +93,7 @@ impl Window {
         self.floor
     }
 
-    /// The result kept for a sequence: how a waiter is answered whose entry came with a snapshot.
+    /// The stored result for `sequence`. Used to answer waiters whose entries arrived in a snapshot.
     pub fn result(&self, sequence: u64) -> Option<&Outcome> {
         let at = usize::try_from(sequence.checked_sub(self.floor)?).ok()?;
         self.results.get(at)?.as_ref()
@@ -123,8 +123,8 @@ impl Window {
         self.floor = lowest;
     }
 
-    /// Keeps the result of a sequence that was [`Known::New`]; over `window_results`, or `window_writes` of them
-    /// together, the lowest go: this one too if it is the lowest.
+    /// Stores the result of a [`Known::New`] sequence. Above `window_results` or `window_writes`, the results with the
+    /// lowest sequences are dropped, possibly including this one.
     pub(crate) fn keep(
         &mut self,
         incarnation: Incarnation,
@@ -147,7 +147,7 @@ impl Window {
         }
     }
 
-    /// Writes that the results kept are of.
+    /// The total number of writes in the stored results.
     pub(crate) fn writes(&self) -> usize {
         self.writes
     }
@@ -176,7 +176,7 @@ fn result_hash(incarnation: Incarnation, sequence: u64, outcome: &Outcome) -> u1
 }
 
 impl Outcome {
-    /// Writes it is of: never more than its proposal has.
+    /// The number of writes in this result, never more than in its proposal.
     pub(crate) fn writes(&self) -> usize {
         match self {
             Self::Write(_) => 1,

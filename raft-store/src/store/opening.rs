@@ -43,17 +43,17 @@ pub async fn open(mut settings: Settings, parts: Parts) -> Result<(Store, FatalW
         nonce,
         info: settings.info.clone(),
     };
-    // An empty directory belongs nowhere yet, whatever it was meant for.
+    // An empty directory belongs to no cluster yet, even if its identity names one.
     let belongs = identity.belongs.filter(|_| !log_empty);
     let cluster = belongs.map(|belongs| belongs.cluster);
     let standing = Standing::new(parts.clock.clone());
     let server = Server::new(who, recovered.log.clone(), cluster, standing.clone());
-    // The core talks over the link, and the link begins by saying what the log holds.
+    // The core needs the link, and the link's hello needs the log.
     let book = AddressBook::default();
     let link = link::start(&parts, server.clone(), book.clone());
-    let (over, told_by) = (link.clone(), waiters.clone());
-    let started = core::start(&settings, &parts, recovered, member, over, told_by);
-    let (core, told) = started.await?;
+    let (peers, callers) = (link.clone(), waiters.clone());
+    let started = core::start(&settings, &parts, recovered, member, peers, callers);
+    let (core, fatal) = started.await?;
     let (running, hand_over) = parts_of(core, &waiters, &settings);
     server.begin(&running);
     let giving_way = hand_over.clone().give_way(waiters.clone());
@@ -76,7 +76,7 @@ pub async fn open(mut settings: Settings, parts: Parts) -> Result<(Store, FatalW
         waiters: waiters.clone(),
     };
     parts.tasks.spawn(belong.run());
-    let book = keep_book(running.core.clone(), book, link);
+    let book = update_address_book(running.core.clone(), book, link);
     parts.tasks.spawn(book);
     let store = Store(Arc::new(Inner {
         core: running.core.clone(),
@@ -95,10 +95,10 @@ pub async fn open(mut settings: Settings, parts: Parts) -> Result<(Store, FatalW
         spawner: parts.spawner,
     }));
     parts.transport.attach(trust::Trust::new(&store));
-    Ok((store, FatalWatch(told)))
+    Ok((store, FatalWatch(fatal)))
 }
 
-/// What stands on the core, not running yet.
+/// Builds the components that depend on the core, without starting them.
 fn parts_of(core: Core, waiters: &Waiters, settings: &Settings) -> (Arc<Running>, HandOver) {
     let queue = Queue::default();
     let leases = Leases::new(core.clone(), waiters.clone(), queue.clone(), settings);
@@ -117,8 +117,8 @@ fn parts_of(core: Core, waiters: &Waiters, settings: &Settings) -> (Arc<Running>
     (Arc::new(running), hand_over)
 }
 
-/// Keeps the addresses in the book as the rows of the state say, and the link told of runs that are over.
-async fn keep_book(core: Core, book: AddressBook, link: Arc<dyn Link>) {
+/// Keeps the address book in sync with the replicated state, and notifies the link of runs that have ended.
+async fn update_address_book(core: Core, book: AddressBook, link: Arc<dyn Link>) {
     let mut members = core.machine().members();
     loop {
         let rows = members.iter();
@@ -126,12 +126,15 @@ async fn keep_book(core: Core, book: AddressBook, link: Arc<dyn Link>) {
             rows.map(|(id, row)| (id, row.info.addresses.clone()))
                 .collect(),
         );
-        let first_that_counts = |row: &state::Member| match row.live {
-            true => row.incarnation,
-            false => Incarnation(row.incarnation.0 + 1),
+        let lowest_valid = |row: &state::Member| {
+            if row.live {
+                row.incarnation
+            } else {
+                Incarnation(row.incarnation.0 + 1)
+            }
         };
         let rows = members.iter();
-        link.runs_over(&rows.map(|(id, row)| (id, first_that_counts(row))).collect());
+        link.runs_over(&rows.map(|(id, row)| (id, lowest_valid(row))).collect());
         match core.machine().wait_members(&members).await {
             Some(changed) => members = changed,
             None => return,

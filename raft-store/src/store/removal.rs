@@ -1,4 +1,4 @@
-//! Removing members for ever, this one too.
+//! Permanent removal of members, including this one.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -11,15 +11,15 @@ use crate::ids::MemberId;
 use crate::link::messages::{Removing, Reply, Request};
 use crate::link::{LinkError, Refused};
 
-/// Between two requests: the leader forgets one that is not repeated.
-const AGAIN: Duration = Duration::from_millis(300);
-/// For one answer.
-const ANSWER: Duration = Duration::from_secs(1);
+/// The leader forgets a removal request unless it is repeated.
+const RETRY_INTERVAL: Duration = Duration::from_millis(300);
+/// The timeout for one reply.
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Store {
-    /// Removes `member` for ever: another takes its place among the voters first, then it gets a tombstone, and its id
-    /// never comes back. [`Error::NotRemoved`] at the deadline, with nothing undone that was done; a leader's
-    /// [`super::Status::next_step`] tells what it waits for. Harmless when repeated.
+    /// Removes `member` permanently: it is replaced as a voter and then gets a tombstone, so its id is never reused.
+    /// Fails with [`Error::NotRemoved`] at the deadline, without undoing completed steps. The leader's
+    /// [`super::Status::next_step`] shows what it is waiting for. Idempotent.
     pub async fn remove(&self, member: MemberId, deadline: Instant) -> Result<(), Error> {
         loop {
             let begun = Instant::now();
@@ -31,7 +31,7 @@ impl Store {
             if self.0.waiters.is_closed() {
                 return Err(Error::Closed);
             }
-            let again = begun + self.0.core.clock().wait(AGAIN);
+            let again = begun + self.0.core.clock().wait(RETRY_INTERVAL);
             if again >= deadline {
                 return Err(Error::NotRemoved(member));
             }
@@ -39,12 +39,12 @@ impl Store {
         }
     }
 
-    /// [`Store::remove`] of this member. Its lease is lost first, and some seconds later, when what it was
-    /// granted is over, it ends with [`crate::Fatal`], since it is none any more.
+    /// Removes this member, as [`Store::remove`] does. It first loses its lease. A few seconds later, when its last
+    /// grant has expired, it is removed and the store stops with [`crate::Fatal`].
     pub async fn leave(&self, deadline: Instant) -> Result<(), Error> {
         self.0.leaving.store(true, Ordering::Relaxed);
         match self.remove(self.0.member, deadline).await {
-            // It was told while it asked.
+            // The removal closed the store during the request.
             Err(Error::Closed) if self.0.removed.is_removed() => Ok(()),
             other => other,
         }
@@ -60,14 +60,14 @@ impl Store {
         self.0.removed.is_removed()
     }
 
-    /// `None`: nobody was there to ask.
+    /// Returns `None` if no leader answered.
     async fn ask_removal(&self, member: MemberId) -> Option<Removing> {
         let core = &self.0.core;
         if core.is_leading() || core.machine().members().is_removed(member) {
             return Some(self.0.reconciler.remove(member));
         }
         let request = Request::Remove { member };
-        match core.link().call(core.leader()?, request, ANSWER).await {
+        match core.link().call(core.leader()?, request, TIMEOUT).await {
             Ok(Reply::Removing(removing)) => Some(removing),
             Err(LinkError::Refused(Refused::Removed)) if member == self.0.member => {
                 Some(Removing::Removed)

@@ -1,4 +1,4 @@
-//! What a member tells of itself and, while it leads, of all others.
+//! Status reports about this member and, on the leader, about all others.
 
 use std::time::Duration;
 
@@ -12,10 +12,10 @@ use crate::leases::Lease;
 use crate::log;
 use crate::state::State;
 
-/// Prefixes of which keys and bytes are told.
+/// The maximum number of prefixes in a usage report.
 const PREFIXES: usize = 64;
 
-/// What a member knows.
+/// This member's view of the store and the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Status {
     pub member: MemberId,
@@ -24,41 +24,41 @@ pub struct Status {
     pub belonging: Belonging,
     pub leading: bool,
     pub term: u64,
-    /// As far as is known here.
+    /// The leader, as far as this member knows.
     pub leader: Option<MemberId>,
-    /// Of a leader: how long ago what a quorum has answered was sent.
+    /// Leader only: the age of the latest message that a quorum acknowledged.
     pub quorum_age: Option<Duration>,
     /// All registered members and those of the membership, by id.
     pub members: Vec<MemberStatus>,
-    /// Ids that never come back.
+    /// The number of tombstones.
     pub removed: usize,
-    /// Of a leader: the next change of the membership and its reason, or what it waits for.
+    /// Leader only: the next membership change and its reason, or what blocks it.
     pub next_step: Option<String>,
     pub cluster_format: u16,
-    /// Registered members, dead ones too, that do not read the highest format which this build reads: the cluster's format
-    /// rises when there are none. Whoever of them never comes back is to be removed.
+    /// Registered members, including dead ones, that do not support this build's highest format. The cluster format is
+    /// raised once there are none, so any that will not return should be removed.
     pub format_held_back_by: Vec<MemberId>,
-    /// The index behind the last entry applied.
+    /// The index after the last applied entry.
     pub applied_next: u64,
     pub revision: Revision,
     pub keys: usize,
     /// As charged against the limit.
     pub store_bytes: u64,
-    /// Of the first prefixes, each up to and with the first `/`.
+    /// Usage for the first key prefixes. A prefix extends through the first `/`.
     pub prefixes: Vec<Prefix>,
-    /// Those are all.
+    /// Whether `prefixes` is complete.
     pub prefixes_complete: bool,
     /// The same on all members at the same entry.
     pub state_hash: u128,
     /// Index of the last entry in the newest snapshot.
     pub snapshot: Option<u64>,
-    /// Index of the last entry that is gone from the log, and of its last.
+    /// The index of the last entry purged from the log.
     pub log_purged: Option<u64>,
     pub log_last: Option<u64>,
     /// Frames, entries and bytes written since the start; a frame is a sync.
     pub log_written: log::Counters,
     pub watches: usize,
-    /// Frames of channels that came from runs that were over, since the start.
+    /// Channel frames dropped since startup because their sender's run had ended.
     pub frames_dropped: u64,
 }
 
@@ -73,7 +73,7 @@ pub struct MemberStatus {
     pub addresses: Vec<String>,
     /// Cluster formats it reads.
     pub formats: (u16, u16),
-    /// As its leader sees it; nobody else knows.
+    /// Available only on the leader.
     pub seen: Option<SeenByLeader>,
 }
 
@@ -85,11 +85,11 @@ pub struct SeenByLeader {
     pub behind_entries: Option<u64>,
     /// How long it has been answering and close behind.
     pub steady: Duration,
-    /// It has lost what it had acknowledged, and is talked to no more.
+    /// It has lost acknowledged data, and is no longer contacted.
     pub barred: bool,
 }
 
-/// What a member is.
+/// A member's role in the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
     Leader,
@@ -103,12 +103,12 @@ pub enum Role {
     Removed,
 }
 
-/// Keys that begin alike.
+/// The usage of one key prefix.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Prefix {
     pub prefix: Bytes,
     pub keys: usize,
-    /// Of keys and values.
+    /// The total size of the keys and values.
     pub payload_bytes: u64,
 }
 
@@ -119,7 +119,7 @@ fn held_back_by(state: &State, known: u16) -> Vec<MemberId> {
 }
 
 impl Store {
-    /// Fails as a local read does.
+    /// Returns the current status. Fails in the same cases as [`Store::get`].
     pub fn status(&self) -> Result<Status, Error> {
         let core = &self.0.core;
         let of_log = core.log().log_state();
@@ -128,7 +128,7 @@ impl Store {
         let members = self.members();
         let now = core.clock().now();
         let quorum = core.quorum_clock();
-        // The lease looks at the state too, and whoever reads it twice waits for a writer that waits for him.
+        // The lease also locks the state, so read it first: a recursive read lock can deadlock with a waiting writer.
         let (lease, next_step) = (self.lease().state(), self.0.reconciler.next());
         let state = self.state()?;
         let (prefixes, prefixes_complete) = state.usage(PREFIXES);
@@ -176,7 +176,7 @@ impl Store {
         let (matched, last) = (core.progress(), core.last().map_or(0, |last| last.index));
         let mut all = membership.members();
         all.extend(rows.iter().map(|(id, _)| id));
-        let tell = |member| {
+        let status_of = |member| {
             let row = rows.get(member);
             let info = row.map(|row| row.info.clone()).unwrap_or_default();
             let role = match () {
@@ -204,6 +204,6 @@ impl Store {
                 }),
             }
         };
-        all.into_iter().map(tell).collect()
+        all.into_iter().map(status_of).collect()
     }
 }

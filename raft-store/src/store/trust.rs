@@ -1,11 +1,9 @@
-//! What the ports of all members share, under keys of the store's own: the sealed authority, and
-//! the key of each id.
+//! The data that all members' transports share under reserved keys: the sealed CA, and the key bound to each member id.
 //!
-//! An id never gets a certificate for a second key. Keys of removed ids are forgotten, since the
-//! tombstone says the same; so are those of ids that never became members, but for the newest. So
-//! the join secret is no way to fill the store, and a daemon that loses its directory at each start
-//! does not bar the door for good. An id that was forgotten has promised nothing, and its key is
-//! tied again with its next certificate.
+//! An id never gets a certificate for a second key. Keys of removed ids are deleted, because the tombstone suffices. So
+//! are the keys of ids that never became members, except the newest. The join secret therefore cannot be used to fill
+//! the store, and a daemon that loses its directory at every start cannot block joins permanently. A forgotten id has
+//! made no commitments, and its key is bound again with its next certificate.
 
 use std::io;
 use std::sync::{Arc, Weak};
@@ -23,15 +21,14 @@ use crate::state::Versioned;
 use crate::transport::BoxFuture;
 use crate::transport::registry::{Bound, RESERVED_PREFIX, Registry};
 
-/// How long a write may take.
-const WRITE_LIMIT: Duration = Duration::from_secs(4);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(4);
 /// What the name of a member's key begins with.
 const KEY: &[u8] = b"key/";
 
 /// An id that has a key, and since which revision.
-type Tied = (MemberId, Revision);
+type Binding = (MemberId, Revision);
 
-/// The store, as long as somebody else holds it.
+/// Implements [`Registry`] without keeping the store alive.
 pub(super) struct Trust(Weak<Inner>);
 
 fn reserved(name: &[u8]) -> Vec<u8> {
@@ -46,7 +43,7 @@ fn member_key(member: MemberId) -> Vec<u8> {
     [reserved(KEY), member.to_string().into_bytes()].concat()
 }
 
-/// Whose key it is.
+/// Parses the member id from the name of its key.
 fn member_of(key: &[u8]) -> Option<MemberId> {
     let digits = key.strip_prefix(RESERVED_PREFIX)?.strip_prefix(KEY)?;
     let digits = std::str::from_utf8(digits).ok()?;
@@ -83,18 +80,19 @@ impl Trust {
             action,
         };
         let store = self.store()?;
-        let put = store.write_own(write, Instant::now() + WRITE_LIMIT);
+        let put = store.write_own(write, Instant::now() + WRITE_TIMEOUT);
         put.await.map_err(not_now)
     }
 
     /// Ids that have a key: those of members that were removed, and those that never were members, oldest first.
-    fn without_rows(&self) -> io::Result<(Vec<Tied>, Vec<Tied>)> {
+    fn without_rows(&self) -> io::Result<(Vec<Binding>, Vec<Binding>)> {
         let store = self.store()?;
         let state = store.state().map_err(not_now)?;
         let keys = state.scan(&reserved(KEY), None, usize::MAX).into_iter();
-        let tied = keys.filter_map(|item| Some((member_of(&item.key)?, item.versioned.revision)));
+        let bindings =
+            keys.filter_map(|item| Some((member_of(&item.key)?, item.versioned.revision)));
         let (removed, others): (Vec<_>, Vec<_>) =
-            tied.partition(|(id, _)| state.members().is_removed(*id));
+            bindings.partition(|(id, _)| state.members().is_removed(*id));
         let mut unclaimed = others;
         unclaimed.retain(|(id, _)| state.members().get(*id).is_none());
         unclaimed.sort_by_key(|(_, revision)| *revision);
@@ -108,7 +106,7 @@ impl Trust {
         let (removed, unclaimed) = self.without_rows()?;
         let too_many = unclaimed.len().saturating_sub(UNCLAIMED_IDS_KEPT);
         for (id, revision) in removed.iter().chain(&unclaimed[..too_many]) {
-            // It may have become one meanwhile: a member's key is never forgotten.
+            // The id may have become a member meanwhile, and a member's key is never deleted.
             if self.store()?.0.core.machine().members().get(*id).is_some() {
                 continue;
             }
@@ -146,25 +144,28 @@ impl Registry for Trust {
     fn bind(&self, member: MemberId, key: [u8; 32]) -> BoxFuture<'_, io::Result<Bound>> {
         Box::pin(async move {
             let name = member_key(member);
-            let of = |found: &Versioned| match found.value[..] == key {
-                true => Bound::Yes,
-                false => Bound::OtherKey,
+            let compare = |found: &Versioned| {
+                if found.value[..] == key {
+                    Bound::Yes
+                } else {
+                    Bound::OtherKey
+                }
             };
             if self.is_removed(member)? {
                 return Ok(Bound::Removed);
             }
             if let Some(found) = self.get(&name)? {
-                return Ok(of(&found));
+                return Ok(compare(&found));
             }
             if self.without_rows()?.1.len() >= UNCLAIMED_IDS {
-                // The leader makes room when it looks again. Whoever knows the secret must not fill the store.
+                // The leader's next cleanup makes room. Knowing the join secret must not allow filling the store.
                 tracing::warn!(%member, "refused a join request: too many keys are registered for ids that never became members");
                 return Err(io::ErrorKind::WouldBlock.into());
             }
             let value = Bytes::copy_from_slice(&key);
             match self.put(&name, value, Expect::Absent).await? {
                 WriteOutcome::Written(_) => Ok(Bound::Yes),
-                WriteOutcome::Conflict(Some(found)) => Ok(of(&found)),
+                WriteOutcome::Conflict(Some(found)) => Ok(compare(&found)),
                 WriteOutcome::Conflict(None) => Err(io::ErrorKind::WouldBlock.into()),
             }
         })

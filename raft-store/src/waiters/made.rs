@@ -1,19 +1,19 @@
-//! Which of the proposals made the window still has when all of them are applied: it drops the lowest when their results,
-//! or the writes that these are of, become too many.
+//! Predicts which results the window will still hold once all of this run's proposals are applied. The window drops the
+//! oldest when it has too many results or writes.
 
 use std::collections::VecDeque;
 
 use crate::limits::Limits;
 
-/// All that this run has made.
+/// Counts this run's proposals and their writes.
 pub(super) struct Made {
     window_results: usize,
     window_writes: u64,
-    /// The sequence of the next one.
+    /// The next sequence number.
     next: u64,
-    /// Of all.
+    /// The total number of writes proposed.
     writes: u64,
-    /// Of the newest, which the window has: the writes of all before each.
+    /// For each proposal still in the window, the total number of writes before it.
     before: VecDeque<u64>,
 }
 
@@ -28,7 +28,7 @@ impl Made {
         }
     }
 
-    /// The sequence of the next one.
+    /// The next sequence number.
     pub(super) fn next(&self) -> u64 {
         self.next
     }
@@ -38,7 +38,7 @@ impl Made {
         self.next - self.before.len() as u64
     }
 
-    /// Whether the window still has `lowest`, which is not below the floor, when another one of `writes` is made.
+    /// Whether the window keeps `lowest` after another proposal with `writes` writes. `lowest` must not be below the floor.
     pub(super) fn has_room(&self, lowest: u64, writes: usize) -> bool {
         let at = (lowest - self.floor()) as usize;
         let before = self.before.get(at).copied().unwrap_or(self.writes);
@@ -46,7 +46,7 @@ impl Made {
             && self.writes - before + writes as u64 <= self.window_writes
     }
 
-    /// Makes another one; its sequence.
+    /// Records a proposal and returns its sequence number.
     pub(super) fn add(&mut self, writes: usize) -> u64 {
         while self.floor() < self.next && !self.has_room(self.floor(), writes) {
             self.before.pop_front();

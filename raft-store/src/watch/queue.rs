@@ -1,4 +1,4 @@
-//! Recent events of all keys, and what waits for one watcher.
+//! The ring of recent events, and the queue of each watcher.
 
 use super::Event;
 use crate::ids::Revision;
@@ -18,16 +18,16 @@ pub(super) struct Ring {
     bytes: usize,
 }
 
-/// What waits for one watcher.
+/// The events queued for one watcher.
 pub(super) struct Queue {
     pub(super) prefix: Bytes,
-    /// Only later revisions are told.
+    /// Only later revisions are delivered.
     pub(super) after: Revision,
     events: VecDeque<state::Event>,
     bytes: usize,
-    /// Told next; nothing is added meanwhile.
+    /// A pending `Resync`. No events are queued while it is set.
     pub(super) resync: Option<Revision>,
-    /// It has been told `Resync` and has not scanned since.
+    /// The watcher has received `Resync` and has not resumed yet.
     dormant: bool,
     pub(super) closed: bool,
     pub(super) waker: Option<Waker>,
@@ -118,7 +118,7 @@ impl Queue {
 
     pub(super) fn give_up(&mut self, at: Revision, wake: &mut Vec<Waker>) {
         if self.dormant || self.resync.is_some() {
-            // A resync that waits to be told must not name a state that is gone.
+            // A pending `Resync` must not name an outdated state.
             self.resync = self.resync.map(|waiting| waiting.max(at));
             return;
         }
@@ -131,7 +131,7 @@ impl Queue {
     pub(super) fn take(&mut self) -> Option<Event> {
         if let Some(event) = self.events.pop_front() {
             self.bytes -= cost(&event);
-            return Some(told(event));
+            return Some(to_watch_event(event));
         }
         let at = self.resync.take()?;
         self.dormant = true;
@@ -139,7 +139,7 @@ impl Queue {
     }
 }
 
-fn told(event: state::Event) -> Event {
+fn to_watch_event(event: state::Event) -> Event {
     match event {
         state::Event::Put(record) => {
             let (key, value) = record.parts();

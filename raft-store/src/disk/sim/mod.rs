@@ -38,33 +38,33 @@ impl SimDisk {
         self.world.lock().operations
     }
 
-    /// Has the operation with this number (from 0, see `operations`) go wrong.
+    /// Injects a fault into the operation with this number (from 0, see `operations`).
     pub fn fail_at(&self, operation: u64, fault: Fault) {
         self.world.lock().faults.insert(operation, fault);
     }
 
-    /// Takes back the faults that have not come yet.
+    /// Cancels all pending faults.
     pub fn forgive(&self) {
         self.world.lock().faults.clear();
     }
 
-    /// Syncs say yes and do nothing: what a test of durability must notice.
+    /// Makes syncs succeed without doing anything. A durability test must detect this.
     pub fn switch_sync_off(&self) {
         self.world.lock().sync_off = true;
     }
 
-    /// Between what times each sync takes, drawn by seed.
+    /// Sets the range from which each sync's duration is drawn.
     pub fn set_sync_time(&self, least: Duration, most: Duration) {
         self.world.lock().sync_time = (least, most.max(least));
     }
 
-    /// From here on a sync that takes time is durable at a moment until its end, drawn by seed, on this clock, on which
-    /// that time is waited for too. Without a clock it is so at its beginning.
+    /// With a clock, a sync becomes durable at a random moment during its duration. Callers must wait on the same
+    /// clock. Without one, a sync is durable immediately.
     pub fn set_clock(&self, clock: Arc<dyn Clock>) {
         self.world.lock().clock = Some(clock);
     }
 
-    /// What all files may hold together.
+    /// Limits the total size of all files.
     pub fn set_capacity_bytes(&self, bytes: u64) {
         self.world.lock().capacity_bytes = bytes;
     }

@@ -36,7 +36,7 @@ pub enum Keep {
 pub struct Change {
     pub at: usize,
     pub bytes: Vec<u8>,
-    /// The file is at least this long behind it.
+    /// The minimum length of the file after this change.
     pub length: usize,
 }
 
@@ -61,14 +61,14 @@ pub struct Node {
     pub seen: Vec<u8>,
     pub durable: Vec<u8>,
     pub unsynced: Vec<Change>,
-    /// Syncs under way: when each is there, and how many of the unsynced changes it makes durable.
+    /// Syncs in progress: when each takes effect, and how many unsynced changes it makes durable.
     pub syncing: Vec<(Duration, usize)>,
 }
 
 impl Node {
-    /// What syncs have made durable by now is so.
+    /// Applies the syncs that are due at `now`.
     fn settle(&mut self, now: Duration) {
-        let due = self.syncing.iter().filter(|(there, _)| *there <= now);
+        let due = self.syncing.iter().filter(|(due_at, _)| *due_at <= now);
         let Some(count) = due.map(|(_, count)| *count).max() else {
             return;
         };
@@ -111,7 +111,7 @@ pub struct World {
     pub names: Names,
     pub durable_names: Names,
     pub unsynced_names: Vec<Naming>,
-    /// Files opened in an earlier life are dead.
+    /// Incremented by each kill or power cut, which invalidates the files opened earlier.
     pub life: u64,
     pub operations: u64,
     pub faults: BTreeMap<u64, Fault>,
@@ -203,26 +203,26 @@ impl World {
         }
     }
 
-    /// Syncs that are there by now have done what they were for.
+    /// Applies the due syncs of all files.
     pub fn settle(&mut self) {
         if let Some(now) = self.clock.as_ref().map(|clock| clock.now()) {
             self.nodes.iter_mut().for_each(|node| node.settle(now));
         }
     }
 
-    /// Begins a sync that takes `time`, and is there at some moment until then.
+    /// Starts a sync that takes effect at a random moment within `time`.
     pub fn begin_sync(&mut self, node: usize, time: Duration) {
         let Some(clock) = self.clock.as_ref().filter(|_| !time.is_zero()) else {
             return self.sync(node, false);
         };
         let after = self.random.below((time.as_micros() as u64).max(1));
-        let there = clock.now() + Duration::from_micros(after);
+        let due_at = clock.now() + Duration::from_micros(after);
         let node = &mut self.nodes[node];
         let count = node.unsynced.len();
-        node.syncing.push((there, count));
+        node.syncing.push((due_at, count));
     }
 
-    /// All at once; what a sync under way was to do is done with it.
+    /// Syncs the file immediately, including the changes of syncs in progress.
     pub fn sync(&mut self, node: usize, fails: bool) {
         self.settle();
         self.nodes[node].syncing.clear();

@@ -1,6 +1,6 @@
-//! The least key of a chunk or branch, in line when short: a search through a row then touches that row alone.
+//! The lower key bound of a chunk or branch. Short ones are stored inline, so that searching a row follows no pointers.
 
-/// With the byte for the length, what a boxed slice takes together with the tag of the choice.
+/// With its length byte, an inline key takes as much space as the boxed variant.
 const IN_LINE: usize = 22;
 
 /// A key, or the beginning of one.
@@ -11,12 +11,12 @@ pub(super) enum Border {
 }
 
 impl Border {
-    /// Not above any key.
+    /// The empty border, which sorts before every key.
     pub(super) fn least() -> Self {
         Self::new(&[])
     }
 
-    /// The shortest one above `left` and not above `right`.
+    /// The shortest border with `left < border <= right`.
     pub(super) fn between(left: &[u8], right: &[u8]) -> Self {
         let common = left.iter().zip(right).take_while(|(l, r)| l == r).count();
         Self::new(&right[..right.len().min(common + 1)])
@@ -39,7 +39,7 @@ impl Border {
     }
 }
 
-// Else a row takes more lines of cache than it was made for.
+// A larger border would make a row use more cache lines.
 const _: () = assert!(size_of::<Border>() == 24);
 
 #[cfg(test)]

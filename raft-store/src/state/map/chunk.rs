@@ -4,7 +4,7 @@ use super::super::record::Record;
 use super::FULL;
 use crate::ids::Incarnation;
 
-/// Room made when a vector is full: doubling would cost ten bytes a record.
+/// A full vector grows by this many slots. Doubling would cost ten bytes per record.
 pub(super) const ROOM: usize = 16;
 
 /// Neighbouring records, never empty within a map.
@@ -47,7 +47,7 @@ fn tag(key: &[u8]) -> u8 {
 }
 
 impl Chunk {
-    /// Of at most [`FULL`] records in order.
+    /// Builds a chunk from at most [`FULL`] sorted records.
     pub(crate) fn of(records: Vec<Record>) -> Self {
         let mut chunk = Self {
             tags: [0; FULL + 1],
@@ -81,14 +81,14 @@ impl Chunk {
         self.records.partition_point(|record| record.key() < key)
     }
 
-    /// Inserts without doubling the allocation; the sums are the caller's.
+    /// Inserts without doubling the allocation. The caller updates the sums.
     pub(super) fn insert(&mut self, at: usize, record: Record) {
         self.tags.copy_within(at..self.records.len(), at + 1);
         self.tags[at] = tag(record.key());
         insert_at(&mut self.records, at, record);
     }
 
-    /// Removes a record; the sums are the caller's.
+    /// Removes a record. The caller updates the sums.
     pub(super) fn remove(&mut self, at: usize) -> Record {
         self.tags.copy_within(at + 1..self.records.len(), at);
         let record = self.records.remove(at);
@@ -106,7 +106,7 @@ impl Chunk {
         self.records.last().expect("no chunk is empty").key()
     }
 
-    /// Takes the upper half away, or only `last` if that came at the very end: rising keys fill chunks.
+    /// Splits off the upper half, or only `last` if it was inserted at the end, so that ascending keys produce full chunks.
     pub(super) fn split(&mut self, last: usize) -> Self {
         let at = if last + 1 == self.records.len() {
             last

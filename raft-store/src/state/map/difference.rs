@@ -57,7 +57,7 @@ fn is_equal(was: &Chunk, is: &Chunk) -> bool {
         && was.last_key() == is.last_key()
 }
 
-/// Passes the lower key, or both if they are one.
+/// Advances the iterator with the lower key, or both if the keys are equal.
 fn step(
     before: &mut Iter<'_>,
     after: &mut Iter<'_>,

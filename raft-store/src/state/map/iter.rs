@@ -43,12 +43,12 @@ impl<'a> Iter<'a> {
         self.node()?.records.get(self.record)
     }
 
-    /// The chunk here, if none of its records has been passed.
+    /// The current chunk, if the iterator is at its first record.
     pub(super) fn chunk_begun(&self) -> Option<&'a Arc<Chunk>> {
         self.node().filter(|_| self.record == 0)
     }
 
-    /// Passes what is left of this chunk.
+    /// Skips the rest of the current chunk.
     pub(super) fn skip_chunk(&mut self) {
         self.record = 0;
         self.chunk += 1;
@@ -59,7 +59,7 @@ impl<'a> Iter<'a> {
         }
     }
 
-    /// Passes the branch here and in `other`, if both stand at the beginning of the very same one.
+    /// Skips a branch in both iterators if both are at the start of the same allocation.
     pub(super) fn skip_same_branch(&mut self, other: &mut Self) -> bool {
         let at_begin = |iter: &Self| iter.chunk == 0 && iter.record == 0;
         let branch = |iter: &Self| iter.map.branches.get(iter.branch).map(|child| &child.node);

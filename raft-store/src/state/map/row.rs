@@ -16,14 +16,13 @@ pub(super) struct Child<T> {
 #[derive(Clone)]
 pub(super) struct Row<T> {
     pub(super) children: Vec<Child<T>>,
-    /// What stands in each border behind the part common to all (but the first), as a number: a search by these alone
-    /// mostly finds the place. The first is 0.
+    /// The eight bytes after each border's common prefix, as a number. Most searches need only these. The first is 0.
     pub(super) heads: Vec<u64>,
     /// Bytes common to all borders but the first.
     common: usize,
 }
 
-/// The first eight bytes, so that greater ones give no lesser number.
+/// The first eight bytes as an order-preserving number.
 fn head(bytes: &[u8]) -> u64 {
     let mut whole = [0; 8];
     let length = bytes.len().min(8);
@@ -118,7 +117,7 @@ impl<T> Row<T> {
             from: child.from.clone(),
             node: child.node.clone(),
         }));
-        // The first of a row also held what is below its own border; in the middle its border must be the row's.
+        // A row's first child also holds keys below its own border, so after the merge it needs the row's border.
         self.children[seam].from = from;
         self.changed();
     }
