@@ -1,4 +1,4 @@
-//! Several members in one process, over a link that tests cut: for what needs more than one and no network.
+//! An in-process cluster whose links tests can cut, for tests that need several members but no network.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -32,10 +32,10 @@ use crate::state::{Fate, Outcome};
 use crate::transport::BoxFuture;
 use crate::waiters::{Told, Waiters};
 
-/// One way between two members.
+/// The one-way latency between two members.
 const WAY: Duration = Duration::from_millis(1);
 
-/// What lies between the members.
+/// The simulated network between the members.
 #[derive(Clone, Default)]
 pub(crate) struct Fabric(Arc<Mutex<Inner>>);
 
@@ -55,7 +55,7 @@ struct Inner {
 }
 
 impl Fabric {
-    /// Nothing goes from one to the other; what waits for an answer waits in vain.
+    /// Drops all messages in one direction. Pending requests get no reply.
     pub(crate) fn cut(&self, from: MemberId, to: MemberId) {
         self.0.lock().cut.insert((from, to));
     }

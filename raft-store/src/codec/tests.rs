@@ -1,4 +1,4 @@
-//! Every shape comes back, and nothing else is taken.
+//! Every value round-trips, and invalid encodings are rejected.
 
 use super::*;
 

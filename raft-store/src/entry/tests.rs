@@ -1,4 +1,4 @@
-//! Entries: they come back, and nothing that is none does harm.
+//! Entries round-trip, and invalid input is harmless.
 
 use super::*;
 use crate::fuzz;

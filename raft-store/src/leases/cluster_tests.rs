@@ -1,4 +1,4 @@
-//! Leases among several members: nobody holds one that others have taken for dead.
+//! Leases in a cluster: no run holds its lease after others have declared it dead.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -210,9 +210,10 @@ async fn one_way_is_not_enough() {
         let fabric = Fabric::default();
         let members = three(&fabric).await;
         let (leader, holder) = (MemberId(1), MemberId(3));
-        match deaf {
-            true => fabric.cut(leader, holder),
-            false => fabric.cut(holder, leader),
+        if deaf {
+            fabric.cut(leader, holder);
+        } else {
+            fabric.cut(holder, leader);
         }
         pass(&members, 20_000).await;
         // Whoever leads now: the run is dead there, or hears a leader again.
@@ -222,7 +223,7 @@ async fn one_way_is_not_enough() {
     }
 }
 
-/// Ends those that have lost their lease and begins them again; how many.
+/// Restarts the members that have lost their lease, and returns their number.
 async fn again(fabric: &Fabric, members: &mut [Member], rates: &[i32]) -> usize {
     let mut lost = 0;
     for (member, rate_ppm) in members.iter_mut().zip(rates) {
@@ -378,9 +379,10 @@ async fn trouble_for_all_suspends_leases_and_ends_none() {
             let fabric = Fabric::default();
             let members = impatient(&fabric, wait).await;
             for member in &members {
-                match is_network {
-                    true => fabric.cut_off(member.id),
-                    false => member.gate.close(),
+                if is_network {
+                    fabric.cut_off(member.id);
+                } else {
+                    member.gate.close();
                 }
             }
             pass(&members, 3_200).await;

@@ -1,5 +1,6 @@
-//! Holder and leaders' ledgers together, over many schedules: what a run believes ends before anybody is told that it
-//! is dead. Consensus is what it promises here: who leads, when a quorum answered, which entries survive.
+//! Runs a holder against the leaders' ledgers over many schedules: a run must stop relying on its lease before it is
+//! declared dead. Consensus is modelled by its guarantees: who leads, when a quorum answered, and which entries
+//! survive.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

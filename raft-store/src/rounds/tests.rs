@@ -24,7 +24,7 @@ async fn one_round_serves_all_who_wait() {
     }
     let asked = fabric.reads() - before;
     assert!((1..=2).contains(&asked), "asked {asked} times");
-    // Who comes while one runs is not served by it.
+    // A read that arrives during a round is not served by that round.
     let late = async {
         tokio::time::sleep(Duration::from_millis(1)).await;
         let deadline = Instant::now() + SOON;

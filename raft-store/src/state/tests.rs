@@ -238,7 +238,7 @@ fn registrations() {
     );
     assert_eq!(register(&mut state, 5, 1, 11), registered(5, 1));
     assert!(state.window(Incarnation(3)).is_none());
-    // One that was long on its way ends nobody.
+    // A delayed registration does not end a later run.
     let late = register_knowing(&mut state, 6, 1, 10, None);
     let superseded = Registered::Superseded(Some(Incarnation(5)));
     assert_eq!(

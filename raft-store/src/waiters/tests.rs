@@ -1,4 +1,4 @@
-//! Who is answered what, and that nobody who waits loses a result.
+//! Each waiter gets the right answer, and no awaited result is lost.
 
 use super::*;
 use crate::entry::{Action, Expect, MemberInfo, Op, Proposal, Registration, Write};

@@ -1,4 +1,4 @@
-//! Watches: what they tell, laid over a scan, is a scan; over compaction, backlogs and snapshot installs.
+//! Applying a watch's events to a scan must equal a new scan, across compaction, backlogs and snapshot installs.
 
 use super::*;
 use crate::entry::{

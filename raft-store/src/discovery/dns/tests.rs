@@ -1,4 +1,4 @@
-//! Questions to a name server made here.
+//! DNS discovery against a local test name server.
 
 use std::net::Ipv4Addr;
 

@@ -1,4 +1,4 @@
-//! What is passed on of what ways of discovery say.
+//! Tests how the results of discovery sources are filtered and passed on.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 

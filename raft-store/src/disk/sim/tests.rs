@@ -108,7 +108,7 @@ fn a_failed_sync_is_not_made_good() {
     assert!((3..18).contains(&lost), "{lost} of 20");
 }
 
-/// A power cut in the middle of a sync finds it done or not; behind its end it is.
+/// A power cut during a sync may lose its data. One after the sync does not.
 #[tokio::test(start_paused = true)]
 async fn a_sync_is_durable_between_its_beginning_and_its_end() {
     let mut done = [0; 3];
@@ -134,7 +134,7 @@ async fn a_sync_is_durable_between_its_beginning_and_its_end() {
     assert_eq!(over, 40);
 }
 
-/// It goes on without the process, but not without power; and who has waited for it has it.
+/// A pending sync survives a kill but not a power cut. Waiting for it makes it durable.
 #[tokio::test(start_paused = true)]
 async fn a_sync_under_way_meets_a_kill_a_failing_power_and_who_waits() {
     let time = Duration::from_millis(100);

@@ -1,4 +1,4 @@
-//! Records in files: one row, whoever comes at once, whatever the disk does.
+//! File-based records hold one row, despite concurrent callers and disk faults.
 
 use super::*;
 use crate::disk::{Fault, SimDisk};
@@ -30,7 +30,7 @@ impl Drop for Directory {
     }
 }
 
-/// What any record does.
+/// Checks the contract that every record must meet.
 async fn behaves(record: &dyn FoundingRecord) {
     let (one, two, three) = (founding(1), founding(2), founding(3));
     assert_eq!(record.read().await, Ok(None));

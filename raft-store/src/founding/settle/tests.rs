@@ -63,9 +63,10 @@ impl Shaky {
         }
         let result = effect();
         sleep(Duration::from_millis(self.random.below(40))).await;
-        match self.happens(self.faults.lost) {
-            true => lost(),
-            false => Ok(result),
+        if self.happens(self.faults.lost) {
+            lost()
+        } else {
+            Ok(result)
         }
     }
 
@@ -82,9 +83,10 @@ impl FoundingRecord for Shaky {
             }
             let rows = self.rows.lock();
             let last = rows.len() - 1;
-            match self.happens(self.faults.stale) {
-                true => rows[self.random.below(last as u64 + 1) as usize],
-                false => rows[last],
+            if self.happens(self.faults.stale) {
+                rows[self.random.below(last as u64 + 1) as usize]
+            } else {
+                rows[last]
             }
         }))
     }
