@@ -1,4 +1,4 @@
-//! Where members may be reached. Addresses prove nothing: whoever answers at one says, and proves, who it is.
+//! Known addresses of members. They are only hints: the peer at an address must still authenticate itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,9 +9,9 @@ use crate::bell::Bell;
 use crate::ids::MemberId;
 use crate::limits::{ADDRESS_BYTES, MEMBER_ADDRESSES};
 
-/// Hints kept, the newest.
+/// Maximum number of hints. The oldest is dropped first.
 const HINTS: usize = 64;
-/// Members of whom a hello's addresses are remembered.
+/// Maximum number of members whose hello addresses are kept.
 const HELLOS: usize = 256;
 
 /// A handle: clones share the book. Rows of the state name the members that the link keeps connected by itself;
@@ -27,17 +27,17 @@ struct Inner {
 
 #[derive(Default)]
 struct Pages {
-    /// What the state's rows say, with the number of the change that said it last.
+    /// Addresses from the member rows of the replicated state.
     rows: BTreeMap<MemberId, Vec<String>>,
-    /// What a member's hello said.
+    /// Addresses from each member's hello.
     hellos: BTreeMap<MemberId, Vec<String>>,
-    /// Addresses of nobody in particular, oldest first.
+    /// Addresses not tied to a member, oldest first.
     hints: Vec<String>,
     version: u64,
 }
 
 impl AddressBook {
-    /// The rows of the state, all of them: members without one are forgotten. This member's own may be among them.
+    /// Replaces all member rows. They may include this member's own.
     pub(crate) fn set_rows(&self, rows: BTreeMap<MemberId, Vec<String>>) {
         self.change(|pages| {
             let differs = pages.rows != rows;
@@ -52,7 +52,7 @@ impl AddressBook {
         self.change(|pages| pages.rows.insert(member, addresses.clone()) != Some(addresses));
     }
 
-    /// What discovery or a person says, of whomever.
+    /// Adds an address from discovery or from an operator.
     pub(crate) fn hint(&self, address: &str) {
         if address.len() > ADDRESS_BYTES {
             return;
@@ -84,7 +84,7 @@ impl AddressBook {
         self.0.pages.lock().rows.contains_key(&member)
     }
 
-    /// Where to look for a member, likeliest first: its row, its hello, then what is nobody else's.
+    /// Addresses to try for a member, likeliest first: from its row, from its hello, then hints that belong to no member.
     pub(crate) fn of(&self, member: MemberId) -> Vec<String> {
         let pages = self.0.pages.lock();
         let mut found: Vec<String> = Vec::new();
@@ -99,7 +99,7 @@ impl AddressBook {
         found
     }
 
-    /// What a member says of itself; the link notes it.
+    /// Records the addresses in a member's hello.
     pub(super) fn note_hello(&self, member: MemberId, addresses: &[String]) {
         let usable = addresses.iter().filter(|one| one.len() <= ADDRESS_BYTES);
         let addresses: Vec<_> = usable.take(MEMBER_ADDRESSES).cloned().collect();

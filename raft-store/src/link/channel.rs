@@ -21,7 +21,7 @@ use crate::bell::Bell;
 use crate::ids::{Incarnation, MemberId};
 use crate::limits::{CHANNEL_BYTES, CHANNELS, FRAME_BYTES};
 
-/// Credit is given back when so much of it was read.
+/// Credit is returned once this many bytes have been read.
 const CREDIT_STEP: usize = CHANNEL_BYTES / 4;
 /// Frames that were copied are passed on as one piece of about this size.
 const PIECE_BYTES: usize = 32 * 1024;
@@ -30,7 +30,7 @@ const PIECE_BYTES: usize = 32 * 1024;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the peer's process has exited")]
 pub struct Gone {
-    /// Which run it was, if it ever said so on this connection.
+    /// The peer's run, if it identified itself on this connection.
     pub incarnation: Option<Incarnation>,
 }
 
@@ -53,7 +53,7 @@ pub enum ChannelError {
 pub enum SendError {
     #[error(transparent)]
     Gone(#[from] Gone),
-    /// The reader, or the connection, is behind. Only [`ChannelSender::try_send`] says so.
+    /// The reader or the connection is too slow. Only [`ChannelSender::try_send`] returns this.
     #[error("the channel is full")]
     Full,
     /// Nothing of it was sent.
@@ -65,7 +65,7 @@ pub enum SendError {
 pub struct Channel {
     /// To the peer.
     pub sender: ChannelSender,
-    /// From it.
+    /// From the peer.
     pub receiver: ChannelReceiver,
 }
 
@@ -92,7 +92,7 @@ pub struct ChannelSender {
     outgoing: Arc<Outgoing>,
 }
 
-/// Receives frames. Dropped, the channel can be opened again; what is not read is there for whoever does.
+/// Receives frames. After it is dropped, the channel can be reopened, and the new receiver gets the unread frames.
 pub struct ChannelReceiver {
     connection: Arc<Connection>,
     inbox: Arc<Inbox>,
@@ -113,21 +113,21 @@ struct Outgoing {
 #[derive(Default)]
 pub(super) struct Inbox {
     state: Mutex<Arrived>,
-    /// The receiver's alone.
+    /// Only the receiver waits on this.
     arrived: Notify,
 }
 
 #[derive(Default)]
 struct Arrived {
-    /// Whole frames, many in each.
+    /// Buffers that each hold one or more complete frames.
     runs: VecDeque<Bytes>,
-    /// Those behind them.
+    /// Copied frames that follow those in `runs`.
     copied: BytesMut,
     /// The peer's number, once it has opened the channel.
     number: Option<u16>,
     /// How many bytes the peer may still send: none before the channel is opened here.
     credit: usize,
-    /// Nothing comes any more, or counts any more.
+    /// `gone`: the connection has closed. `stale`: the sending run is over, so its frames are dropped.
     gone: bool,
     stale: bool,
 }
@@ -139,9 +139,9 @@ pub(super) struct Channels(Mutex<Ends>);
 #[derive(Default)]
 struct Ends {
     by_name: BTreeMap<String, Ending>,
-    /// Numbers given to what is sent here.
+    /// How many outgoing channel numbers have been assigned.
     sending: u16,
-    /// What the peer numbers, in order.
+    /// Inboxes in the order of the peer's channel numbers.
     receiving: Vec<Arc<Inbox>>,
     ended: bool,
     /// Which run the peer said it is.
@@ -155,7 +155,7 @@ struct Ending {
     taken: bool,
 }
 
-/// Something that no peer of this build sends.
+/// A protocol violation by the peer.
 #[derive(Debug)]
 pub(super) struct Misplaced;
 
@@ -263,7 +263,7 @@ impl Channels {
         if ends.ended {
             return Ok(());
         }
-        // Before somebody ends them, who would find more credit afterwards.
+        // Lock before releasing `ends`, so that no credit is added after `end` has cleared it.
         let mut credit = outgoing.credit.lock();
         drop(ends);
         let sum = usize::try_from(bytes)
@@ -295,7 +295,7 @@ impl Channels {
         }
     }
 
-    /// Runs of the peer below `floor` do not count any more. Frames that were dropped.
+    /// Closes the channels if the peer's run is older than `floor`. Returns the number of dropped frames.
     pub(super) fn raise(&self, floor: Incarnation) -> u64 {
         let ends = self.0.lock();
         if ends.token.is_none_or(|token| token >= floor) {
@@ -334,7 +334,7 @@ impl Channels {
 }
 
 impl Arrived {
-    /// `copy`: what else was read with `run` must not stay alive for it.
+    /// With `copy`, the frames are copied, so that they do not keep the whole read buffer allocated.
     fn put(&mut self, run: &Bytes, copy: bool) {
         if copy {
             self.copied.extend_from_slice(run);
@@ -359,12 +359,12 @@ impl Arrived {
 
 #[cfg(test)]
 impl Inbox {
-    /// All that a channel may hold.
+    /// Grants the maximum credit.
     pub(super) fn grant(&self) {
         self.state.lock().credit = CHANNEL_BYTES;
     }
 
-    /// All that has come.
+    /// Takes all received bytes.
     pub(super) fn read_all(&self) -> Vec<u8> {
         let mut state = self.state.lock();
         std::iter::from_fn(|| state.take()).flatten().collect()
@@ -372,13 +372,12 @@ impl Inbox {
 }
 
 impl Inbox {
-    /// Whole frames have come, all for this channel, to be copied or not. `Ok(false)`: they are of a run that does not
-    /// count any more.
+    /// Queues complete frames of this channel. Returns `Ok(false)` if they are dropped because their run is over.
     pub(super) fn put(&self, run: &Bytes, copy: bool) -> Result<bool, Misplaced> {
         let mut state = self.state.lock();
         state.credit = state.credit.checked_sub(run.len()).ok_or(Misplaced)?;
         if state.stale {
-            // What is not read gives no credit back: the sender stops.
+            // Dropped frames return no credit, so the sender stops.
             return Ok(false);
         }
         let first = state.is_empty();
@@ -475,8 +474,8 @@ impl ChannelReceiver {
         self.connection.peer
     }
 
-    /// The next frame. What had arrived before the end of the connection is still given, unless the peer's run is known
-    /// to be over. A frame keeps up to 64 KiB alive that came with it: whoever keeps it for long, copies it. Nothing is lost when the future is dropped.
+    /// Returns the next frame. Frames received before the connection closed are still returned, unless the peer's run is known
+    /// to be over. A frame keeps a buffer of up to 64 KiB allocated, so copy it to keep it for long. Cancel safe.
     pub async fn receive(&mut self) -> Result<Bytes, Gone> {
         loop {
             if let Some(frame) = self.try_receive() {

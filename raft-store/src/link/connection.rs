@@ -1,4 +1,4 @@
-//! One connection with a peer: requests of both sides on it, what is being served, whether the other end is alive.
+//! One connection to a peer: requests in both directions, and liveness checks.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -26,42 +26,41 @@ use crate::ids::{BootNonce, Incarnation, MemberId};
 use crate::limits::{CALLS_IN_FLIGHT, CALLS_SERVED, CALLS_SERVED_BYTES, FRAME_BYTES};
 use crate::transport::{BoxFuture, Stream};
 
-/// Bytes asked for with one read.
+/// Bytes reserved for a read.
 const READ_BYTES: usize = 64 * 1024;
-/// …unless there is room for so many.
+/// More buffer space is reserved when less than this is free.
 const READ_LEAST: usize = 16 * 1024;
-/// Frames of a channel that are read keep so many times their size alive, at most.
+/// Channel frames are copied if they would keep a buffer of more than this multiple of their size allocated.
 const KEPT_FOR: usize = 8;
-/// A ping so often…
 const PING_EVERY: Duration = Duration::from_millis(500);
-/// …and the connection is dead when nothing, no answer either, came for so long.
+/// A connection that receives nothing for this long is closed.
 const DEAD_AFTER: Duration = Duration::from_secs(2);
 /// The same for [`Lane::Traffic`], whose pings wait behind the application's tasks.
 const TRAFFIC_DEAD_AFTER: Duration = Duration::from_secs(15);
-/// What was put before the end is still written for so long.
+/// Time allowed for writing queued frames after a close.
 const LAST_WORDS: Duration = Duration::from_millis(500);
-/// A snapshot's connection without requests is closed.
+/// A snapshot connection is closed after this long without requests.
 const IDLE: Duration = Duration::from_secs(10);
 
-/// What a connection stands on.
+/// The dependencies of a connection's reader.
 pub(super) struct Around {
     pub(super) serve: Arc<dyn Serve>,
     pub(super) clock: Arc<dyn Clock>,
-    /// Told of hellos that come again, and of the end.
+    /// Notified of repeated hellos and of the close.
     pub(super) told: Arc<dyn Told>,
 }
 
-/// Who keeps connections.
+/// Callbacks to the owner of the connections.
 pub(super) trait Told: Send + Sync {
     /// The peer says hello again. `Err`: the reason byte with which the connection is refused now.
     fn hello_again(&self, connection: &Connection, hello: Hello) -> Result<(), u8>;
 
     fn ended(&self, connection: &Arc<Connection>);
 
-    /// The peer's run says which it is. The first run that counts, as far as is known.
+    /// Records the run that the peer announced. Returns its oldest run that is not known to be over.
     fn floor(&self, peer: MemberId, says: Incarnation) -> Incarnation;
 
-    /// Frames of a run that does not count any more.
+    /// Counts frames that were dropped because their run is over.
     fn dropped(&self, frames: u64);
 }
 
@@ -73,9 +72,9 @@ pub(super) struct Connection {
     pub(super) out: Outbox,
     pub(super) channels: Channels,
     calls: Mutex<Calls>,
-    /// A reply came, or the end.
+    /// Rung when a reply arrives or the connection closes.
     freed: Bell,
-    /// The reader's alone: it must end.
+    /// Stops the reader, which is the only waiter.
     end: Notify,
     pings: AtomicU64,
     pongs: AtomicU64,
@@ -94,7 +93,7 @@ struct Calls {
 pub(super) enum NotSent {
     /// The connection has ended.
     Ended,
-    /// No frame holds it.
+    /// The request does not fit in a frame.
     TooLarge(codec::Error),
 }
 
@@ -143,7 +142,7 @@ impl Connection {
         Some(Ok((number, receiver)))
     }
 
-    /// Puts something of the link's own behind what waits. Small, and bounded by what it answers.
+    /// Queues a control frame without waiting for space. These are small, and limited by the frames that they answer.
     pub(super) fn say(&self, control: &Control) {
         self.out.put(&control.frame());
     }
@@ -175,12 +174,12 @@ impl Connection {
         self.ponged.wait(|| self.has_ended().then_some(())).await;
     }
 
-    /// With which reason the peer has ended it.
+    /// The reason byte, if the peer refused the connection.
     pub(super) fn refused(&self) -> Option<u8> {
         self.calls.lock().refused
     }
 
-    /// Ends it. What waits for replies gets none.
+    /// Closes the connection. Pending requests get no reply.
     pub(super) fn close(&self) {
         let waiting = {
             let mut calls = self.calls.lock();
@@ -195,13 +194,13 @@ impl Connection {
         self.ponged.ring();
     }
 
-    /// Says why, and ends it.
+    /// Sends the reason and closes the connection.
     pub(super) fn refuse(&self, reason: u8) {
         self.say(&Control::Refused(reason));
         self.close();
     }
 
-    /// Writes until the end.
+    /// Writes queued frames until the connection closes.
     pub(super) async fn write(
         self: Arc<Self>,
         mut half: WriteHalf<Box<dyn Stream>>,
@@ -223,18 +222,18 @@ impl Connection {
             }
             frames.clear();
         }
-        // The end may be known here first.
+        // The writer may be the first to notice a failure.
         self.close();
         let _ = timeout(clock.wait(LAST_WORDS), half.shutdown()).await;
     }
 
-    /// Some time behind the end.
+    /// Completes [`CLOSE_TIMEOUT`] after the connection closes.
     async fn cut_off(&self, clock: &dyn Clock) {
         self.ended().await;
         sleep(clock.wait(LAST_WORDS)).await;
     }
 
-    /// Reads and serves until the end. `buffer`: what came behind the hello.
+    /// Reads frames and serves requests until the connection closes. `buffer` holds the bytes received after the hello.
     pub(super) async fn read(
         self: Arc<Self>,
         half: ReadHalf<Box<dyn Stream>>,
@@ -286,14 +285,14 @@ struct Reader<'a> {
     around: &'a Around,
     half: ReadHalf<Box<dyn Stream>>,
     buffer: BytesMut,
-    /// What the buffer had room for when it was made: what stays of it keeps all of it alive.
+    /// Size of the buffer's allocation. Any remaining slice keeps all of it allocated.
     whole: usize,
     serving: FuturesUnordered<BoxFuture<'static, (u64, usize, Reply)>>,
-    /// Of those requests.
+    /// Total size of the requests in `serving`.
     served_bytes: usize,
-    /// Of the channel that something came for last.
+    /// Cached inbox of the channel that last received a frame.
     inbox: Option<(u16, Arc<Inbox>)>,
-    /// When something was heard last, or the beginning.
+    /// When data was last received, or else when the connection opened.
     alive: Duration,
     /// When a request was last under way.
     used: Duration,
@@ -328,7 +327,7 @@ impl Reader<'_> {
                     if count? == 0 {
                         return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
                     }
-                    // A ping of ours, or its answer, may wait behind much else.
+                    // Any data counts, because a ping or pong may be queued behind other traffic.
                     self.alive = clock.now();
                 }
                 () = &mut tick => {
@@ -344,7 +343,7 @@ impl Reader<'_> {
         self.serving.len() < CALLS_SERVED && self.served_bytes < CALLS_SERVED_BYTES
     }
 
-    /// Frames of a channel, the next so many bytes.
+    /// Moves the next `bytes` bytes of frames to the channel's inbox.
     fn deliver(&mut self, channel: u16, bytes: usize) -> Result<(), End> {
         let run = self.buffer.split_to(bytes).freeze();
         let known = self.inbox.take().filter(|(number, _)| *number == channel);
@@ -356,7 +355,7 @@ impl Reader<'_> {
                 .inbox(channel)
                 .ok_or(End::Misplaced)?,
         };
-        // They may stay unread, while other channels and requests fill one buffer after the other.
+        // Copy small batches: they may stay unread while other traffic fills buffer after buffer.
         let few = bytes * KEPT_FOR < self.whole;
         if !inbox.put(&run, few)? {
             self.around.told.dropped(frame::count(&run));
@@ -385,9 +384,9 @@ impl Reader<'_> {
                 let (number, body) = frame::numbered(body)?;
                 let reply = wire::decode_reply(&body)?;
                 let waiting = self.connection.calls.lock().waiting.remove(&number);
-                // Nobody was promised a reply to a request never made.
+                // A reply without a request is a protocol violation.
                 let waiting = waiting.ok_or(End::Misplaced)?;
-                // Who asked may have given up.
+                // The caller may have timed out.
                 let _ = waiting.send(reply);
                 self.connection.freed.ring();
                 Ok(())

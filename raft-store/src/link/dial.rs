@@ -1,4 +1,4 @@
-//! Dialling one peer: lane after lane, at a pace, at the addresses that the book knows.
+//! Dials one peer at its known addresses, one lane at a time, with backoff.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,12 +11,12 @@ use super::manager::Shared;
 use super::messages::Lane;
 use super::peer::{Peer, ToDial};
 
-/// Between two dials of one peer, at least: ten a second.
+/// Minimum interval between dials of one peer.
 const PACE: Duration = Duration::from_millis(100);
-/// Between two dials that nobody waits for, at most.
+/// Maximum interval between background dials.
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
-/// How dialling a peer goes.
+/// Backoff state for one peer.
 struct Pace {
     pause: Duration,
     last: Option<Duration>,
@@ -93,7 +93,7 @@ impl Shared {
             Err(LinkError::Refused(_)) => LONGEST_PAUSE,
             Err(_) => {
                 let longer = (pace.pause * 2).min(LONGEST_PAUSE);
-                // So that two who dial each other do not do so in step for ever.
+                // Jitter keeps two members from dialling each other in lockstep.
                 longer - longer.mul_f64(self.parts.random.below(256) as f64 / 1024.0)
             }
         };

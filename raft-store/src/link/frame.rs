@@ -1,4 +1,4 @@
-//! Frames on a stream, `[length of the body 4][channel 2][body]`, and what the link itself says in them.
+//! Stream framing, `[length of the body 4][channel 2][body]`, and control messages.
 
 use bytes::{Buf, Bytes, BytesMut};
 
@@ -8,18 +8,18 @@ use crate::codec::{Error, Reader, Writer};
 use crate::limits::{FRAME_BYTES, HELLO_BYTES};
 
 pub(super) const HEAD_BYTES: usize = 6;
-/// What the link says for itself.
+/// A [`Control`] message.
 pub(super) const CONTROL: u16 = 0;
 /// `[number 8][request]`.
 pub(super) const REQUEST: u16 = 1;
 /// `[number of the request 8][reply]`.
 pub(super) const REPLY: u16 = 2;
-/// Channels are numbered from here on, by whoever sends on them.
+/// First channel number. The sender assigns the numbers.
 pub(super) const FIRST_CHANNEL: u16 = 16;
-/// The name of a channel.
+/// Maximum length of a channel name.
 pub(super) const NAME_BYTES: usize = 64;
 
-/// A head, and room for the body behind it: fill it and give it to [`close`].
+/// Starts a frame. Append the body, then call [`close`].
 pub(super) fn begin(channel: u16, number: Option<u64>) -> Vec<u8> {
     let mut frame = Vec::with_capacity(256);
     frame.extend([0; 4]);
@@ -43,13 +43,13 @@ pub(super) fn head(channel: u16, length: usize) -> [u8; HEAD_BYTES] {
     [a, b, c, d, low, high]
 }
 
-/// The length of the first body, of frames that are whole.
+/// Body length of the first frame, which must be complete.
 pub(super) fn body_bytes(frames: &[u8]) -> usize {
     let length = frames.first_chunk().expect("it is whole");
     u32::from_le_bytes(*length) as usize
 }
 
-/// How many they are, of frames that are whole.
+/// Counts the frames, which must be complete.
 pub(super) fn count(mut frames: &[u8]) -> u64 {
     let mut count = 0;
     while !frames.is_empty() {
@@ -59,8 +59,8 @@ pub(super) fn count(mut frames: &[u8]) -> u64 {
     count
 }
 
-/// The channel of the first frame, and its bytes, with those of all frames of this channel that follow if it is one that
-/// was opened; `None` when the first is not whole yet.
+/// Returns the channel and size of the first frame, or `None` if it is incomplete. For a named channel, the size includes the
+/// complete frames of that channel that directly follow.
 pub(super) fn run(from: &[u8], limit_bytes: usize) -> Result<Option<(u16, usize)>, Error> {
     let (mut channel, mut bytes) = (0, 0);
     while let Some(head) = from[bytes..].first_chunk::<HEAD_BYTES>() {
@@ -69,7 +69,7 @@ pub(super) fn run(from: &[u8], limit_bytes: usize) -> Result<Option<(u16, usize)
         match check(length, limit_bytes) {
             Ok(()) => {}
             Err(error) if bytes == 0 => return Err(error),
-            // What is whole comes first.
+            // Return the complete frames before reporting the error.
             Err(_) => break,
         }
         let this = u16::from_le_bytes([low, high]);
@@ -79,7 +79,7 @@ pub(super) fn run(from: &[u8], limit_bytes: usize) -> Result<Option<(u16, usize)
         }
         channel = this;
         bytes += HEAD_BYTES + length;
-        // Others are taken one by one: to look at what follows each time would cost the square of it.
+        // Other frames are handled one at a time, so scanning ahead would take quadratic time.
         if channel < FIRST_CHANNEL {
             break;
         }
@@ -117,7 +117,7 @@ pub(super) fn next(
     )))
 }
 
-/// What the link says for itself.
+/// The link's own messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Control {
     /// First on each connection, from both sides; again when something in it has changed.
@@ -133,7 +133,7 @@ pub(super) enum Control {
         token: u64,
         name: String,
     },
-    /// So many bytes more may be sent.
+    /// Allows the peer to send `bytes` more bytes.
     Credit {
         number: u16,
         bytes: u64,
@@ -222,8 +222,7 @@ fn name(from: &mut Reader<'_>) -> Result<String, Error> {
     Ok(text.to_owned())
 }
 
-/// `[number 8]` and what follows it, of a request or a reply. What follows is copied: it must not keep alive what else
-/// was read with it.
+/// Splits a request or reply into `[number 8]` and its body. The body is copied, so that the read buffer can be freed.
 pub(super) fn numbered(body: &[u8]) -> Result<(u64, Bytes), Error> {
     let mut from = Reader::new(body);
     let number = from.u64("number of a request")?;

@@ -1,4 +1,4 @@
-//! Hello on both sides of a new stream, and who is let in.
+//! The hello exchange on a new stream, and admission of the peer.
 
 use std::io;
 use std::sync::Arc;
@@ -21,11 +21,11 @@ use crate::codec;
 use crate::limits::HELLO_BYTES;
 use crate::transport::{Connected, Stream};
 
-/// Until a hello has come, on either side.
+/// Applies to both sides.
 pub(super) const HELLO_WITHIN: Duration = Duration::from_secs(5);
-/// A run that does not answer a ping for so long is gone.
+/// A run that does not answer a ping within this time is considered dead.
 const RUN_ANSWERS_WITHIN: Duration = Duration::from_secs(1);
-/// Until the other end has been told why it is refused.
+/// Timeout for sending the reason for a refusal.
 const REFUSAL_WITHIN: Duration = Duration::from_secs(1);
 
 /// Why there is no connection.
@@ -43,7 +43,7 @@ pub(super) enum Failed {
     Another,
     #[error("both sides connected at once, and the peer's connection is kept")]
     Crossed,
-    /// By whom matters to nobody.
+    /// Refused by either side.
     #[error("refused: {0:?}")]
     Refused(Refused),
     #[error("refused for a reason that this build does not know")]
@@ -69,7 +69,7 @@ impl From<Failed> for LinkError {
     }
 }
 
-/// The first frame of a stream. What came behind it stays in `buffer`.
+/// Reads the first frame of a stream. Any further bytes stay in `buffer`.
 async fn first(stream: &mut Box<dyn Stream>, buffer: &mut BytesMut) -> Result<Control, Failed> {
     loop {
         if let Some((channel, body)) = frame::next(buffer, HELLO_BYTES)? {
@@ -87,7 +87,7 @@ async fn first(stream: &mut Box<dyn Stream>, buffer: &mut BytesMut) -> Result<Co
 }
 
 impl Shared {
-    /// Says hello on a stream that was dialled to `peer`, and hears the other's.
+    /// Exchanges hellos on an outgoing stream to `peer`.
     pub(super) async fn introduce(
         self: &Arc<Self>,
         peer: &Arc<Peer>,
@@ -124,7 +124,7 @@ impl Shared {
         Ok(hello)
     }
 
-    /// Hears the hello of a stream that was accepted, and answers it.
+    /// Exchanges hellos on an accepted stream.
     pub(super) async fn receive(self: &Arc<Self>, connected: Connected) -> Result<(), Failed> {
         let Connected {
             mut stream, member, ..
@@ -137,7 +137,7 @@ impl Shared {
         };
         let (peer, _held) = self.hold(member);
         let connection = Connection::new(member, hello.nonce, lane);
-        // Behind it, whatever is sent on this connection.
+        // Queued now, so that it is the first frame sent.
         connection.say(&Control::Hello(lane, self.serve.hello()));
         let verdict = self.judge(&peer, &hello).await;
         let accepted = Some((self.me, self.clock().now()));
@@ -150,7 +150,7 @@ impl Shared {
         Ok(())
     }
 
-    /// Whether a peer's run is let in; else the reason's byte.
+    /// Decides whether to admit a peer's run. The error is the reason byte.
     async fn judge(&self, peer: &Peer, hello: &Hello) -> Result<(), u8> {
         let refuse = |reason| Err(wire::reason_byte(reason));
         if hello.member != peer.id {
@@ -193,7 +193,7 @@ impl Shared {
         }
     }
 
-    /// Tells the other end why, and the log once a minute.
+    /// Sends the reason for a refusal, and logs it at most once a minute.
     async fn turn_away(&self, peer: &Peer, mut stream: Box<dyn Stream>, reason: u8) {
         if reason != CROSSED && peer.said.may(self.clock().now()) {
             let reason = wire::reason(reason);
@@ -202,12 +202,12 @@ impl Shared {
         let telling = async {
             stream.write_all(&Control::Refused(reason).frame()).await?;
             stream.shutdown().await?;
-            // Closed before the other end has read it, a stream might be reset and the reason lost.
+            // Wait for the peer to close. Closing first could reset the stream and lose the reason.
             let mut rest = [0; 64];
             while stream.read(&mut rest).await? > 0 {}
             Ok::<_, io::Error>(())
         };
-        // It is gone anyway.
+        // The stream is dropped either way.
         let _ = timeout(self.clock().wait(REFUSAL_WITHIN), telling).await;
     }
 
@@ -219,7 +219,7 @@ impl Shared {
         (stream, buffer): (Box<dyn Stream>, BytesMut),
     ) {
         if self.is_closed() {
-            // Closed before this one could be found: its tasks end at once.
+            // The link closed before it knew this connection. Closing it here makes its tasks exit at once.
             connection.close();
         }
         self.book.note_hello(peer.id, &hello.addresses);

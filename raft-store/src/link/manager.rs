@@ -64,7 +64,7 @@ pub(super) struct Shared {
     pub(super) serve: Arc<dyn Serve>,
     pub(super) book: AddressBook,
     peers: Mutex<BTreeMap<MemberId, Arc<Peer>>>,
-    /// Connections that have not said hello, by who has opened them.
+    /// Number of connections awaiting a hello, per member.
     strangers: Mutex<BTreeMap<MemberId, usize>>,
     closed: AtomicBool,
     closing: Bell,
@@ -90,7 +90,7 @@ impl Shared {
         }
     }
 
-    /// A peer, known or not, that is not forgotten meanwhile.
+    /// Finds or creates a peer, which is kept while the guard lives.
     pub(super) fn hold(self: &Arc<Self>, id: MemberId) -> (Arc<Peer>, Held) {
         let mut peers = self.peers.lock();
         let peer = self.peer(&mut peers, id);
@@ -115,7 +115,7 @@ impl Shared {
         peer
     }
 
-    /// Forgets a peer if nobody needs it even now.
+    /// Removes a peer if it is still unused.
     pub(super) fn forget(&self, peer: &Peer) -> bool {
         let mut peers = self.peers.lock();
         let forget = peer.to_dial(self.is_kept(peer.id)) == ToDial::Forget;
@@ -134,7 +134,7 @@ impl Shared {
         self.peers.lock().values().cloned().collect()
     }
 
-    /// Connects to whoever has a row.
+    /// Connects to every member that has a row in the address book.
     async fn follow_book(self: Arc<Self>) {
         let mut seen = 0;
         loop {
@@ -243,7 +243,7 @@ impl Shared {
         }
     }
 
-    /// Dials an address, whoever is there.
+    /// Dials an address without knowing which member is there.
     async fn visit(self: &Arc<Self>, address: &str) -> Result<Hello, LinkError> {
         let connected = self.parts.transport.connect(address).await;
         let Connected { stream, member, .. } = connected.map_err(|error| {
@@ -267,10 +267,10 @@ impl Shared {
     }
 }
 
-/// Whether somebody is there who does not let this member in, as [`crate::transport::Transport::connect`] says it.
+/// Maps an error of [`crate::transport::Transport::connect`] to a refusal by the peer, if it is one.
 fn not_let_in(error: &io::Error) -> Option<Refused> {
     match error.kind() {
-        // What the system says of a connection that it does not make.
+        // An OS error is not a refusal by the peer.
         _ if error.raw_os_error().is_some() => None,
         io::ErrorKind::PermissionDenied => Some(Refused::Certificate),
         io::ErrorKind::WouldBlock => Some(Refused::Busy),
@@ -441,7 +441,7 @@ impl Link for Manager {
     }
 }
 
-/// A connection that has not said hello. Who has opened it is proven: one member alone cannot keep others out.
+/// A connection awaiting its hello. The peer is authenticated, so a per-member limit keeps it from locking others out.
 struct Stranger {
     shared: Arc<Shared>,
     member: MemberId,

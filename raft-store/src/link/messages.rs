@@ -1,4 +1,4 @@
-//! What members ask each other and answer. All are safe to repeat and to arrive late.
+//! Requests and replies between members. All are safe to repeat and to deliver late.
 
 use bytes::Bytes;
 
@@ -32,7 +32,7 @@ pub(crate) enum Request {
     Vote { vote: Vote, last: Option<LogId> },
     /// Would you vote for me? Changes nothing.
     PreVote { term: u64, last: Option<LogId> },
-    /// Are you there? Of a leader that has gone mute, under its vote.
+    /// Sent in place of an append by a leader that has lost its quorum.
     Ping { vote: Vote },
     /// Hand-over: if you still follow `leader`, store `vote`.
     TakeVote { leader: Vote, vote: Vote },
@@ -47,7 +47,7 @@ pub(crate) enum Request {
     ReadIndex,
     /// Renews the lease of a run of the sender.
     Renew { incarnation: Incarnation },
-    /// A snapshot follows. `id` is the BLAKE3 in its last block, `meta` what lies beside the state.
+    /// Announces a snapshot. `id` is the BLAKE3 in its last block, and `meta` is its Raft metadata.
     SnapshotOffer {
         vote: Vote,
         id: [u8; 32],
@@ -64,9 +64,9 @@ pub(crate) enum Request {
     },
     /// All was sent: verify, publish, install.
     SnapshotInstall { vote: Vote, id: [u8; 32] },
-    /// The hash of the sender's state behind the entry at `index`.
+    /// The hash of the sender's state after the entry at `index`.
     StateHash { index: u64, hash: u128 },
-    /// `member` shall be removed; asked again until it is.
+    /// Requests the removal of `member`. Repeated until it is removed.
     Remove { member: MemberId },
 }
 
@@ -98,9 +98,9 @@ pub(crate) enum Reply {
     SnapshotInstalled {
         vote: Vote,
     },
-    /// What came is not what was offered: begin again.
+    /// The received snapshot does not match the offer. The sender must start again.
     SnapshotBad,
-    /// Whether it is the hash here; `None`: it is not known here.
+    /// Whether the hash matches the local one. `None` if there is no local hash for that index.
     StateHash {
         agrees: Option<bool>,
     },
@@ -109,11 +109,11 @@ pub(crate) enum Reply {
     Unfit,
 }
 
-/// What became of AppendEntries.
+/// The result of AppendEntries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Appended {
     All,
-    /// Up to here.
+    /// The log matches up to this entry.
     Some(Option<LogId>),
     /// `previous` is not in the log.
     Conflict,
@@ -122,25 +122,25 @@ pub(crate) enum Appended {
     Superseded,
 }
 
-/// Why the asked one does not serve.
+/// Why a request was declined.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum NotServed {
-    /// With the leader as it is known here.
+    /// Carries the leader, if known.
     NotLeader(Option<MemberId>),
     NoQuorum,
     Busy,
 }
 
-/// What became of a forward: early refusals only, results come from apply on the sender.
+/// The reply to a forward. It reports only early refusals: the sender gets results when it applies the entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Forwarded {
     Queued,
     Not(NotServed),
     /// The sender was removed.
     Removed,
-    /// There are as many members as may be.
+    /// The member limit is reached.
     Full,
-    /// The sender's build does not read the cluster's format, this one.
+    /// The sender's build cannot read this cluster format.
     Format(u16),
 }
 
@@ -149,14 +149,14 @@ pub(crate) enum Forwarded {
 pub(crate) enum Removing {
     /// It has its tombstone.
     Removed,
-    /// The leader has it in mind for a while.
+    /// The leader has recorded the request, and keeps it for a limited time.
     Wanted,
     /// There is no such member.
     Unknown,
     Not(NotServed),
 }
 
-/// What became of a renewal.
+/// The result of a lease renewal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Renewed {
     /// A quorum round that began after its receipt has succeeded.

@@ -39,23 +39,23 @@ use crate::log::{LogId, Vote};
 use crate::transport::BoxFuture;
 use messages::{Lane, Reply, Request};
 
-/// What each side says first on a connection.
+/// The first message from each side of a connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Hello {
-    /// `None`: an empty disk, which may ask but not be asked.
+    /// `None` for a member with an empty disk, which can send requests but not serve them.
     pub(crate) cluster: Option<ClusterId>,
     pub(crate) member: MemberId,
     pub(crate) nonce: BootNonce,
     /// First and last format of entries, snapshots and frames that this build reads.
     pub(crate) formats: (u16, u16),
-    /// What its disk says, so that a peer that remembers better can tell a reverted log.
+    /// The stored vote and last entry, which let a peer detect a reverted log.
     pub(crate) vote: Option<Vote>,
     pub(crate) last: Option<LogId>,
     /// Where it can be reached: hints.
     pub(crate) addresses: Vec<String>,
 }
 
-/// Why a member does not talk to another. Said to it before the connection is closed.
+/// Why a peer is refused. Sent to it before the connection is closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Refused {
     /// Of another cluster.
@@ -85,7 +85,7 @@ pub(crate) enum LinkError {
     Refused(Refused),
 }
 
-/// How a member asks others.
+/// Sends requests to other members.
 pub(crate) trait Link: Send + Sync {
     /// Sends a request and waits for its reply, `limit` at most. Requests to one peer may overtake each other only
     /// where [`Request::lane`] differs.
@@ -102,15 +102,15 @@ pub(crate) trait Link: Send + Sync {
     /// Waits until `to` is connected.
     fn connected(&self, to: MemberId) -> BoxFuture<'_, ()>;
 
-    /// Asks who is at `address`: a dial and a hello, `limit` at most. Who answers is a peer from then on. `Refused`:
-    /// somebody is there, and does not say what it has.
+    /// Dials `address` and exchanges hellos within `limit`. The member that answers becomes a peer. `Refused` means that a
+    /// member is there, but its state is unknown.
     fn greet<'a>(
         &'a self,
         address: &'a str,
         limit: Duration,
     ) -> BoxFuture<'a, Result<Hello, LinkError>>;
 
-    /// Says hello again to everybody: what [`Serve::hello`] says has changed, or [`Serve::judge`] judges otherwise.
+    /// Sends a new hello to all peers. Call it when the result of [`Serve::hello`] or [`Serve::judge`] has changed.
     fn renew(&self);
 
     /// Opens a channel with a peer, as the run `own`, once the peer is connected. A link without streams has none.
@@ -133,10 +133,10 @@ pub(crate) trait Link: Send + Sync {
         self.channel(name, peer, own)
     }
 
-    /// The first run of each member that still counts: what earlier ones send on channels is dropped.
+    /// Sets each member's oldest valid run. Channel frames from earlier runs are dropped.
     fn runs_over(&self, _floors: &BTreeMap<MemberId, Incarnation>) {}
 
-    /// Frames of channels that were dropped for that.
+    /// Number of channel frames dropped because their run was over.
     fn dropped_frames(&self) -> u64 {
         0
     }
@@ -145,23 +145,23 @@ pub(crate) trait Link: Send + Sync {
     fn close(&self);
 }
 
-/// How a member answers others.
+/// Handles requests from other members.
 pub(crate) trait Serve: Send + Sync {
-    /// What this member says of itself now.
+    /// This member's current hello.
     fn hello(&self) -> Hello;
 
-    /// Whether to talk to a peer. What only a connection can know (certificate, two runs) is judged before.
+    /// Decides whether to admit a peer. The link itself checks the certificate and detects duplicate runs.
     fn judge(&self, peer: &Hello) -> Result<(), Refused>;
 
-    /// A peer does not talk to this member, and has said why.
+    /// Called when a peer refuses this member.
     fn refused(&self, by: MemberId, why: Refused);
 
     /// The reply to a request of a peer that was not refused.
     fn serve(&self, from: MemberId, request: Request) -> BoxFuture<'static, Reply>;
 }
 
-/// Starts the connections of this member: they are kept open to all who have a row in the book, and made to others
-/// that are asked for. Needs a tokio runtime around it.
+/// Starts the link. It stays connected to members with a row in the book, and dials others on demand. Must be called within a
+/// Tokio runtime.
 pub(crate) fn start(parts: &Parts, serve: Arc<dyn Serve>, book: AddressBook) -> Arc<dyn Link> {
     manager::start(parts, serve, book)
 }

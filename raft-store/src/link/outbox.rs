@@ -1,4 +1,4 @@
-//! What waits to be written to one connection: frames behind each other in one buffer, written together.
+//! The write buffer of a connection.
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -14,7 +14,7 @@ const KEPT_BYTES: usize = 512 * 1024;
 #[derive(Default)]
 pub(super) struct Outbox {
     waiting: Mutex<Waiting>,
-    /// The writer's alone.
+    /// Only the writer waits on this.
     filled: Notify,
     drained: Bell,
 }
@@ -27,7 +27,7 @@ struct Waiting {
     wanted: bool,
 }
 
-/// What became of a frame.
+/// The result of queueing a frame.
 pub(super) enum Put {
     Done,
     Full,
@@ -94,8 +94,7 @@ impl Outbox {
         self.drained.wait(has_room).await;
     }
 
-    /// Waits for frames and takes all, for `written`, which is empty. `false`: the connection has ended and all that was
-    /// put is taken.
+    /// Waits for frames and swaps them into `written`, which must be empty. Returns `false` once closed and drained.
     pub(super) async fn take(&self, written: &mut Vec<u8>) -> bool {
         if written.capacity() > KEPT_BYTES {
             *written = Vec::new();
@@ -120,7 +119,7 @@ impl Outbox {
         }
     }
 
-    /// What was put is still to be taken; nothing more can be.
+    /// Rejects further frames. Those already queued can still be taken.
     pub(super) fn close(&self) {
         self.waiting.lock().closed = true;
         self.filled.notify_one();

@@ -1,4 +1,4 @@
-//! What is known of one peer: its connections by lane, who wants one, how dialling goes, and which runs of it there are.
+//! Per-peer connection state.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,9 +15,9 @@ use crate::bell::Bell;
 use crate::ids::{BootNonce, Incarnation, MemberId};
 use crate::seldom::Seldom;
 
-/// A dial whose hello was not answered for so long gives way to one of the other side.
+/// A dial whose hello is unanswered for this long yields to the peer's dial.
 const CROSSING: Duration = Duration::from_secs(1);
-/// A run of which nothing was heard for so long is gone, and the other one is let in.
+/// A duplicate run that is silent for this long is considered dead, and the other run is admitted.
 const RUN_IS_GONE: Duration = Duration::from_secs(5);
 
 const LANES: [Lane; 4] = [Lane::Raft, Lane::Calls, Lane::Snapshot, Lane::Traffic];
@@ -26,11 +26,11 @@ const LANES: [Lane; 4] = [Lane::Raft, Lane::Calls, Lane::Snapshot, Lane::Traffic
 pub(super) struct Peer {
     pub(super) id: MemberId,
     state: Mutex<State>,
-    /// Connections, dials and hellos.
+    /// Rung when a connection, dial or hello changes.
     pub(super) changed: Bell,
-    /// The dialler's alone: there may be something to dial.
+    /// Wakes the dialler, which is the only waiter.
     pub(super) kick: Notify,
-    /// That it is refused.
+    /// Rate limit for logging refusals.
     pub(super) said: Seldom,
 }
 
@@ -40,16 +40,16 @@ struct State {
     hello: Option<Hello>,
     lanes: [Option<Arc<Connection>>; LANES.len()],
     wanted: [usize; LANES.len()],
-    /// Who needs this to be the peer that is known, and no other made in its place.
+    /// Number of [`Held`] guards, which keep this entry from being removed and recreated.
     held: usize,
     /// Somebody waits for a dial.
     urgent: bool,
-    /// Our hello is out on a stream to this peer, since when.
+    /// Lane and send time of our unanswered hello.
     said: Option<(Lane, Duration)>,
     dials: Dials,
     /// Two live runs of one id, and when each said hello last. Empty unless there were two.
     runs: BTreeMap<BootNonce, Duration>,
-    /// The first run that counts.
+    /// The oldest run that is not known to be over.
     floor: Option<Incarnation>,
 }
 
@@ -63,7 +63,7 @@ struct Dials {
     why: Option<LinkError>,
 }
 
-/// Somebody wants a lane while this lives.
+/// Keeps a lane dialled until it is dropped.
 pub(super) struct Wanted {
     peer: Arc<Peer>,
     lane: Lane,
@@ -140,7 +140,7 @@ impl Peer {
         Held(self.clone())
     }
 
-    /// Wants a lane; `urgent`: at once. Also gives the number of the dial whose failure answers who asks now.
+    /// Requests a lane, without backoff if `urgent`. Also returns the dial number to pass to [`Peer::failed`].
     pub(super) fn want(self: &Arc<Self>, lane: Lane, urgent: bool) -> (Wanted, u64) {
         let mut state = self.state.lock();
         state.wanted[lane as usize] += 1;
@@ -203,18 +203,18 @@ impl Peer {
         self.changed.ring();
     }
 
-    /// Our hello goes out on a stream that is the peer's.
+    /// Records that our hello is being sent to the peer.
     pub(super) fn said(&self, lane: Lane, now: Duration) {
         self.state.lock().said = Some((lane, now));
     }
 
-    /// That stream came to something, or to nothing.
+    /// Records that the handshake has succeeded or failed.
     pub(super) fn unsaid(&self) {
         self.state.lock().said = None;
     }
 
-    /// Makes a connection the one of its lane. One that was accepted gives way to a dial of ours that is about to
-    /// succeed, if this member's id is the lower one: else both sides would keep another one.
+    /// Installs a connection in its lane. If this member has the lower id, an accepted connection yields to our own pending
+    /// dial. Otherwise each side would keep a different connection.
     pub(super) fn install(
         &self,
         connection: &Arc<Connection>,
@@ -249,7 +249,7 @@ impl Peer {
         Ok(())
     }
 
-    /// Said again on `connection`, which may have given its place to another run's in the meantime.
+    /// Stores a repeated hello, unless `connection` has been replaced, for example by that of another run.
     pub(super) fn renew(&self, connection: &Connection, hello: Hello) {
         let mut state = self.state.lock();
         let place = state.lanes[connection.lane as usize].as_ref();
@@ -283,7 +283,7 @@ impl Peer {
         self.kick.notify_one();
     }
 
-    /// A run says hello.
+    /// Checks for other runs when the run `nonce` sends a hello.
     pub(super) fn hears(&self, nonce: BootNonce, now: Duration) -> Runs {
         let mut state = self.state.lock();
         state
@@ -307,7 +307,7 @@ impl Peer {
         }
     }
 
-    /// Both runs live: neither is talked to.
+    /// Refuses both runs, because both are alive.
     pub(super) fn two_runs(&self, one: BootNonce, other: BootNonce, now: Duration) {
         let mut state = self.state.lock();
         state.runs.extend([(one, now), (other, now)]);
@@ -319,7 +319,7 @@ impl Peer {
         self.changed.ring();
     }
 
-    /// Runs below this one are over; returns what is known now. A floor never sinks.
+    /// Marks the runs before `floor` as over. Returns the resulting floor, which never decreases.
     pub(super) fn raise(&self, floor: Incarnation) -> Incarnation {
         let mut state = self.state.lock();
         let known = state.floor.max(Some(floor));

@@ -14,7 +14,7 @@ use crate::ids::{BootNonce, ClusterId, MemberId};
 use crate::limits::{ADDRESS_BYTES, MEMBER_ADDRESSES};
 use crate::log::{LogId, Vote};
 
-/// Highest term and index that is believed.
+/// Highest accepted term or index.
 const COUNTED: u64 = 1 << 62;
 /// The one format of frames that this build speaks.
 const FORMAT: u16 = 1;
@@ -42,7 +42,7 @@ fn option<'a, T>(
     }
 }
 
-/// A term or an index: far from where the next one would be none.
+/// Reads a term or index, rejecting values that could overflow later.
 fn counted(from: &mut Reader<'_>, what: &'static str) -> Result<u64, Error> {
     let value = from.varint(what)?;
     match value <= COUNTED {
@@ -160,7 +160,7 @@ pub(super) fn hello(from: &mut Reader<'_>) -> Result<(Lane, Hello), Error> {
     Ok((lane, hello))
 }
 
-/// Reasons with a byte each.
+/// Wire codes of the refusal reasons.
 const REASONS: [(u8, Refused); 7] = [
     (1, Refused::Cluster),
     (2, Refused::Certificate),

@@ -1,11 +1,11 @@
-//! What goes into one frame.
+//! Groups queued operations into frames.
 
 use super::LogId;
 use super::frame::{Record, put_entries};
 use super::shared::{Operation, Queued, Shared};
 use crate::codec;
 
-/// What was taken from the queue for one frame.
+/// The operations of one frame.
 pub struct Batch {
     pub queued: Vec<Queued>,
     /// Newest commit index noted when it was taken.
@@ -16,8 +16,8 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// Takes operations for one frame, in order. One that voids entries comes before any entries of its frame, so that
-    /// all entries of a frame are good together. `written` is the commit index that frames so far carry.
+    /// Takes operations for one frame, in order. An operation that discards entries never follows entries within a frame, so a
+    /// frame's entries are all valid together. `written` is the last commit index written.
     pub fn take(shared: &Shared, written: Option<LogId>) -> Option<Self> {
         let limit_bytes = shared.settings.frame_bytes;
         let mut queued: Vec<Queued> = Vec::new();

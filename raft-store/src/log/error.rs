@@ -1,4 +1,4 @@
-//! What a log refuses or fails with.
+//! Log errors.
 
 use super::LogId;
 use std::io;
@@ -35,10 +35,10 @@ pub enum Error {
     /// An entry that does not follow the last one.
     #[error("expected index {expected}, got {got}")]
     Order { expected: u64, got: u64 },
-    /// A change of what is purged.
+    /// An attempt to truncate purged entries.
     #[error("entries up to {purged} are purged, {got} cannot be truncated")]
     Purged { purged: u64, got: u64 },
-    /// More in one call than a frame holds.
+    /// The entries of one call do not fit in a frame.
     #[error("entries of {bytes} bytes are over the limit of {limit_bytes}")]
     TooLarge { bytes: usize, limit_bytes: usize },
     /// No space for entries; votes still fit.

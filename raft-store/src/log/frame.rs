@@ -1,4 +1,4 @@
-//! One frame of the log: checksummed, chained to the one before, and what its body says.
+//! Log frames and their records. Each frame is checksummed and chained to the previous one.
 //!
 //! Little-endian: length of the body 4, kind 1, format 1, check of the head 2, sequence 8, chain value before 16, body,
 //! chain value 16, CRC-32C 4, then zeros up to the next multiple of 8. The chain value is the first 16 bytes of BLAKE3 over the
@@ -12,7 +12,7 @@ use bytes::Bytes;
 
 /// Bytes of a frame before its body.
 pub const HEAD_BYTES: usize = 32;
-/// Bytes of a frame behind its body, without padding.
+/// Bytes of a frame after its body, without padding.
 const TAIL_BYTES: usize = 20;
 /// Frames begin at multiples of this.
 pub const ALIGN_BYTES: usize = 8;
@@ -42,7 +42,7 @@ fn chain(previous: &Chain, head: &[u8], body: &[u8]) -> Chain {
     value
 }
 
-/// Over the head but for the check itself.
+/// Checksum of the head, excluding the checksum field.
 fn head_check(nonce: &Nonce, head: &[u8]) -> [u8; 2] {
     let crc = crc32c::crc32c_append(crc32c::crc32c(nonce), &head[..6]);
     let crc = crc32c::crc32c_append(crc, &head[8..HEAD_BYTES]);
@@ -76,7 +76,7 @@ pub fn encode(
     value
 }
 
-/// A frame that is valid in itself.
+/// A frame whose checksums are valid. Its position in the chain is not checked.
 #[derive(Debug)]
 pub struct Frame<'a> {
     pub kind: Kind,
@@ -126,26 +126,26 @@ pub fn decode<'a>(bytes: &'a [u8], nonce: &Nonce) -> Option<Frame<'a>> {
     })
 }
 
-/// One thing that a batch says.
+/// One record in the body of a batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Record {
-    /// First in each segment: where the log stood, so that earlier segments can go.
+    /// The first record of each segment. It repeats the log's state, so that earlier segments can be deleted.
     Begin {
         last: Option<LogId>,
         vote: Option<Vote>,
         committed: Option<LogId>,
     },
     Vote(Vote),
-    /// All entries behind this one are void.
+    /// Discards all entries after this one.
     Truncate {
         after: Option<LogId>,
     },
-    /// All entries are void; the next one follows this id.
+    /// Discards all entries. The next entry follows this id.
     Anew {
         at: LogId,
     },
     Committed(Option<LogId>),
-    /// Of consecutive indexes; at least one.
+    /// One or more entries with consecutive indexes.
     Entries(Vec<Entry>),
 }
 

@@ -41,8 +41,8 @@ fn close(shared: &Shared) {
 }
 
 impl Log {
-    /// Recovers the log in `settings.dir`, or begins one, and starts its jobs. When the published snapshot is ahead of
-    /// the log or contradicts it, the log is started anew behind it, durably, before this returns.
+    /// Recovers or creates the log in `settings.dir`, and starts its jobs. If the published snapshot is ahead of the log or
+    /// conflicts with it, the log is durably reset to follow the snapshot before this returns.
     pub fn open(
         settings: Settings,
         disk: Arc<dyn Disk>,
@@ -78,7 +78,7 @@ impl Log {
         Ok(log)
     }
 
-    /// Starts anew behind a snapshot that the log does not lead to.
+    /// Resets the log if it lacks the snapshot's last entry.
     fn meet(&self, published: LogId) -> Result<(), Error> {
         let purged = self.log_state().purged;
         let behind = purged.is_none_or(|purged| purged.index < published.index);
@@ -89,7 +89,7 @@ impl Log {
         Ok(())
     }
 
-    /// Writes what is queued and ends. Waits for the jobs if they have threads.
+    /// Writes the queued operations and closes the log. Waits for the jobs if they have threads.
     pub fn close(self) {
         close(&self.owner.shared);
         let jobs = std::mem::take(&mut *self.owner.jobs.lock());
@@ -113,7 +113,7 @@ impl Log {
         });
     }
 
-    /// What is purged and what is last.
+    /// The last purged entry and the last entry.
     pub fn log_state(&self) -> LogState {
         let state = self.owner.shared.lock();
         LogState {
@@ -127,7 +127,7 @@ impl Log {
         self.owner.shared.lock().vote
     }
 
-    /// The newest vote that a start would find: what may be told to others.
+    /// The newest durable vote, which is safe to report to peers.
     pub fn durable_vote(&self) -> Option<Vote> {
         self.owner.shared.lock().durable_vote
     }
@@ -141,7 +141,7 @@ impl Log {
         self.owner.shared.lock().counters
     }
 
-    /// Bytes of the tail cache: bodies and what their entries take beside.
+    /// Size of the tail cache, including per-entry overhead.
     pub fn tail_bytes(&self) -> usize {
         self.owner.shared.lock().tail.bytes()
     }
@@ -151,12 +151,12 @@ impl Log {
         matches!(self.owner.shared.lock().spare, Spare::Failed)
     }
 
-    /// Whether entries of so many bytes would be taken now; without space for another segment, in this one.
+    /// Whether `bytes` of entries would be accepted now. Without space for another segment, they must fit in the current one.
     pub(crate) fn has_room(&self, bytes: usize) -> bool {
         self.owner.shared.lock().has_room(bytes)
     }
 
-    /// Most that the entries of one append may take, each by [`super::entry_bytes`].
+    /// Maximum size of one append, as measured by [`super::entry_bytes`].
     pub(crate) fn append_bytes(&self) -> usize {
         self.owner.shared.settings.frame_bytes - RECORD_BYTES
     }
@@ -208,13 +208,13 @@ impl Log {
         Ok(())
     }
 
-    /// Notes what is committed; it travels inside the next frame.
+    /// Records the commit index, which is written with the next frame.
     pub fn save_committed(&self, committed: Option<LogId>) {
         self.owner.shared.lock().committed = committed;
     }
 
-    /// Drops entries from index `since` on; `done` is called when that is durable. What is appended later comes behind
-    /// it on disk in any case.
+    /// Discards entries from index `since` on, and calls `done` when that is durable. Later appends always follow the
+    /// truncation on disk.
     pub fn truncate(&self, since: u64, done: Done) -> Result<(), Error> {
         let mut state = self.state()?;
         if since >= state.next_index() {
@@ -243,9 +243,8 @@ impl Log {
         Ok(())
     }
 
-    /// Notes that nobody reads entries up to `upto` any more; no I/O. Files go when a published snapshot covers them.
-    /// When the log has no such entry it is started anew behind `upto`: at once if a published snapshot covers it,
-    /// otherwise when one does, and until then nothing can be appended.
+    /// Marks the entries up to `upto` as purged, without I/O. Files are deleted once a published snapshot covers them. If the
+    /// log lacks that entry, it is reset to follow `upto` once a published snapshot covers it. Appends fail until then.
     pub fn purge(&self, upto: LogId) -> Result<(), Error> {
         let mut state = self.state()?;
         if state
@@ -271,7 +270,7 @@ impl Log {
         Ok(())
     }
 
-    /// Tells that a snapshot that ends at `upto` is published: durable, and found by the next start.
+    /// Records that a snapshot ending at `upto` is durable and will be found at the next start.
     pub fn publish(&self, upto: LogId) {
         let mut state = self.owner.shared.lock();
         if state.published.is_none_or(|old| old.index < upto.index) {
@@ -291,16 +290,15 @@ impl Log {
         }
     }
 
-    /// Entries of a range in order, those that are purged or do not exist left out; at least one if there is one, and
-    /// no more when their bodies have reached `limit_bytes`, or when the log is truncated meanwhile. Reads files when
-    /// they are no longer cached.
+    /// Reads a range in order, skipping purged and missing entries. Stops at `limit_bytes` of bodies (but returns at least one
+    /// entry, if any), or if the log is truncated meanwhile. Uncached entries are read from disk.
     pub fn read(&self, range: Range<u64>, limit_bytes: usize) -> Result<Vec<Entry>, Error> {
         read(&self.owner.shared, range, limit_bytes, None)
     }
 
-    /// The same for whoever must not wait for a disk: told at once if all is in memory, else by a job; never told when
-    /// the log has ended. Nothing at all is read when entries were taken back since [`Log::voided`] was `voided`: others
-    /// may stand there.
+    /// Non-blocking [`Log::read`]. Cached entries are sent at once, and others by the reader job, which sends nothing once the
+    /// log has stopped. The result is empty if [`Log::voided`] no longer equals `voided`, because the entries may have been
+    /// replaced.
     pub fn ask(
         &self,
         range: Range<u64>,
@@ -310,7 +308,7 @@ impl Log {
         let (tell, told) = oneshot::channel();
         let mut state = self.owner.shared.lock();
         if let Some(entries) = in_memory(&state, &range, limit_bytes, voided) {
-            // `told` is here.
+            // Cannot fail: the receiver is still in scope.
             let _ = tell.send(Ok(entries));
         } else if let Some(asked) = &mut state.asked {
             asked.retain(|asked| !asked.tell.is_closed());
@@ -326,7 +324,7 @@ impl Log {
         told
     }
 
-    /// How often entries were taken back since the log was opened.
+    /// Number of truncations and resets since the log was opened.
     pub fn voided(&self) -> u64 {
         self.owner.shared.lock().voided
     }

@@ -1,4 +1,4 @@
-//! The job that makes the next segment ahead of need and removes segments that nobody needs.
+//! The job that preallocates the next segment and deletes obsolete ones.
 //!
 //! A segment is filled with zeros before its first frame, so that a sync writes data and no
 //! extents.
@@ -14,12 +14,12 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Written between two syncs when a segment is filled with zeros: no sync of the log waits behind more than this.
+/// Bytes of zeros written between syncs. This limits how much data a sync of the log can wait for.
 const FILL_BYTES: u64 = 1 << 20;
-/// Until a segment that could not be made is tried again.
+/// Delay before retrying a failed segment creation or deletion.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// A segment that is being filled under a name of its own.
+/// A segment that is being filled under a temporary name.
 pub struct Making {
     file: Box<dyn File>,
     header: Header,
@@ -27,7 +27,7 @@ pub struct Making {
 }
 
 impl Making {
-    /// Claims the space.
+    /// Creates the file and allocates its space.
     pub fn begin(
         settings: &Settings,
         disk: &dyn Disk,
@@ -56,7 +56,7 @@ impl Making {
         })
     }
 
-    /// Fills and syncs some more; the time that a simulated sync takes, or `None` when all is filled.
+    /// Fills and syncs the next part. Returns the simulated sync time, or `None` when the segment is complete.
     pub fn fill(&mut self) -> io::Result<Option<Duration>> {
         let count = FILL_BYTES.min(self.header.length - self.filled);
         if count == 0 {
@@ -72,7 +72,7 @@ impl Making {
         self.file.sync_data().map(Some)
     }
 
-    /// Gives it its name, durably.
+    /// Durably renames the segment to its final name.
     pub fn finish(self, settings: &Settings, disk: &dyn Disk) -> Result<Segment, Error> {
         let dir = &settings.dir;
         let path = segment::path(dir, self.header.id);
@@ -135,15 +135,15 @@ impl Keeper {
     fn give_up(&mut self) -> Next {
         self.making = None;
         let unfinished = segment::unfinished_path(&self.shared.settings.dir);
-        // Removed again before the next try in any case.
+        // The next attempt also removes it.
         let _ = self.shared.disk.remove(&unfinished);
         self.shared.lock().spare = Spare::Failed;
-        // What waits for the segment must not wait for ever.
+        // Wake the writer, so that it does not wait for the segment forever.
         self.shared.wake_writer();
         Next::Wait(Some(RETRY))
     }
 
-    /// Removes the oldest segment if nobody needs it, durably, so that never one between others is missing.
+    /// Deletes the oldest segment if it is obsolete. Each deletion is synced, so that a crash cannot leave a gap.
     fn remove_one(&self) -> io::Result<bool> {
         let taken = self.shared.lock().take_removable();
         let Some(held) = taken else { return Ok(false) };
@@ -188,7 +188,7 @@ impl Job for Keeper {
 }
 
 impl Drop for Keeper {
-    /// Also when it has panicked: what waits for a segment is not left waiting.
+    /// Wakes a writer that waits for a segment, even after a panic.
     fn drop(&mut self) {
         let mut state = self.shared.lock();
         if matches!(state.spare, Spare::Building) {

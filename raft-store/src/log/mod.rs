@@ -46,7 +46,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// An entry's place, and who appended it when.
+/// An entry's index, and the term and leader that appended it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct LogId {
     pub term: u64,
@@ -54,7 +54,7 @@ pub struct LogId {
     pub index: u64,
 }
 
-/// What a member promised, or that a quorum did.
+/// A Raft vote. It is `committed` once a quorum has granted it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Vote {
     pub term: u64,
@@ -69,24 +69,24 @@ pub struct Entry {
     pub body: Bytes,
 }
 
-/// Called once, when what was asked for is durable or never will be; on the log's own thread: it must not block.
-/// After an error the log accepts nothing any more.
+/// Called once, when the operation is durable or has failed. It runs on the log's thread and must not block. After an error,
+/// the log accepts no more operations.
 pub type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 
-/// What a log is opened with.
+/// The configuration of a log.
 #[derive(Debug, Clone)]
 pub struct Settings {
     /// Directory of its own, relative to the disk's root.
     pub dir: PathBuf,
-    /// Whose log it is; a log of another member is refused.
+    /// The owning member. Another member's log is refused.
     pub member: u64,
     /// Where the newest published snapshot ends.
     pub published: Option<LogId>,
-    /// Refuse to begin a log where none is: this member has had one.
+    /// Fail instead of creating a missing log, because this member has had one.
     pub must_exist: bool,
     /// Length of a segment file in bytes.
     pub segment_bytes: u64,
-    /// Most that one frame's body may hold, and so one call's entries with 40 bytes for each.
+    /// Maximum size of a frame's body, and so of one append, counting 40 bytes of overhead per entry.
     pub frame_bytes: usize,
     /// Entries on disk are kept in memory up to this many bytes.
     pub tail_cache_bytes: usize,
@@ -94,7 +94,7 @@ pub struct Settings {
     pub seal_after: Duration,
 }
 
-/// What entries cannot use while there is no spare segment, so that votes still fit: some hundreds.
+/// Space reserved for a few hundred votes, so that they can be saved when there is no spare segment.
 pub const VOTE_RESERVE_BYTES: u64 = 64 << 10;
 
 impl Settings {
@@ -112,22 +112,22 @@ impl Settings {
         }
     }
 
-    /// What entries cannot use in the segments of this log.
+    /// Bytes reserved for votes in each segment.
     fn reserve_bytes(&self) -> u64 {
         VOTE_RESERVE_BYTES.min(self.segment_bytes / 8)
     }
 }
 
-/// Where the log stands, queued calls included.
+/// The bounds of the log, including queued operations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct LogState {
     /// Entries up to here are purged: nobody reads them any more.
     pub purged: Option<LogId>,
-    /// The last entry, or what is purged when there is none.
+    /// The last entry, or the last purged one if the log is empty.
     pub last: Option<LogId>,
 }
 
-/// What has been written since the log was opened.
+/// Write counters since the log was opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Counters {
     /// Frames of a batch; each was followed by one sync.

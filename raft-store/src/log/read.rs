@@ -1,4 +1,4 @@
-//! Reading entries: from the tail cache, or from the frames behind a mark.
+//! Reads entries from the tail cache, or from the frames that follow a mark.
 
 use super::frame::{self, HEAD_BYTES, Record};
 use super::segment::Readable;
@@ -7,10 +7,10 @@ use super::{Entry, Error};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Read at a time; frames that are longer are read whole.
+/// Size of one read. Longer frames are read whole.
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// Where a stretch of entries lies.
+/// The location of a range of entries.
 enum Place {
     Nowhere,
     Cached(Vec<Entry>),
@@ -22,7 +22,7 @@ enum Place {
     },
 }
 
-/// Where the entries from `range.start` on lie; `goes_on`: they must have that index exactly.
+/// Locates the entries from `range.start` on. With `goes_on`, the first must have exactly that index.
 fn place(state: &State, range: Range<u64>, goes_on: bool, limit_bytes: usize) -> Place {
     if goes_on && range.start < state.first_index() {
         return Place::Nowhere;
@@ -72,7 +72,7 @@ impl Output {
         }
     }
 
-    /// Takes an entry unless it is one too many; says whether more are welcome.
+    /// Adds an entry if it fits or is the first. Returns whether more may be added.
     fn push(&mut self, entry: Entry) -> bool {
         let fits = entry.body.len() <= self.left_bytes;
         if !fits && !self.entries.is_empty() {
@@ -101,7 +101,8 @@ pub fn in_memory(
     }
 }
 
-/// Reads until the log is truncated, so that all entries were in it at one time: when it had been `voided` so often.
+/// Reads entries, stopping if the truncation count changes or differs from `voided`, so that all returned entries were in the
+/// log at the same time.
 pub fn read(
     shared: &Shared,
     range: Range<u64>,
@@ -142,7 +143,7 @@ pub fn read(
     }
 }
 
-/// Takes the entries of `range` from the frames at `offset` on; says whether more are welcome.
+/// Reads the entries of `range` from the frames starting at `offset`. Returns whether `out` accepts more.
 fn scan(
     segment: &Readable,
     mut offset: u64,

@@ -1,5 +1,4 @@
-//! The job that reads entries that are no longer in memory, for whoever must not wait for a disk: what one slow
-//! follower still needs holds up neither heartbeats nor votes.
+//! The job that reads uncached entries, so that disk reads for a slow follower delay neither heartbeats nor votes.
 
 use super::read::read;
 use super::shared::Shared;
@@ -9,7 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-/// What somebody waits for.
+/// A queued read.
 pub struct Asked {
     pub range: Range<u64>,
     pub limit_bytes: usize,
@@ -31,7 +30,7 @@ impl Job for Reader {
         let Some(asked) = asked else {
             return Next::Wait(None);
         };
-        // Who has gone has perhaps asked again.
+        // Skip cancelled reads. The caller may have queued a new one.
         if !asked.tell.is_closed() {
             let entries = read(&self.0, asked.range, asked.limit_bytes, asked.voided);
             let _ = asked.tell.send(entries);
@@ -41,7 +40,7 @@ impl Job for Reader {
 }
 
 impl Drop for Reader {
-    /// Whoever waits is told, also when the job was dropped or has panicked.
+    /// Fails the pending reads, even if the job was dropped or has panicked.
     fn drop(&mut self) {
         let asked = self.0.lock().asked.take();
         drop(asked);

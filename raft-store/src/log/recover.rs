@@ -1,4 +1,4 @@
-//! What a start finds: all frames in order, and whether a bad one is a torn end or damage.
+//! Replays all frames at startup, and distinguishes a torn final write from corruption.
 //!
 //! Behind the first bad frame the rest of the log is searched for a good one. If there is one, the
 //! bad frame was durable once: the log is damaged, and the start is refused with file and offset.
@@ -21,11 +21,11 @@ use crate::random::Random;
 use std::collections::VecDeque;
 use std::io;
 
-/// So much is looked at at once for whether it was ever written; a multiple of a frame's alignment.
+/// Block size for skipping unwritten space. A multiple of the frame alignment.
 const PAGE_BYTES: usize = 4096;
 const ZEROS: [u8; PAGE_BYTES] = [0; PAGE_BYTES];
 
-/// What the frames so far say.
+/// The state built from the frames read so far.
 struct Replay {
     /// Id before the first entry.
     purged: Option<LogId>,
@@ -44,9 +44,9 @@ struct Replay {
 struct Scanned {
     segment: Segment,
     bytes: Vec<u8>,
-    /// Its last good frame.
+    /// Offset of the last valid frame.
     newest: u64,
-    /// Behind that.
+    /// Offset of the end of that frame.
     end: u64,
     frames: u64,
     highest: Option<u64>,
@@ -79,8 +79,8 @@ impl Scanned {
         Error::Corrupt { file, offset, what }
     }
 
-    /// Writes the last frame once more and syncs. After a kill it may be in the system's memory alone; after a sync that
-    /// failed it may be there marked as written, so that a sync alone would say yes.
+    /// Rewrites and syncs the last frame. After a kill it may exist only in the page cache. After a failed sync its pages may
+    /// be marked clean, so a sync alone would succeed without writing them.
     fn make_durable(&mut self) -> io::Result<()> {
         let frame = self.newest as usize..self.end as usize;
         self.segment
@@ -91,10 +91,10 @@ impl Scanned {
         Ok(())
     }
 
-    /// Whether a frame of this sequence or a later one begins at `from` or behind it.
+    /// Whether a frame with this or a later sequence number starts at or after `from`.
     fn has_later(&self, from: u64, sequence: u64) -> bool {
         let rest = self.bytes.get(from as usize..).unwrap_or_default();
-        // Nothing begins among zeros, and a segment is full of them until it is written.
+        // Unwritten pages are all zeros and cannot contain the start of a frame.
         let pages = (from..).step_by(PAGE_BYTES).zip(rest.chunks(PAGE_BYTES));
         let written = pages.filter(|(_, page)| **page != ZEROS[..page.len()]);
         let places =
@@ -103,7 +103,7 @@ impl Scanned {
         found.any(|frame| frame.sequence >= sequence)
     }
 
-    /// Whether the place behind the last good frame looks as it was left: empty, or sealed.
+    /// Whether the last valid frame is followed by zeros or a seal.
     fn ends_well(&self) -> bool {
         let sealed = self
             .frame(self.end)
@@ -135,7 +135,7 @@ impl Replay {
         frame.kind == Kind::Batch && (next || begins)
     }
 
-    /// Takes in all good frames of a segment, from its start.
+    /// Replays the valid frames of a segment.
     fn read(&mut self, scanned: &mut Scanned) -> Result<(), Error> {
         let id = scanned.segment.id();
         while let Some(frame) = scanned.frame(scanned.end) {
@@ -196,7 +196,7 @@ impl Replay {
                 self.last = after;
                 self.tail.truncate(next);
                 self.marks.truncate(next);
-                // Entries of segments that are gone were void.
+                // The truncation reaches into segments that have been deleted.
                 if self.purged.map(|id| id.index) > after.map(|id| id.index) {
                     self.purged = after;
                 }
@@ -225,13 +225,13 @@ impl Replay {
     }
 }
 
-/// Reads the log, or begins one, and syncs what it has read. Gives the state to serve and where to go on writing.
+/// Reads or creates the log, and syncs what was read. Returns its state and the write position.
 pub fn open(
     settings: &Settings,
     disk: &dyn Disk,
     random: &dyn Random,
 ) -> Result<(State, Position), Error> {
-    // A segment holds at least two of the largest frames beside what is kept for votes.
+    // A segment must hold the largest frame in addition to the reserve for votes.
     let largest = frame_bytes(settings.frame_bytes + 256) as u64;
     if settings.segment_bytes < FRAMES_AT + largest + settings.reserve_bytes()
         || !settings.segment_bytes.is_multiple_of(ALIGN_BYTES as u64)
@@ -274,7 +274,7 @@ pub fn open(
 
 type Segments = (VecDeque<Held>, Scanned, Vec<Segment>);
 
-/// Reads all segments: those with frames, the one to go on in, those that are spare.
+/// Reads all segments. Returns those with frames, the current one, and the spares.
 fn scan(
     disk: &dyn Disk,
     settings: &Settings,
@@ -319,7 +319,7 @@ fn hold(scanned: &Scanned) -> Held {
     }
 }
 
-/// A good frame at or behind the first bad one proves that the bad one was durable; only a seal may stand there.
+/// A valid frame at or after the first bad one proves that the bad one was durable. Only a matching seal is allowed there.
 fn refuse_damage(current: &Scanned, spares: &[Scanned], replay: &Replay) -> Result<(), Error> {
     const WHAT: &str = "a damaged frame precedes a valid one";
     let sequence = replay.sequence;

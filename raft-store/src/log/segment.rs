@@ -1,4 +1,4 @@
-//! Segment files: name, header, and where frames lie in them.
+//! Segment files: their names, headers and layout.
 //!
 //! A segment is claimed, filled with zeros, given its header and synced under another name before it gets its own:
 //! a file with a segment's name and without a valid header is damaged, never half made.
@@ -20,13 +20,12 @@ const FORMAT: u32 = 1;
 const HEADER_BYTES: usize = 56;
 const ENDING: &str = ".segment";
 
-/// What a header says.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Header {
     /// Counts up by one and is never used again.
     pub id: u64,
     pub nonce: Nonce,
-    /// Whose log it is.
+    /// The member that owns the log.
     pub member: u64,
     /// Length of the file in bytes.
     pub length: u64,

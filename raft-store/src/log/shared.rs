@@ -1,4 +1,4 @@
-//! What callers, the writer and the keeper of segments share, behind one lock that is never held over I/O.
+//! State shared by callers and the log's jobs, behind one lock that is never held during I/O.
 
 use super::reader::Asked;
 use super::segment::{Readable, Segment};
@@ -12,7 +12,7 @@ use std::io;
 use std::sync::{Arc, OnceLock};
 use std::task::Waker;
 
-/// What a record other than entries takes at most in a frame's body.
+/// Maximum encoded size of a record without entries.
 pub const RECORD_BYTES: usize = 64;
 
 /// Something that must become durable.
@@ -53,14 +53,14 @@ pub struct State {
     pub durable_vote: Option<Vote>,
     pub committed: Option<LogId>,
     pub published: Option<LogId>,
-    /// Purged to here; written when a published snapshot covers it.
+    /// A pending reset to this id, written once a published snapshot covers it.
     pub anew_later: Option<LogId>,
     pub tail: Tail,
-    /// How often entries were taken back since the start.
+    /// Number of truncations and resets since startup.
     pub voided: u64,
-    /// What the reader is asked for, at most one thing by each who waits; `None` when it has ended.
+    /// Queued reads, at most one per waiting caller. `None` once the reader has stopped.
     pub asked: Option<VecDeque<Asked>>,
-    /// Of what is on disk.
+    /// Sparse index of the entries on disk.
     pub marks: Marks,
     pub segments: VecDeque<Held>,
     pub queue: VecDeque<Queued>,
@@ -69,7 +69,7 @@ pub struct State {
     /// Bytes that entries may still use in the current segment.
     pub left_bytes: u64,
     pub spare: Spare,
-    /// Spares found at start beside that one.
+    /// Additional spares found at startup.
     pub more_spares: VecDeque<Segment>,
     /// Id of the next segment to be made.
     pub next_segment: u64,
@@ -91,7 +91,7 @@ impl State {
         self.purged.map_or(0, |id| id.index + 1)
     }
 
-    /// Id of the entry at `index`, or of what is purged when it was the last of that.
+    /// Id of the entry at `index`, which may be the last purged entry.
     pub fn id_at(&self, index: u64) -> Option<LogId> {
         if let Some(purged) = self.purged.filter(|purged| purged.index >= index) {
             return (purged.index == index).then_some(purged);
@@ -124,7 +124,7 @@ impl State {
         taken
     }
 
-    /// What the caller gets once the log has failed.
+    /// The error to return once the log has failed.
     pub fn failure(&self) -> Option<io::Error> {
         let (kind, message) = self.failed.as_ref()?;
         Some(io::Error::new(*kind, message.clone()))
@@ -186,7 +186,7 @@ impl Shared {
         self.reader.get().inspect(|waker| waker.wake_by_ref());
     }
 
-    /// Ends the log: what waits fails, and so does everything from now on. The first error stays.
+    /// Fails all queued and future operations. The first error is kept.
     pub fn fail(&self, error: &io::Error) {
         let mut state = self.lock();
         state.ended = true;

@@ -1,4 +1,4 @@
-//! The newest entries in memory, bounded by bytes; who appended the others, and where they lie on disk.
+//! A size-limited cache of the newest entries, and indexes of the ids and disk positions of older ones.
 
 use super::{Entry, LogId};
 use std::collections::VecDeque;
@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 /// A run of consecutive entries that ends with the last one of the log. What is not on disk yet is never dropped.
 pub struct Tail {
     entries: VecDeque<Entry>,
-    /// The first entry of each leader in the log, in order, held or not: these are few, and tell every entry's id.
+    /// The first entry of each leader, in order, cached or not. Every entry's id can be derived from these few.
     firsts: VecDeque<LogId>,
     /// Index of the first entry held, or of the next one to come.
     first: u64,
@@ -40,7 +40,7 @@ impl Tail {
         self.bytes
     }
 
-    /// Appends the next entry. It stays until [`Tail::evict`] hears that it is on disk.
+    /// Appends the next entry. [`Tail::evict`] keeps it until it is on disk.
     pub fn push(&mut self, entry: Entry) {
         debug_assert_eq!(entry.id.index, self.first + self.entries.len() as u64);
         self.bytes += weight(&entry);
@@ -121,11 +121,11 @@ pub struct Mark {
     pub offset: u64,
 }
 
-/// Marks at every few frames: entries of a mark lie behind it, in order and in its segment, up to the next mark.
+/// A sparse index of frames. The entries from one mark up to the next are stored in order, in the first mark's segment.
 #[derive(Default)]
 pub struct Marks {
     marks: VecDeque<Mark>,
-    /// The next entries do not go on where the last frame ended.
+    /// Set by a truncation: the next entries need a new mark.
     broken: bool,
 }
 

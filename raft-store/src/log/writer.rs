@@ -12,7 +12,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Where the next frame goes, and what all frames before it say.
+/// The position of the next frame, and the log's state up to it.
 pub struct Position {
     pub segment: Segment,
     pub offset: u64,
@@ -73,7 +73,7 @@ impl Writer {
         writer
     }
 
-    /// Writes all that is queued, without regard to what a simulated sync takes. For the start.
+    /// Writes all queued operations at startup, ignoring simulated sync times.
     pub fn write_all_now(&mut self) -> io::Result<()> {
         while let Some(batch) = Batch::take(&self.shared, self.at.committed) {
             match self.room(&batch)? {
@@ -96,7 +96,7 @@ impl Writer {
             .saturating_sub(reserve)
     }
 
-    /// What the first frame of a segment says before its batch.
+    /// Encodes the `Begin` record for the first frame of a segment.
     fn begin(&self) -> Vec<u8> {
         let mut writer = codec::Writer::new(256);
         let begin = Record::Begin {
@@ -173,7 +173,7 @@ impl Writer {
         Ok((mark, bytes, time))
     }
 
-    /// Tells that a batch is durable.
+    /// Records that a batch is durable, and runs its callbacks.
     fn complete(&mut self, written: Written) {
         let mut done: Vec<Done> = Vec::new();
         let mut state = self.shared.lock();
@@ -217,7 +217,7 @@ impl Writer {
         done.into_iter().for_each(|done| done(Ok(())));
     }
 
-    /// From the first durable frame on a segment counts: those before it may go.
+    /// Registers the current segment once it has a durable frame, which allows earlier segments to be deleted.
     fn hold_segment(&self, state: &mut State) {
         let readable = &self.at.segment.readable;
         let newest = state.segments.back().map(|held| held.readable.header.id);
@@ -230,7 +230,7 @@ impl Writer {
         }
     }
 
-    /// Ends the log after an error; what was being written fails with the rest.
+    /// Fails the log, including the batch being written.
     fn fail(&mut self, batch: Option<Batch>, error: &io::Error) -> Next {
         self.shared.fail(error);
         for queued in batch.into_iter().flat_map(|batch| batch.queued) {
@@ -268,7 +268,7 @@ impl Writer {
         }
     }
 
-    /// Not synced and not counted: the next frame goes to the same place.
+    /// The seal is neither synced nor counted, and the next frame overwrites it.
     fn write_seal(&mut self) -> io::Result<()> {
         let fits = self.at.offset + frame_bytes(0) as u64 <= self.at.segment.length();
         if !fits || !self.at.begun {
@@ -325,7 +325,7 @@ impl Job for Writer {
 }
 
 impl Drop for Writer {
-    /// Whoever waits is told, also when the job was dropped or has panicked.
+    /// Fails the pending operations, even if the job was dropped or has panicked.
     fn drop(&mut self) {
         if self.shared.lock().ended {
             return;

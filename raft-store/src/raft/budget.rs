@@ -6,10 +6,10 @@ use std::time::Duration;
 /// Most bytes of entries in one AppendEntries.
 pub(super) const APPEND_BYTES: usize = 512 << 10;
 const LEAST_BYTES: usize = 16 << 10;
-/// An answer that takes longer makes the budget smaller; one that takes half of it, greater.
+/// A slower reply halves the budget. A reply in under half this time doubles it.
 const SLOW: Duration = Duration::from_millis(150);
 
-/// Of one peer.
+/// The byte limit of an append to one peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Budget(usize);
 

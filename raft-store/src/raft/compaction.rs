@@ -1,5 +1,4 @@
-//! When a snapshot is built, and what follows: it is published, log and core are told, the log is
-//! purged.
+//! Schedules snapshots, reports them to the log and the core once published, and purges the log.
 //!
 //! Snapshots are built outside openraft, where a full disk only delays one; inside, an error is
 //! fatal. The log is purged up to the published snapshot. A leader keeps what a member still needs
@@ -17,7 +16,7 @@ use crate::config::Settings;
 use crate::snapshot::file::Error;
 use crate::spawner::Spawner;
 
-/// Looks every [`Settings::snapshot_check`] whether a snapshot is due.
+/// Checks every [`Settings::snapshot_check`] whether a snapshot is due.
 pub(crate) struct Compaction {
     core: Core,
     settings: Settings,
@@ -25,20 +24,20 @@ pub(crate) struct Compaction {
     /// At the last snapshot.
     before: Progress,
     at: Instant,
-    /// After one that was not built, none before this.
+    /// Earliest retry after a failed snapshot.
     rests_until: Instant,
     kept: Kept,
 }
 
-/// Which entries are the last so many bytes, about.
+/// Estimates which entries make up the last `bytes` bytes of the log.
 struct Kept {
     bytes: u64,
     samples: VecDeque<Progress>,
 }
 
-/// Looks that pass after a snapshot that was not built: on a full disk each one writes all that fits.
+/// Checks skipped after a failed snapshot, because on a full disk each attempt uses up the remaining space.
 const REST_CHECKS: u32 = 30;
-/// Between two samples, as a part of the bytes kept.
+/// Number of samples across the retained bytes.
 const SAMPLES: u64 = 64;
 
 impl Kept {
@@ -47,7 +46,7 @@ impl Kept {
         Self { bytes, samples }
     }
 
-    /// The first index of them.
+    /// The first index to retain.
     fn first(&mut self, now: Progress) -> u64 {
         let last = self.samples.back().map_or(0, |last| last.bytes);
         if self.samples.is_empty() || now.bytes - last >= self.bytes / SAMPLES {
@@ -117,7 +116,7 @@ impl Compaction {
             || (old && entries >= settings.snapshot_entries)
     }
 
-    /// Builds and publishes one of what is applied now.
+    /// Builds and publishes a snapshot of the applied state.
     async fn build(&self) -> Result<(), Error> {
         let captured = self.core.machine().capture();
         let Some((state, meta)) = captured.map_err(|error| {

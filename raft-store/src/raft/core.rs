@@ -1,4 +1,4 @@
-//! Starting openraft on what was recovered, asking it for things without naming it, and noticing its end.
+//! Starts openraft from the recovered state, wraps its API, and detects when it stops.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ use crate::spawner::Spawner;
 use crate::waiters::Waiters;
 use crate::watch::Hub;
 
-/// A running member. Clones are handles to the same.
+/// A shared handle to the running Raft node.
 #[derive(Clone)]
 pub(crate) struct Core(Arc<Shared>);
 
@@ -58,7 +58,7 @@ struct Shared {
     failure: Mutex<Option<String>>,
 }
 
-/// What a core stands on besides its disk.
+/// The core's dependencies other than storage.
 struct Surroundings {
     link: Arc<dyn Link>,
     peers: Arc<Peers>,
@@ -74,11 +74,11 @@ pub(crate) struct Leadership {
     /// Of the vote that this member holds.
     pub(crate) term: u64,
     pub(crate) leader: Option<MemberId>,
-    /// This member does.
+    /// Whether this member is the leader.
     pub(crate) leading: bool,
 }
 
-/// What became of an entry.
+/// The outcome of a proposed entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Receipt {
     Applied,
@@ -88,7 +88,7 @@ pub(crate) enum Receipt {
     Ended,
 }
 
-/// Tells once.
+/// Yields the [`Receipt`] of one entry.
 pub(crate) struct Receiver(oneshot::Receiver<ClientWriteResult<Types>>);
 
 impl Receiver {
@@ -110,7 +110,7 @@ pub(crate) enum NoIndex {
     Ended,
 }
 
-/// openraft counts terms, votes and entries. When something is tried is decided here.
+/// openraft tracks terms, votes and entries, but this crate controls the timing.
 fn config() -> Config {
     Config {
         cluster_name: "raft-store".into(),
@@ -214,20 +214,20 @@ pub(crate) async fn start(
 }
 
 impl Core {
-    /// Begins to follow the core to its end.
+    /// Spawns a task that monitors the core and reports a fatal error.
     fn watched(&self) -> oneshot::Receiver<Fatal> {
         let (tell, told) = oneshot::channel();
         let watching = self.clone();
         self.tasks().spawn(async move {
             if let Some(fatal) = watching.watch().await {
-                // Nobody asked to be told.
+                // The receiver may have been dropped.
                 let _ = tell.send(fatal);
             }
         });
         told
     }
 
-    /// Founds a cluster of this member alone. Nothing where a log has begun.
+    /// Creates a single-member cluster. Does nothing if the log is already initialised.
     pub(crate) async fn found(&self) -> Result<(), String> {
         let raft = &self.0.raft;
         if raft.is_initialized().await.map_err(|e| e.to_string())? {
@@ -254,7 +254,7 @@ impl Core {
         Ok(())
     }
 
-    /// Follows the core to its end. `None`: it was asked to end.
+    /// Tracks leadership until the core stops. Returns `None` after a requested shutdown.
     async fn watch(&self) -> Option<Fatal> {
         let mut metrics = self.0.raft.server_metrics();
         loop {
@@ -296,7 +296,7 @@ impl Core {
             leading,
         };
         if self.0.leading.swap(leading, Ordering::AcqRel) {
-            // Whoever led heard itself.
+            // Having been the leader counts as contact with a leader.
             self.0.around.peers.heard();
         }
     }
@@ -309,7 +309,7 @@ impl Core {
         &self.0.around.peers
     }
 
-    /// While the guard lives, nobody else gives a vote away here, or begins an election.
+    /// Locks out other tasks from granting a vote or starting an election.
     pub(super) async fn voting(&self) -> tokio::sync::MutexGuard<'_, ()> {
         self.0.voting.lock().await
     }
@@ -404,8 +404,8 @@ impl Core {
         }
     }
 
-    /// Tells log and core of a snapshot that was published, so that what it covers can go: all but the last
-    /// `keep_entries`, and not what peers need from the index `needed` on.
+    /// Reports a published snapshot to the log and the core, and purges the entries that it covers, except the last
+    /// `keep_entries` and those from index `needed` on.
     pub(crate) async fn published(&self, keep_entries: u64, needed: u64) {
         let Some(published) = self.0.machine.known() else {
             return;
@@ -426,18 +426,18 @@ impl Core {
         let _ = trigger.purge_log(upto).await;
     }
 
-    /// Ends the core as one that has failed: whoever waits for its end is told the reason.
+    /// Stops the core and reports `reason` as a fatal error.
     pub(crate) async fn fail(&self, reason: String) {
         tracing::error!(reason, "this member is stopping after a fatal error");
         self.0.failure.lock().get_or_insert(reason);
-        // An error: it had ended by itself.
+        // An error means that it had already stopped.
         let _ = self.0.raft.shutdown().await;
     }
 
-    /// Ends the core, and with it everything that stands on it.
+    /// Stops the core and everything that depends on it.
     pub(crate) async fn shutdown(&self) {
         self.0.stopping.store(true, Ordering::Release);
-        // An error: it had ended by itself.
+        // An error means that it had already stopped.
         let _ = self.0.raft.shutdown().await;
     }
 }

@@ -1,4 +1,4 @@
-//! What peers ask of consensus here: appends, votes, pings, hand-over, snapshots.
+//! Handles incoming Raft requests: appends, votes, pings, hand-over and snapshots.
 //!
 //! openraft's queue has no bound, and it works on nothing else while an append waits for the disk.
 //! So of each sender it has one append at a time, and one without entries beside it; the newest
@@ -29,24 +29,24 @@ use crate::transport::BoxFuture;
 /// How long an append is kept waiting when there is no space for its entries.
 const FULL_PAUSE: Duration = Duration::from_millis(200);
 
-/// Clones are handles to the same.
+/// A shared handle to the request handler.
 #[derive(Clone)]
 pub(crate) struct Inbox(Arc<Shared>);
 
 struct Shared {
     core: Core,
-    /// By sender, with entries or without.
+    /// Keyed by sender and by whether the append has entries.
     places: Mutex<BTreeMap<(MemberId, bool), Place>>,
     receiving: Receiving,
 }
 
-/// Of one sender's appends one is with the core; the next waits here.
+/// Holds a sender's next append while the core processes the current one.
 #[derive(Default)]
 struct Place {
     next: Option<oneshot::Sender<()>>,
 }
 
-/// An append that the core may have. Dropping it lets the next one go.
+/// Permission to pass an append to the core. Dropping it admits the next append.
 struct Turn {
     inbox: Inbox,
     of: (MemberId, bool),
@@ -56,7 +56,7 @@ impl Drop for Turn {
     fn drop(&mut self) {
         let mut places = self.inbox.0.places.lock();
         let next = places.get_mut(&self.of).and_then(|place| place.next.take());
-        // Whoever waits makes a turn of its own of it.
+        // The waiter creates its own `Turn`.
         if next.is_none_or(|next| next.send(()).is_err()) {
             places.remove(&self.of);
         }
@@ -83,7 +83,7 @@ impl Append {
     }
 }
 
-/// Whose vote, or whose leadership, a request stands on: nobody speaks for another.
+/// The member whose vote or leadership a request claims. This must be its sender.
 fn spoken_for(request: &Request) -> Option<MemberId> {
     let vote = match request {
         Request::Append { vote, .. }
@@ -108,8 +108,7 @@ impl Inbox {
         }))
     }
 
-    /// The reply to a request of the lanes of consensus and of snapshots. It is worked on to its end even when the
-    /// future is dropped.
+    /// Handles a request on the Raft or snapshot lane. Processing continues even if the future is dropped.
     pub(crate) fn serve(&self, from: MemberId, request: Request) -> BoxFuture<'static, Reply> {
         let inbox = self.clone();
         let task = self.0.core.tasks().clone();
@@ -200,7 +199,7 @@ impl Inbox {
         };
         let appended = core.raft().append_entries(request).await;
         if full {
-            // The leader goes on at once where it was told to, so the wait is here.
+            // The leader retries immediately, so delay the reply.
             tokio::time::sleep(core.clock().wait(FULL_PAUSE)).await;
         }
         drop(turn);

@@ -37,17 +37,17 @@ use crate::observe::{Observer, Seen};
 
 /// Most bytes read for one peer at a time; one entry at least.
 const READ_BYTES: usize = 512 << 10;
-/// A stream that waits longer for the disk sends a heartbeat before it asks again: else its peer hears no leader, and
-/// the leader takes it for stuck.
+/// After waiting this long for the disk, a replication stream sends a heartbeat and retries. Otherwise its peer would miss the
+/// leader, and the leader would consider the stream stuck.
 const READ_TIMEOUT: Duration = Duration::from_millis(200);
-/// So many of these in a row, and then it waits: a disk that hangs holds up the core as well, and heartbeats without a
-/// core would keep the peer from looking for a leader that can write.
+/// After this many consecutive timeouts, reads wait indefinitely. A hung disk blocks the core too, and further heartbeats would
+/// keep the peer from electing a leader that can write.
 const PATIENT: u32 = 5;
 
-/// Local reads are open when all entries found at the start are applied: what was read before it was among them.
+/// Blocks local reads until all entries found at startup are applied. They include everything read before the restart.
 #[derive(Default)]
 pub(super) struct Opening {
-    /// The index behind the last of them.
+    /// The index after the last of those entries.
     next: AtomicU64,
 }
 
@@ -75,9 +75,8 @@ pub(super) struct LogStore {
     pacing: Arc<Pacing>,
     opening: Arc<Opening>,
     observer: Observer,
-    /// Of a stream to a peer: how often the log had been truncated when its reign began. openraft does not wait for the
-    /// end of a stream whose reign is over (`core/raft_core.rs:860`): behind what the peer has of this leader it would
-    /// send, in this leader's name, what a later one has written there.
+    /// For a replication stream: the log's truncation count when its leadership began. openraft does not wait for a deposed
+    /// leader's streams to stop (`core/raft_core.rs:860`), so they could send a later leader's entries under the old vote.
     voided: Option<u64>,
     /// Reads in a row that took longer than [`READ_TIMEOUT`].
     waited: u32,
@@ -130,7 +129,7 @@ async fn durable(ask: impl FnOnce(Done) -> Result<(), log::Error>) -> Result<(),
     told.await.unwrap_or_else(|_| Err(ended())).map_err(error)
 }
 
-/// Cut before the limit of one call; one part at least, with no entries if there are none.
+/// Splits entries into parts that each fit in one append. Returns at least one part, which may be empty.
 fn in_parts(entries: Vec<log::Entry>, limit_bytes: usize) -> Vec<Vec<log::Entry>> {
     let (mut parts, mut bytes) = (vec![Vec::new()], 0);
     for entry in entries {
@@ -194,7 +193,7 @@ impl RaftLogReader<Types> for LogStore {
         };
         let Some(read) = read else {
             self.waited += 1;
-            // Nothing is taken for a heartbeat (`replication/mod.rs:399`).
+            // openraft sends an empty result as a heartbeat (`replication/mod.rs:399`).
             return Ok(Vec::new());
         };
         self.waited = 0;
@@ -271,8 +270,7 @@ impl RaftLogStorage<Types> for LogStore {
             .collect();
         self.observer.see(|| Seen::Appended(&logged));
         let (observer, last) = (self.observer.clone(), logged.last().map(|entry| entry.id));
-        // What one peer sends may be more than a frame here holds. Order of calls is order on disk, so the last tells
-        // of all.
+        // One request may exceed a local frame. Appends reach the disk in order, so the last callback covers all parts.
         let limit = self.log.append_bytes();
         let mut parts = in_parts(logged, limit).into_iter().peekable();
         let mut done = Some(done);

@@ -1,6 +1,5 @@
-//! openraft's state machine over [`State`], behind one lock for readers. What apply finds out goes
-//! to those who wait for it and to the watches; snapshots are built elsewhere and only handed out
-//! here.
+//! openraft's state machine over [`State`], behind one read-write lock. Results of apply go to waiting callers and to watches.
+//! Snapshots are built elsewhere and only handed out here.
 //!
 //! `apply` and the swap of an installed snapshot catch panics: openraft notices a dead state
 //! machine only at its next command.
@@ -36,17 +35,17 @@ struct Live {
     applied: Option<LogId>,
     membership: StoredMembership,
     hashes: Hashes,
-    /// An apply went wrong in the middle: nobody reads this any more.
+    /// Set when an apply fails partway or the machine is closed. The state must not be read afterwards.
     failed: bool,
-    /// Of entries, since the start.
+    /// Totals since startup.
     applied_entries: u64,
     applied_bytes: u64,
 }
 
-/// What is applied, in numbers.
+/// Counters of applied entries.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Progress {
-    /// The index behind the last entry applied.
+    /// The index after the last applied entry.
     pub(crate) next: u64,
     /// Since the start.
     pub(crate) entries: u64,
@@ -55,7 +54,7 @@ pub(crate) struct Progress {
     pub(crate) keys: u64,
 }
 
-/// Clones are handles to the same.
+/// A shared handle to the state machine.
 #[derive(Clone)]
 pub(crate) struct Machine(Arc<Shared>);
 
@@ -74,7 +73,7 @@ struct Shared {
     members: Bell,
 }
 
-/// What the machine tells, and where its snapshots are.
+/// The state machine's dependencies.
 pub(super) struct Around {
     pub(super) hub: Hub,
     pub(super) waiters: Waiters,
@@ -93,7 +92,7 @@ fn bytes_of(entry: &Entry) -> u64 {
 }
 
 impl Machine {
-    /// `meta` is what lay beside the state in its snapshot.
+    /// `meta` is the metadata of the snapshot that `state` came from.
     pub(super) fn new(state: State, meta: Option<&[u8]>, around: Around) -> Result<Self, Error> {
         let (applied, membership) = meta.map_or(Ok(Default::default()), decode_meta)?;
         let Around {
@@ -166,17 +165,17 @@ impl Machine {
         self.0.applied.wait(ready).await
     }
 
-    /// The state's hash behind an entry, to be compared with others'.
+    /// The newest recorded state hash and its index, for comparison with other members.
     pub(crate) fn newest_hash(&self) -> Option<(u64, u128)> {
         self.0.live.read().hashes.newest()
     }
 
-    /// The state's hash behind the entry at `index`, if it is among those kept.
+    /// The state hash after the entry at `index`, if it is still kept.
     pub(crate) fn hash_at(&self, index: u64) -> Option<u128> {
         self.0.live.read().hashes.at(index)
     }
 
-    /// As if this state were another.
+    /// Simulates a diverged state.
     #[cfg(test)]
     pub(crate) fn plant_other_hashes(&self) {
         self.0.live.write().hashes.plant();
@@ -196,7 +195,7 @@ impl Machine {
         self.0.live.read().state.shared_members().clone()
     }
 
-    /// Waits until the rows are others than `known`; `None` when the store has ended.
+    /// Waits until the rows differ from `known`. Returns `None` if the store has stopped.
     pub(crate) async fn wait_members(&self, known: &Arc<Members>) -> Option<Arc<Members>> {
         let ready = || {
             let live = self.0.live.read();
@@ -209,14 +208,13 @@ impl Machine {
         self.0.members.wait(ready).await
     }
 
-    /// A clone of the state at an entry's end, and what belongs beside it in a snapshot. `None`: nothing is applied, or
-    /// all of it is published.
+    /// Clones the state and its snapshot metadata. Returns `None` if no applied entry is newer than the published snapshot.
     pub(super) fn capture(&self) -> Result<Option<(State, Vec<u8>)>, Error> {
         let published = self.0.snapshots.published();
         self.copy(published.map(|published| published.index))
     }
 
-    /// A clone of the state at an entry's end behind `after`, and what belongs beside it in a snapshot.
+    /// Clones the state and its snapshot metadata, if an entry later than `after` has been applied.
     fn copy(&self, after: Option<u64>) -> Result<Option<(State, Vec<u8>)>, Error> {
         let live = self.0.live.read();
         let applied = live.applied.filter(|_| !live.failed);
@@ -228,12 +226,12 @@ impl Machine {
         Ok(Some((live.state.clone(), meta)))
     }
 
-    /// What is applied now, for a snapshot file elsewhere. `None`: nothing is, or the store has failed.
+    /// The state and metadata for a backup. Returns `None` if nothing is applied or the store has failed.
     pub(crate) fn to_save(&self) -> Result<Option<(State, Vec<u8>)>, String> {
         self.copy(None).map_err(|error| error.to_string())
     }
 
-    /// Nobody is served any more, and who waits is told so.
+    /// Stops serving and wakes all waiters.
     pub(crate) fn close(&self) {
         self.0.live.write().failed = true;
         self.0.snapshots.close();
@@ -305,8 +303,8 @@ impl Machine {
         self.0.members.ring();
     }
 
-    /// The newest published snapshot that openraft knows: one that was received is published before it is installed,
-    /// and told of before, openraft would not install it any more.
+    /// The newest published snapshot that may be reported to openraft. A received snapshot is published before it is installed,
+    /// and openraft would skip the installation if it learned of it earlier.
     pub(super) fn known(&self) -> Option<Published> {
         let newest = self.0.snapshots.published();
         let next = self.0.live.read().next();

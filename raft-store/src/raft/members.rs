@@ -1,4 +1,4 @@
-//! Who the members are, and changing it, one step at a time.
+//! Reads the Raft membership and changes it one step at a time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,7 +11,7 @@ use super::types::{self, to_log_id};
 use crate::ids::MemberId;
 use crate::log::LogId;
 
-/// For a member that was silent longer no entries are kept: it gets a snapshot when it comes back.
+/// No entries are kept for a member that is silent for longer. It gets a snapshot when it returns.
 const LATELY: Duration = Duration::from_secs(10);
 
 /// The newest membership in the log here, committed or not.
@@ -20,7 +20,7 @@ pub(crate) struct Membership {
     /// One configuration, or two while it is joint: then a majority of each decides.
     pub(crate) voters: Vec<BTreeSet<MemberId>>,
     pub(crate) learners: BTreeSet<MemberId>,
-    /// Of its entry.
+    /// The id of the membership entry.
     pub(crate) id: Option<LogId>,
 }
 
@@ -48,7 +48,7 @@ impl Membership {
     }
 }
 
-/// Why a membership was not changed, or nobody knows whether it was.
+/// Why a membership change failed or has an unknown outcome.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ChangeError {
     /// Not appended, or taken back by a later leader. A joint configuration may be left behind.
@@ -57,7 +57,7 @@ pub(crate) enum ChangeError {
     /// The one before is not committed yet.
     #[error("another change is in progress")]
     UnderWay,
-    /// A new voter must be a learner first; who is removed must not be a voter.
+    /// Only a learner can be promoted or removed.
     #[error("the member is not a learner")]
     NoLearner,
     #[error("no voters")]
@@ -97,7 +97,7 @@ impl Core {
             .collect()
     }
 
-    /// The first index that a member needs of this leader's log which has answered lately.
+    /// The first log index still needed by any member that has responded recently.
     pub(crate) fn needed(&self) -> Option<u64> {
         let lately = self.clock().now().saturating_sub(LATELY);
         let progress = self.progress();
@@ -118,8 +118,8 @@ impl Core {
         self.change(ChangeMembers::AddNodes(nodes)).await
     }
 
-    /// Makes `voters` the voters, over a joint configuration; those that were stay learners. A repetition ends a joint
-    /// configuration that was left behind. Without a deadline: it belongs into a task of its own.
+    /// Replaces the voters through a joint configuration. Former voters become learners. Calling it again completes an
+    /// interrupted change. It has no timeout, so run it in its own task.
     pub(crate) async fn replace_voters(
         &self,
         voters: BTreeSet<MemberId>,

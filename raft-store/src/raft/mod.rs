@@ -1,4 +1,4 @@
-//! openraft, and what adapts it. Nothing outside this folder names it.
+//! The adapter for openraft, which is not used outside this directory.
 //!
 //! Its version is pinned, since this folder relies on its insides; how to move to another says
 //! raft-store/DESIGN.md, "openraft is pinned". Comments name places in its source as `file:line`

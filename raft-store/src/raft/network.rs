@@ -43,7 +43,7 @@ pub(super) struct Network {
     pub(super) spawner: Arc<dyn Spawner>,
 }
 
-/// Asks one peer. Several may ask the same one: its stream, a read round, an election.
+/// Sends requests to one peer. Replication, read rounds and elections may each have their own client.
 pub(super) struct Client {
     network: Network,
     to: MemberId,
@@ -108,7 +108,7 @@ impl Append {
         })
     }
 
-    /// What matches when all of it was appended.
+    /// The peer's last matching entry if the whole append succeeds.
     fn last(&self) -> Option<log::LogId> {
         self.entries.last().map(|last| last.id).or(self.previous)
     }
@@ -132,7 +132,7 @@ impl Client {
         &self.network.peers
     }
 
-    /// Asks once, not sooner after a failure than peers are tried again.
+    /// Sends one request, after waiting out the retry interval of an earlier failure.
     pub(super) async fn ask(&self, request: Request, limit: Duration) -> Result<Reply, Failure> {
         let Network { link, peers, .. } = &self.network;
         loop {
@@ -223,7 +223,7 @@ impl Client {
         }
     }
 
-    /// A peer whose log has once matched there under this vote has lost it.
+    /// Bars a peer that reports a conflict at an entry that it acknowledged under this vote, because it has lost data.
     fn judge_conflict(&self, at: Option<log::LogId>, vote: log::Vote) -> Result<(), Failure> {
         let at = at.ok_or(Failure::Unfit("a conflict with nothing"))?;
         let matched = self.network.peers.matched(self.to, vote);
@@ -238,7 +238,7 @@ impl Client {
         Err(Failure::Barred)
     }
 
-    /// Instead of an append, which would hold the lease of a leader that nobody answers.
+    /// Sent in place of an append, which would renew the lease of a leader without a quorum.
     async fn ping(&self, vote: log::Vote, limit: Duration) -> Result<AppendResponse, Failure> {
         let peers = &self.network.peers;
         let sent = peers.now();

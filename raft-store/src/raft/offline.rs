@@ -1,4 +1,4 @@
-//! What consensus has on a disk, without running it: a whole log applied, and the beginnings of a new one.
+//! Offline operations on Raft data: replaying a whole log, and creating a new one.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -15,15 +15,15 @@ use crate::ids::MemberId;
 use crate::log::{self, Log, LogId, Vote};
 use crate::state::State;
 
-/// Entries read at once.
+/// Bytes of entries per read.
 const READ_BYTES: usize = 4 << 20;
-/// Of the log of a cluster begun from a state: no member has voted before.
+/// The initial term of a cluster created from an existing state, in which no member has voted yet.
 const TERM: u64 = 1;
 
-/// A survivor's state behind all of its log.
+/// A surviving member's state after its whole log is applied.
 pub(crate) struct Replayed {
     pub(crate) state: State,
-    /// Entries at the end of which the log does not say that they were committed.
+    /// Number of trailing entries that are not known to be committed.
     pub(crate) uncertain: u64,
 }
 
@@ -61,7 +61,7 @@ pub(crate) fn replay(recovered: Recovered) -> Result<Replayed, OpenError> {
     Ok(Replayed { state, uncertain })
 }
 
-/// What lies beside a state whose only voter is `member`, at `index`.
+/// Snapshot metadata at `index`, with `member` as the only voter.
 pub(crate) fn meta_of_one(member: MemberId, index: u64) -> Result<Vec<u8>, OpenError> {
     let last = from_log_id(LogId {
         term: TERM,
@@ -74,7 +74,7 @@ pub(crate) fn meta_of_one(member: MemberId, index: u64) -> Result<Vec<u8>, OpenE
     encode_meta(Some(last), &stored).map_err(raft_error)
 }
 
-/// Begins a log that goes on behind a snapshot with that beside it.
+/// Creates the log that follows a snapshot with the metadata from [`meta_of_one`].
 pub(crate) async fn begin_log(
     settings: &Settings,
     parts: &Parts,

@@ -1,6 +1,5 @@
-//! How far apply is behind what openraft has handed to it. The queue between them has no bound of
-//! its own, so an append waits while it is long. The wait ends: all up to the last commit index is
-//! with the state machine's task already.
+//! Backpressure from apply. openraft's queue to the state machine is unbounded, so appends wait while it is long. This cannot
+//! deadlock, because all committed entries have already been passed to the state machine's task.
 
 use std::collections::VecDeque;
 
@@ -44,7 +43,7 @@ impl Pacing {
         }
     }
 
-    /// All up to `index` is with the state machine.
+    /// Records that the entries up to `index` have been passed to the state machine.
     pub(super) fn committed(&self, index: u64) {
         let mut state = self.state.lock();
         state.committed_next = state.committed_next.max(index + 1);
@@ -80,7 +79,7 @@ impl Pacing {
         self.moved.notify_one();
     }
 
-    /// Whether apply is near; `None` if it has failed.
+    /// Whether the apply backlog is within its limits. `None` if apply has failed.
     fn is_near(&self) -> Option<bool> {
         let state = self.state.lock();
         let behind = state.committed_next.saturating_sub(state.applied_next);
@@ -88,7 +87,7 @@ impl Pacing {
         (!state.failed).then_some(near)
     }
 
-    /// Waits until apply is near; `false` if it has failed.
+    /// Waits until the apply backlog is within its limits. Returns `false` if apply has failed.
     pub(super) async fn near(&self) -> bool {
         loop {
             match self.is_near() {

@@ -21,9 +21,9 @@ use crate::log::Vote;
 
 /// A leader without a quorum's answer for so long proposes nothing, answers no reads, and goes mute.
 const NO_QUORUM_AFTER: Duration = Duration::from_secs(1);
-/// Between two tries of a peer that did not answer.
+/// Delay before retrying a peer that did not answer.
 pub(super) const BETWEEN_TRIES: Duration = Duration::from_millis(100);
-/// Heartbeats behind which a stream that asked for nothing is stuck: 3 s.
+/// A replication stream that sends no request for this many heartbeats (3 s) is stuck.
 const STUCK_BEATS: u32 = 15;
 
 /// The leader's record of each peer's last response and replication progress.
@@ -32,9 +32,9 @@ pub(super) struct Peers {
     member: MemberId,
     state: Mutex<State>,
     pub(super) promises: Promises,
-    /// Of the newest vote that this member has asked for, how many requests have ended.
+    /// This member's newest requested vote, and how many requests for it have finished.
     voted: Mutex<(Vote, usize)>,
-    /// The task that elects alone waits for them.
+    /// Only the election task waits on this.
     ended: Notify,
 }
 
@@ -56,9 +56,9 @@ impl Drop for Asked<'_> {
 }
 
 struct State {
-    /// The notes are of what happened under this vote of ours.
+    /// The vote that `notes` belongs to.
     vote: Vote,
-    /// When the first of it was noted.
+    /// When that vote was first recorded.
     began: Duration,
     notes: BTreeMap<MemberId, Note>,
     /// When this member last began an election.
@@ -75,23 +75,23 @@ struct State {
 struct Note {
     /// When the newest AppendEntries that it answered was sent.
     answered: Option<Duration>,
-    /// The same of pings.
+    /// When the newest ping that it answered was sent.
     ponged: Option<Duration>,
     /// When its last answer to an AppendEntries arrived.
     answer_arrived: Option<Duration>,
-    /// The same of pings.
+    /// When its last pong arrived.
     pong_arrived: Option<Duration>,
     /// Its log matches up to here.
     matched: Option<u64>,
     /// It was, or is being, sent a snapshot that ends here.
     sending: Option<u64>,
-    /// Since its stream last asked for anything.
+    /// Heartbeats since its replication stream last sent a request.
     beats: u32,
     budget: Budget,
 }
 
 impl State {
-    /// Forgets what was noted under an earlier vote; `None`: this one is an earlier one.
+    /// Returns the notes for `vote`, discarding those of an older vote. Returns `None` if `vote` is outdated.
     fn under(&mut self, vote: Vote, now: Duration) -> Option<&mut BTreeMap<MemberId, Note>> {
         if vote > self.vote {
             self.vote = vote;
@@ -184,18 +184,18 @@ impl Peers {
         self.state.lock().elected = self.clock.now();
     }
 
-    /// A leader was heard, or there was no reason to hear one.
+    /// Resets the time since the last contact with a leader.
     pub(super) fn heard(&self) {
         self.state.lock().heard = self.clock.now();
     }
 
-    /// How long no leader was heard.
+    /// Time since the last contact with a leader.
     pub(super) fn silence(&self) -> Duration {
         let heard = self.state.lock().heard;
         self.clock.now().saturating_sub(heard)
     }
 
-    /// The stream of `to` is at work.
+    /// Records that the replication stream to `to` is active.
     pub(super) fn asking(&self, to: MemberId, vote: Vote) {
         let now = self.clock.now();
         if let Some(note) = self.state.lock().note(to, vote, now) {
@@ -231,7 +231,7 @@ impl Peers {
         note.matched
     }
 
-    /// When `to` has last been asked something that it answered, under the present vote.
+    /// The send time of the newest request that `to` answered under the current vote.
     pub(super) fn last_answer(&self, to: MemberId) -> Option<Duration> {
         let state = self.state.lock();
         let note = state.notes.get(&to)?;
@@ -277,7 +277,7 @@ impl Peers {
         self.state.lock().failed.insert(to, again);
     }
 
-    /// How long to wait before `to` is tried; whoever gets zero takes this try.
+    /// Time until `to` may be retried. A result of zero reserves the attempt for the caller.
     pub(super) fn pause(&self, to: MemberId) -> Duration {
         let now = self.clock.now();
         let mut state = self.state.lock();
@@ -326,7 +326,7 @@ impl Peers {
         newest.is_some_and(|newest| now.saturating_sub(newest) > NO_QUORUM_AFTER)
     }
 
-    /// Nothing is sent to it any more, nor taken from it: it has lost what it had promised.
+    /// Blocks all traffic with a member that has lost acknowledged data. Returns `false` if it was already barred.
     pub(super) fn bar(&self, member: MemberId) -> bool {
         self.state.lock().barred.insert(member)
     }
@@ -339,7 +339,7 @@ impl Peers {
         self.state.lock().barred.clone()
     }
 
-    /// A heartbeat went to the streams of all `members`. One whose stream has not moved for too long.
+    /// Counts a heartbeat for the replication streams of `members`. Returns a member whose stream is stuck, if any.
     pub(super) fn beat(
         &self,
         members: impl Iterator<Item = MemberId>,

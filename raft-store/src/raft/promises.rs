@@ -27,21 +27,21 @@ pub(super) struct Promises(Mutex<BTreeMap<MemberId, Promise>>);
 struct Promise {
     /// Term and member of the highest vote that it has shown.
     vote: (u64, u64),
-    /// The index behind the last committed entry that it has acknowledged.
+    /// The index after the last committed entry that it has acknowledged.
     committed_next: u64,
-    /// Its last run that was judged well. What a run promises itself it cannot have lost.
+    /// Its last run that passed the check. A run cannot have lost its own promises.
     good: Option<BootNonce>,
-    /// A run that has shown less, once.
+    /// A run that has failed the check once.
     bad: Option<BootNonce>,
 }
 
-/// Of a hello.
+/// The result of checking a hello.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
     Good,
-    /// Less than was promised. It may be the late hello of an earlier run: it has to say it again.
+    /// The hello shows less than was promised. It may be a delayed hello from an earlier run, so it must be repeated.
     Again,
-    /// It has said it again.
+    /// The same run failed the check twice.
     Reverted,
 }
 

@@ -20,7 +20,7 @@ use crate::log::Vote;
 use crate::snapshot::receive::{Incoming, Received};
 use crate::spawner::free;
 
-/// Whoever asks for an installation that takes longer is told to ask again: it may take seconds.
+/// Installation can take seconds. After this time, the sender is told to ask again.
 const INSTALL_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// The one snapshot that is being received.
@@ -80,7 +80,7 @@ impl Receiving {
             let offset = transfer.incoming.have();
             return Reply::SnapshotHave { offset };
         }
-        // What another leader has begun is given up before.
+        // Abort any transfer from another leader first.
         *slot = None;
         let begun = Incoming::begin(core.snapshots(), core.spawner(), id, bytes);
         match begun {

@@ -1,4 +1,4 @@
-//! What a member finds in its directory: log, snapshot, state.
+//! Loads the log, snapshot and state from a member's directory.
 
 use super::core::raft_error;
 use super::types::{decode_meta, to_log_id};
@@ -18,7 +18,7 @@ pub(crate) struct Recovered {
     pub(crate) log: Log,
     pub(super) snapshots: Snapshots,
     pub(super) state: State,
-    /// What lay beside the state in its snapshot.
+    /// The snapshot's metadata.
     pub(super) meta: Option<Vec<u8>>,
 }
 

@@ -29,7 +29,7 @@ use crate::ids::MemberId;
 use crate::link::{Hello, Refused};
 use crate::log::{LogId, Vote};
 
-/// What the core says of itself, all its earlier work done.
+/// The core's state after it has processed all earlier commands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Standing {
     pub(crate) leading: bool,
@@ -39,7 +39,7 @@ pub(crate) struct Standing {
 }
 
 impl Standing {
-    /// Whether it has given its vote to anybody but `member`, who may be about to win with it; itself too.
+    /// Whether it has recently voted for a candidate other than `member` (possibly itself), who may be about to win.
     pub(crate) fn has_promised(&self, member: MemberId, within: Duration) -> bool {
         !self.vote.committed && self.vote.node != member.0 && self.vote_age < within
     }
@@ -80,7 +80,7 @@ impl Core {
         self.is_leading() && vote.node == self.member().0 && self.peers().has_quorum(vote)
     }
 
-    /// Whether entries of so many bytes that a leader sends fit here, some room left for those of an own leadership.
+    /// Whether `bytes` of a leader's entries fit in the log, leaving a reserve in case this member becomes the leader.
     pub(crate) fn takes(&self, bytes: usize) -> bool {
         let log = self.log();
         log.has_room(bytes + 2 * log.append_bytes())
@@ -91,7 +91,7 @@ impl Core {
         self.peers().heard();
     }
 
-    /// How long none was.
+    /// Time since the last contact with a leader.
     pub(crate) fn silence(&self) -> Duration {
         self.peers().silence()
     }
@@ -109,9 +109,9 @@ impl Core {
         asked.await.ok()
     }
 
-    /// Begins an election if `still` says so of how things stand then: no vote is given to another in between, or the
-    /// election would be one against that other. Whether it has begun one; `None`: the core has ended. A leader and a
-    /// learner begin none.
+    /// Starts an election if `still` accepts the current state. No vote is granted in between, because the election would then
+    /// compete with that candidate. Returns whether it was triggered, or `None` if the core has stopped. Leaders and learners
+    /// start no election.
     pub(crate) async fn elect_if(&self, still: impl FnOnce(&Standing) -> bool) -> Option<bool> {
         let _alone = self.voting().await;
         if !still(&self.standing().await?) {
@@ -124,7 +124,7 @@ impl Core {
     /// Waits until the requests to all other voters for `vote` were answered or given up, `limit` at most.
     pub(crate) async fn votes_are_in(&self, vote: Vote, limit: Duration) {
         let requests = self.membership().all_voters().len().saturating_sub(1);
-        // Too late is as good as answered.
+        // A timeout is treated like completion.
         let _ = tokio::time::timeout(limit, self.peers().votes_are_in(vote, requests)).await;
     }
 
@@ -171,7 +171,7 @@ impl Core {
         mine && self.elect_if(|now| now.vote == leader).await == Some(true)
     }
 
-    /// When what `member` answered last was sent, on this member's clock; `None`: it has not answered under this vote.
+    /// The local send time of the newest request that `member` answered under this vote.
     pub(crate) fn last_answer(&self, member: MemberId) -> Option<Duration> {
         self.peers().last_answer(member)
     }
@@ -181,7 +181,7 @@ impl Core {
         self.peers().is_barred(member)
     }
 
-    /// Whether to talk to a run that says this of itself. One that has lost what it had promised is barred.
+    /// Decides whether to admit the run that sent `hello`. Bars a member that has lost acknowledged data.
     pub(crate) fn judge(&self, hello: &Hello) -> Result<(), Refused> {
         let member = hello.member;
         if self.is_barred(member) {

@@ -1,5 +1,5 @@
-//! Sending the published snapshot to a peer that the log does not reach: offered, resumed where the
-//! peer is, no faster than its rate, tried again until it is there or openraft gives it up.
+//! Sends the published snapshot to a peer that needs purged entries. The transfer is resumable and rate-limited, and is retried
+//! until it succeeds or openraft cancels it.
 //!
 //! openraft sets no deadline and tries again at once, so each failure waits here and begins again
 //! with the offer. It sends no heartbeats to the peer meanwhile: offers and chunks stand for them,
@@ -20,24 +20,24 @@ use crate::snapshot::publish::Snapshots;
 use crate::snapshot::send::Outgoing;
 use crate::spawner::Spawner;
 
-/// A peer writes a chunk, and syncs a few MiB now and then.
+/// Long enough for the peer to write a chunk and sync a few MiB.
 const ANSWER: Duration = Duration::from_secs(5);
-/// After a snapshot that the peer could not use, or that cannot be read here.
+/// Retry delay after a snapshot was rejected by the peer or could not be read.
 const AFTER_DAMAGE: Duration = Duration::from_secs(1);
 
-/// What the peer says.
+/// The peer's reply during a transfer.
 enum Said {
     /// Its next chunk begins here.
     Have(u64),
-    /// It has it, or needs it no more.
+    /// The peer has the snapshot, or no longer needs it.
     Installed(Vote),
     /// It has to be sent again.
     Bad,
 }
 
 impl Client {
-    /// Sends what is published until the peer has it. Ends with the vote that the peer holds: higher than `vote`, and
-    /// the peer follows somebody else.
+    /// Sends the published snapshot until the peer has it. Returns the peer's vote, which is higher than `vote` if the peer
+    /// follows another leader.
     pub(super) async fn send_snapshot(
         &self,
         snapshots: &Snapshots,
@@ -67,7 +67,7 @@ impl Client {
         }
     }
 
-    /// The stream is at work although nothing is sent.
+    /// Marks the replication stream as active, then sleeps.
     async fn rest(&self, vote: Vote, time: Duration) {
         self.peers().asking(self.to(), vote);
         sleep(self.peers().wait(time)).await;
@@ -88,7 +88,7 @@ impl Client {
             match self.say(request, vote).await {
                 Ok(Said::Have(offset)) => {
                     if at.is_some_and(|at| offset <= at) {
-                        // It is at work on what it has, or has lost some of it.
+                        // The peer is still processing the data, or has lost some.
                         self.rest(vote, BETWEEN_TRIES).await;
                     }
                     let sent = at.map_or(0, |at| offset.saturating_sub(at));
@@ -103,7 +103,7 @@ impl Client {
                 Err(failure) => {
                     tracing::debug!(to = %self.to(), %failure, "a snapshot goes on later");
                     self.rest(vote, BETWEEN_TRIES).await;
-                    // Where it goes on, the peer says.
+                    // Offer again to learn where to resume.
                     at = None;
                 }
             }
@@ -116,7 +116,7 @@ impl Client {
         let sent = peers.now();
         let muted = peers.is_mute(vote);
         let request = match muted {
-            // Nothing that is taken for a sign of the leader.
+            // Send nothing that counts as contact with the leader.
             true => Request::Ping { vote },
             false => request,
         };
@@ -150,7 +150,7 @@ impl Client {
     }
 }
 
-/// What is said to a peer that has all before `at`; `None`: nobody knows what it has.
+/// The next request for a peer that has the first `at` bytes. If `at` is unknown, this is an offer.
 async fn next(outgoing: &Outgoing, vote: Vote, at: Option<u64>) -> std::io::Result<Request> {
     let published = &outgoing.published;
     let id = published.hash;

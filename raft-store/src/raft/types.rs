@@ -38,7 +38,7 @@ openraft::declare_raft_types!(
         Entry = openraft::Entry<Types>,
         SnapshotData = SnapshotFile,
         AsyncRuntime = Runtime,
-        // `change_membership` exists for no other.
+        // `change_membership` requires this responder.
         Responder = openraft::impls::OneshotResponder<Types>,
 );
 
@@ -52,7 +52,7 @@ pub(crate) type Snapshot = openraft::Snapshot<Types>;
 pub(crate) type StorageError = openraft::StorageError<u64>;
 pub(crate) type Raft = openraft::Raft<Types>;
 
-/// Why bytes are no entry of the log, or nothing that belongs beside a state.
+/// Why a log entry or snapshot metadata could not be encoded or decoded.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error(transparent)]
@@ -138,7 +138,7 @@ pub(super) fn from_vote(vote: log::Vote) -> Vote {
     }
 }
 
-/// As a peer said it.
+/// Converts a peer's vote, keeping its `committed` flag.
 pub(super) fn exact_vote(vote: log::Vote) -> Vote {
     Vote {
         leader_id: LeaderId::new(vote.term, vote.node),
@@ -146,7 +146,7 @@ pub(super) fn exact_vote(vote: log::Vote) -> Vote {
     }
 }
 
-/// As the log keeps it.
+/// Encodes an entry for the log.
 pub(super) fn to_logged(entry: &Entry) -> Result<log::Entry, Error> {
     let body = match &entry.payload {
         EntryPayload::Blank => Bytes::from_static(&[BLANK]),
@@ -236,7 +236,7 @@ fn decode_id(from: &mut Reader<'_>) -> Result<Option<LogId>, codec::Error> {
     })))
 }
 
-/// What lies beside the state in a snapshot.
+/// Encodes a snapshot's metadata.
 pub(super) fn encode_meta(last: Option<LogId>, at: &StoredMembership) -> Result<Vec<u8>, Error> {
     let mut to = Writer::new(META_BYTES);
     encode_id(&mut to, last);

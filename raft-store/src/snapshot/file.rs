@@ -22,10 +22,10 @@ pub(crate) use writing::Writing;
 
 /// The one format of snapshots that this build writes and reads.
 pub const SNAPSHOT_FORMAT: u16 = 1;
-/// Most bytes that the layer above puts beside the state.
+/// Maximum size of the caller's metadata in a snapshot.
 pub const META_BYTES: usize = 64 * 1024;
 
-/// Most bytes of an item's content: a tag and a length fit before it.
+/// Maximum size of an item's content, leaving room for its tag and length.
 const ITEM_BYTES: usize = SNAPSHOT_BLOCK_BYTES - 1 - codec::VARINT_BYTES;
 
 const HEAD: u8 = 1;
@@ -34,7 +34,7 @@ const MEMBER: u8 = 3;
 const TOMBSTONE: u8 = 4;
 const WINDOW: u8 = 5;
 const RESULT: u8 = 6;
-/// The first record of a chunk of the writer's map: whoever reads cuts there too, so that equal parts are found equal.
+/// The first record of a map chunk. The reader keeps the same boundaries, so that equal chunks compare equal.
 const CHUNK: u8 = 7;
 const RECORD: u8 = 8;
 const ORPHAN: u8 = 9;
@@ -48,7 +48,7 @@ pub enum Error {
     Format { found: u16 },
     #[error("the cluster format is {found}; this build knows up to {known}")]
     ClusterFormat { found: u16, known: u16 },
-    /// `at`: bytes before the block in question.
+    /// `at` is the offset of the damaged block.
     #[error("a damaged snapshot: {what} at {at}")]
     Damaged { what: &'static str, at: u64 },
     #[error("a snapshot that cannot be read: {0}")]
@@ -60,7 +60,7 @@ pub enum Error {
 /// A snapshot as written.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Written {
-    /// All bytes.
+    /// The total size.
     pub bytes: u64,
     /// The BLAKE3 in the last block.
     pub hash: [u8; 32],

@@ -11,15 +11,15 @@ use crate::state::State;
 
 const READ_BYTES: usize = 256 << 10;
 
-/// How long to pause behind so many bytes, written, read or sent, besides what they took.
+/// The pause to add after writing, reading or sending this many bytes.
 pub(crate) fn pause(bytes: u64) -> Duration {
     Duration::from_nanos(bytes.saturating_mul(1_000_000_000) / SNAPSHOT_BYTES_PER_SECOND)
 }
 
-/// A state on its way to a new file.
+/// Writes a state to a new file at a limited rate.
 pub(super) struct PacedWriter {
     writing: Writing<Out>,
-    /// Bytes that were paused for.
+    /// Bytes already accounted for by pauses.
     passed: u64,
 }
 
@@ -35,7 +35,7 @@ impl PacedWriter {
         Ok(Self { writing, passed })
     }
 
-    /// Writes some more. How long to pause then; `None`: only [`PacedWriter::finish`] is left.
+    /// Writes a slice. Returns the time to pause, or `None` if only [`PacedWriter::finish`] remains.
     pub(super) fn step(&mut self) -> Result<Option<Duration>, Error> {
         let more = self.writing.slice()?;
         let out = self.writing.to();
@@ -71,7 +71,7 @@ impl PacedReader {
         Ok(Self { reading, passed })
     }
 
-    /// Reads some more. How long to pause then; `None`: only [`PacedReader::finish`] is left.
+    /// Reads a block. Returns the time to pause, or `None` if only [`PacedReader::finish`] remains.
     pub(super) fn step(&mut self) -> Result<Option<Duration>, Error> {
         let more = self.reading.block()?;
         let time = pause(self.reading.bytes() - self.passed);
@@ -91,12 +91,12 @@ pub(crate) fn load(disk: &dyn Disk, path: &Path, limits: Limits) -> Result<Loade
     reader.finish()
 }
 
-/// A file from its start on.
+/// Writes a file sequentially, with periodic syncs.
 pub(super) struct Out {
     file: Box<dyn File>,
     pub(super) at: u64,
     unsynced: u64,
-    /// What its syncs take in simulation, and nobody has waited for yet.
+    /// Simulated sync time that has not been waited for yet.
     pub(super) took: Duration,
 }
 
@@ -110,7 +110,7 @@ impl Out {
         })
     }
 
-    /// Claims room: a disk that is too full says so before anything was written.
+    /// Preallocates space, so that a full disk is detected before any write.
     pub(super) fn claim(mut self, bytes: u64) -> io::Result<Self> {
         self.file.allocate(bytes)?;
         Ok(self)

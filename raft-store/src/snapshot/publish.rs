@@ -1,4 +1,4 @@
-//! Snapshot files in their directory: written aside, synced, renamed, the directory synced; then it is *published*.
+//! The snapshot directory. A snapshot is *published* by syncing its temporary file, renaming it and syncing the directory.
 //!
 //! Names are the index of the last entry applied, in hexadecimal, so that the newest is the last. Publishing is
 //! monotone: an older snapshot that is finished later is removed. The one before goes when the next is published.
@@ -24,17 +24,17 @@ const UNFINISHED: &str = "unfinished";
 /// A snapshot that the next start will find.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Published {
-    /// Of the last entry in it.
+    /// Index of the last entry included.
     pub index: u64,
-    /// What the layer above put beside the state.
+    /// The caller's metadata.
     pub meta: Bytes,
     pub bytes: u64,
-    /// The BLAKE3 in its last block: its name among members.
+    /// The BLAKE3 in its last block, which identifies it to other members.
     pub hash: [u8; 32],
     pub path: PathBuf,
 }
 
-/// A directory of snapshots. Clones are handles to the same.
+/// A shared handle to a directory of snapshots.
 #[derive(Clone)]
 pub struct Snapshots(Arc<Inner>);
 
@@ -42,21 +42,21 @@ struct Inner {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     limits: Limits,
-    /// Held for a moment only: whoever asks may be the runtime.
+    /// Locked only briefly, because async tasks use it.
     published: Mutex<Option<Published>>,
     /// Held by the job that publishes, over its I/O.
     publishing: Mutex<()>,
-    /// Numbers files that are received: the name of one given up is never another's.
+    /// Numbers incoming files, so that the name of an aborted transfer is never reused.
     received: AtomicU64,
     closed: AtomicBool,
 }
 
-/// Told once, by the job that builds.
+/// Called once with the result of a build.
 pub type Built = Box<dyn FnOnce(Result<Published, Error>) + Send>;
 
 impl Snapshots {
-    /// Finds the newest whole snapshot. Unfinished and older files are removed; a damaged one is reported and passed over:
-    /// if the log does not reach back to an older one, opening the log says so. One of a newer format is an error.
+    /// Loads the newest complete snapshot, and deletes unfinished and older files. A damaged snapshot is logged and skipped;
+    /// opening the log then fails if it does not reach back to an older one. A newer format is an error.
     pub fn open(
         disk: Arc<dyn Disk>,
         dir: &Path,
@@ -68,11 +68,11 @@ impl Snapshots {
             let extension = path.extension().and_then(|extension| extension.to_str());
             match extension {
                 Some(UNFINISHED) => disk.remove(path)?,
-                // What was published before it, and not removed when the process ended.
+                // An older snapshot that was not deleted before the process exited.
                 Some(FINISHED) if found.is_some() => disk.remove(path)?,
                 Some(FINISHED) => match load(&*disk, path, limits) {
                     Ok(loaded) => found = Some((path.clone(), loaded)),
-                    // Not damaged: another build can read it, or another try.
+                    // Not corruption: another build or a retry may be able to read it.
                     Err(
                         error @ (Error::Io(_) | Error::Format { .. } | Error::ClusterFormat { .. }),
                     ) => return Err(error),
@@ -102,7 +102,7 @@ impl Snapshots {
         Ok((snapshots, found.map(|(_, loaded)| loaded)))
     }
 
-    /// The newest.
+    /// The newest published snapshot.
     pub fn published(&self) -> Option<Published> {
         self.0.published.lock().clone()
     }
@@ -129,7 +129,7 @@ impl Snapshots {
         self.0.dir.join(format!("{index:016x}.{extension}"))
     }
 
-    /// Where the next one that comes from a peer is written.
+    /// A temporary path for the next snapshot from a peer.
     pub(super) fn incoming(&self) -> PathBuf {
         let number = self.0.received.fetch_add(1, Ordering::Relaxed);
         let name = format!("incoming-{number}.{UNFINISHED}");
@@ -172,12 +172,12 @@ impl Snapshots {
         }
     }
 
-    /// Begins to read one that was received.
+    /// Starts verifying a received snapshot.
     pub(super) fn verify(&self, path: &Path) -> Result<PacedReader, Error> {
         PacedReader::begin(&*self.0.disk, path, self.0.limits)
     }
 
-    /// What it will be when it is published.
+    /// Describes a loaded snapshot as it will be once published.
     pub(super) fn of_loaded(&self, loaded: &Loaded) -> Published {
         let index = loaded.state.applied();
         Published {
@@ -189,7 +189,7 @@ impl Snapshots {
         }
     }
 
-    /// What is being written is given up.
+    /// Aborts any build in progress.
     pub(crate) fn close(&self) {
         self.0.closed.store(true, Ordering::Release);
     }
@@ -198,7 +198,7 @@ impl Snapshots {
         self.0.closed.load(Ordering::Acquire)
     }
 
-    /// Gives it its name, durably, unless a newer one has been published meanwhile; then that is the answer.
+    /// Durably renames a snapshot to its final name. If one at least as new is already published, returns that instead.
     pub(super) fn publish(&self, unfinished: &Path, new: Published) -> Result<Published, Error> {
         let disk = &*self.0.disk;
         let _publishing = self.0.publishing.lock();
@@ -210,7 +210,7 @@ impl Snapshots {
         disk.sync_dir(&self.0.dir)?;
         let old = self.0.published.lock().replace(new.clone());
         if let Some(old) = old {
-            // It comes back at worst, and is passed over then.
+            // If this fails, the next start skips the old file.
             let removed = disk
                 .remove(&old.path)
                 .and_then(|()| disk.sync_dir(&self.0.dir));
@@ -234,7 +234,7 @@ enum Step {
     Done,
 }
 
-/// Writes with pauses, publishes, tells.
+/// The job that writes a snapshot at a limited rate, publishes it and reports the result.
 struct Build {
     snapshots: Snapshots,
     index: u64,

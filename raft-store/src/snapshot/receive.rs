@@ -1,5 +1,5 @@
-//! A snapshot as it comes from a peer: written aside by a job of its own, then read back with every
-//! sum verified, and published. Whatever its sender was, it is committed state only.
+//! Receives a snapshot from a peer. A job writes it to a temporary file, verifies every checksum, and publishes it. It contains
+//! only committed state, whichever member sent it.
 
 use std::collections::VecDeque;
 use std::io::Write;
@@ -18,7 +18,7 @@ use crate::spawner::{Job, Next, Spawned, Spawner};
 /// Chunks that may wait for the disk. The sender sends one at a time.
 const WAITING_CHUNKS: usize = 4;
 
-/// One that is being received. Dropping it gives it up.
+/// An incoming snapshot. Dropping it aborts the transfer.
 pub(crate) struct Incoming {
     id: [u8; 32],
     shared: Arc<Shared>,
@@ -47,17 +47,17 @@ enum Asked {
     Finish(Verified),
 }
 
-/// One that is published, or older than one that is.
+/// A verified snapshot. It has been published, unless a newer one already was.
 pub(crate) struct Received {
     pub(crate) loaded: Loaded,
-    /// The one that is published now.
+    /// The currently published snapshot.
     pub(crate) published: Published,
 }
 
 const ENDED: Error = Error::Content("the task that receives the snapshot has stopped");
 
 impl Incoming {
-    /// `id`: the hash in its last block; `bytes`: all of the file. Whether there is room for it, the first chunk is told.
+    /// `id` is the hash in the last block, and `bytes` is the file size. If the disk is full, the first chunk fails.
     pub(crate) fn begin(
         snapshots: &Snapshots,
         spawner: &dyn Spawner,
@@ -97,7 +97,7 @@ impl Incoming {
 
     fn ask(&self, asked: Asked) {
         let mut state = self.shared.state.lock();
-        // Too many: dropped, and who waits is told so.
+        // If the queue is full, the request is dropped and its caller gets an error.
         if state.asked.len() < WAITING_CHUNKS {
             state.asked.push_back(asked);
         }
@@ -105,7 +105,7 @@ impl Incoming {
         self.job.waker.wake_by_ref();
     }
 
-    /// Writes a chunk if it is the next one. Where the next one begins then.
+    /// Writes a chunk if it is the next one. Returns the next expected offset.
     pub(crate) async fn chunk(&self, offset: u64, chunk: Bytes) -> Result<u64, Error> {
         let (tell, told) = oneshot::channel();
         self.ask(Asked::Chunk {
@@ -136,7 +136,7 @@ type Verified = oneshot::Sender<Result<Received, Error>>;
 enum Step {
     Create,
     Ask,
-    /// The disk has had its time.
+    /// The write and its simulated sync time are over.
     Wrote(oneshot::Sender<Result<u64, Error>>),
     Synced(Verified),
     Verify(Box<PacedReader>, Verified),
@@ -147,7 +147,7 @@ struct Receive {
     shared: Arc<Shared>,
     /// `None` when it has failed or is finished.
     out: Option<Out>,
-    /// Why there is none, until somebody asks.
+    /// The error from creating the file, kept for the first chunk.
     failure: Option<Error>,
     path: PathBuf,
     id: [u8; 32],
@@ -169,7 +169,7 @@ impl Receive {
         Ok(())
     }
 
-    /// Publishes what was read to its end.
+    /// Publishes a completely verified snapshot.
     fn publish(&self, reader: PacedReader) -> Result<Received, Error> {
         let loaded = reader.finish()?;
         if loaded.hash != self.id || loaded.bytes != self.shared.bytes {
@@ -198,7 +198,7 @@ impl Receive {
         Next::Again
     }
 
-    /// After an error nothing more is written: it begins again.
+    /// Deletes the file after an error, so the transfer must start again.
     fn failed<T>(&mut self, result: Result<T, Error>) -> Result<T, Error> {
         if result.is_err() && self.out.take().is_some() {
             self.snapshots.remove(&self.path);
@@ -251,7 +251,7 @@ impl Job for Receive {
             Step::Wrote(tell) => {
                 let have = self.out.as_ref().map_or(0, |out| out.at);
                 self.shared.state.lock().have = have;
-                // Whoever sent it may have gone.
+                // The caller may have been cancelled.
                 let _ = tell.send(Ok(have));
                 Next::Again
             }

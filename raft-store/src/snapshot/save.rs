@@ -1,4 +1,4 @@
-//! A snapshot file anywhere on the disk, for keeping: written aside, read back and verified, named. Nothing is overwritten.
+//! Saves a backup snapshot at any path: writes a temporary file, verifies it and renames it. Never overwrites a backup.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,14 +15,14 @@ use crate::state::State;
 /// A snapshot that was saved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Saved {
-    /// Of the last entry in it.
+    /// Index of the last entry included.
     pub index: u64,
     pub bytes: u64,
     /// The BLAKE3 in its last block.
     pub hash: [u8; 32],
 }
 
-/// The job that does it, with pauses. Given up when nobody waits for it any more.
+/// The rate-limited job that saves a snapshot. It aborts if the caller stops waiting.
 pub(crate) struct Save {
     disk: Arc<dyn Disk>,
     path: PathBuf,
@@ -32,7 +32,7 @@ pub(crate) struct Save {
 }
 
 enum Step {
-    /// A state and what belongs beside it.
+    /// The state and its metadata.
     Begin(Box<State>, Vec<u8>),
     Write(Box<PacedWriter>, Expected),
     Synced(Expected, Written),
@@ -52,7 +52,7 @@ fn dir_of(path: &Path) -> &Path {
 }
 
 impl Save {
-    /// Will save `state` with `meta` beside it at `path`, which must not be there.
+    /// Prepares to save `state` and `meta` at `path`, which must not exist.
     pub(crate) fn new(
         (disk, path): (Arc<dyn Disk>, PathBuf),
         limits: Limits,
@@ -68,7 +68,7 @@ impl Save {
         }
     }
 
-    /// A name that nobody else takes: it belongs to `path`, which is taken first.
+    /// The temporary path. No other save can use it, because `path` is reserved first.
     fn aside(&self) -> PathBuf {
         let mut name = self.path.clone().into_os_string();
         name.push(".unfinished");
@@ -153,7 +153,7 @@ impl Job for Save {
             return Next::Done;
         }
         let next = match std::mem::replace(&mut self.step, Step::Done) {
-            // The name is taken first: `AlreadyExists` is the answer for whoever comes second.
+            // Reserve the name first, so that a concurrent save fails with `AlreadyExists`.
             Step::Begin(state, meta) => match self.disk.open(&self.path, Open::Create) {
                 Ok(_) => self.begin(*state, &meta),
                 Err(error) => {
@@ -164,7 +164,7 @@ impl Job for Save {
             step => self.go_on(step),
         };
         next.unwrap_or_else(|error| {
-            // Both are nothing that could be restored.
+            // Neither file is a usable backup.
             let _ = self.disk.remove(&self.aside());
             let _ = self.disk.remove(&self.path);
             self.tell(Err(error));

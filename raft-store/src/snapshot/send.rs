@@ -21,7 +21,7 @@ pub(crate) struct Outgoing {
 
 #[derive(Default)]
 struct State {
-    /// What is asked for; a later question takes the place of one that nobody waits for.
+    /// The pending read. A new request replaces a cancelled one.
     asked: Option<Asked>,
     given_up: bool,
 }
@@ -51,7 +51,7 @@ impl Outgoing {
         }))
     }
 
-    /// What follows `offset`, at most [`SNAPSHOT_CHUNK_BYTES`] with their CRC-32C; nothing at the end. One at a time.
+    /// Reads up to [`SNAPSHOT_CHUNK_BYTES`] at `offset`, with their CRC-32C. Empty at the end. Only one call may be pending.
     pub(crate) async fn chunk(&self, offset: u64) -> io::Result<(Bytes, u32)> {
         let (tell, told) = oneshot::channel();
         self.shared.lock().asked = Some(Asked { offset, tell });
@@ -99,7 +99,7 @@ impl Job for Read {
         let Some(Asked { offset, tell }) = asked else {
             return Next::Wait(None);
         };
-        // Whoever asked may have gone.
+        // The caller may have been cancelled.
         let _ = tell.send(self.chunk(offset));
         Next::Again
     }

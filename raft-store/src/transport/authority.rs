@@ -1,13 +1,11 @@
-//! The cluster's authority as it lies in the store: its certificate, and its key encrypted under a
-//! join secret.
+//! The stored form of the cluster CA: its certificate, and its key encrypted with a join secret.
 //!
-//! `[format 2][salt 32][nonce 12][certificate][sealed key]`; AES-256-GCM, its key HKDF-SHA-256 of
-//! secret and salt, over all that lies before it. Whoever knows the secret can so sign for new
-//! members, on every member; whoever only reads the store, a snapshot or a disk cannot. A rotated
-//! secret means sealing the same key anew.
+//! `[format 2][salt 32][nonce 12][certificate][sealed key]`. The cipher is AES-256-GCM, keyed with HKDF-SHA-256 of the secret
+//! and salt, with all preceding bytes as associated data. Any member that knows the secret can sign for new members, but read
+//! access to the store, a snapshot or a disk is not enough. Rotating the secret re-encrypts the same key.
 //!
-//! The founder makes it after the founding record names the cluster and before consensus begins.
-//! Until the store has it, it lies in the founder's directory, sealed alike.
+//! The founder creates the CA after the founding record names the cluster and before consensus starts. Until it is in the
+//! store, it is kept in the founder's directory, encrypted in the same way.
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use bytes::Bytes;
@@ -20,13 +18,13 @@ use crate::random::Random;
 
 const FORMAT: u16 = 1;
 const SALT_BYTES: usize = 32;
-/// A sealed key is shorter: 83 bytes of PKCS #8 and 16 of the seal.
+/// Upper limit. An encrypted key has 83 bytes of PKCS #8 and a 16-byte tag.
 const KEY_BYTES: usize = 512;
-/// Longest sealed authority.
+/// Maximum size of the encrypted CA.
 pub(crate) const SEALED_BYTES: usize = 4096;
 const PURPOSE: &[u8] = b"raft-store authority";
 
-/// Why an authority cannot be used.
+/// Why the CA cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("the encrypted cluster CA is damaged: {0}")]
@@ -41,16 +39,16 @@ pub enum Error {
     Certificate(#[from] certificate::Error),
 }
 
-/// An authority that can sign. Nobody keeps one longer than for one signature.
+/// The CA with its private key. It is kept only for one signature.
 pub(crate) struct Signer {
     pub(crate) authority: Authority,
     pub(crate) key: KeyPair,
 }
 
-/// A sealed authority that was opened.
+/// A decrypted CA.
 pub(crate) struct Opened {
     pub(crate) signer: Signer,
-    /// Under the first secret; if not, it should be sealed anew.
+    /// Whether the first secret decrypted it. If not, it should be re-encrypted.
     pub(crate) by_first: bool,
 }
 
@@ -61,7 +59,7 @@ impl Signer {
         Ok(Self { authority, key })
     }
 
-    /// For the store.
+    /// Encrypts the CA for storage.
     pub(crate) fn seal(&self, secret: &JoinSecret, random: &dyn Random) -> Result<Bytes, Error> {
         let (mut salt, mut nonce) = ([0; SALT_BYTES], [0; NONCE_LEN]);
         random.fill(&mut salt);
@@ -91,7 +89,7 @@ fn sealing_key(secret: &JoinSecret, salt: &[u8]) -> LessSafeKey {
     LessSafeKey::new(key.expect("a key of 32 bytes"))
 }
 
-/// Opens a sealed authority with the first of `secrets` that fits.
+/// Decrypts the CA with the first of `secrets` that works.
 pub(crate) fn open(sealed: &[u8], secrets: &[JoinSecret]) -> Result<Opened, Error> {
     if secrets.is_empty() {
         return Err(Error::NoSecret);

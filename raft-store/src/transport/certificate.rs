@@ -1,8 +1,8 @@
-//! Certificates of members: made, asked for, and judged. One shape alone is accepted: X.509 v3 over an Ed25519 key,
-//! signed directly by the cluster's authority, with one URI as its name that holds the member's id.
+//! Creates, requests and verifies member certificates. Only one form is accepted: X.509 v3 with an Ed25519 key, signed directly
+//! by the cluster CA, and named by a single URI that contains the member's id.
 //!
-//! Dates are the weakest of it, since a clock that is wrong is likelier than a key that was stolen months ago: among
-//! members they count only when they are wrong by 30 days or more.
+//! Validity dates are enforced only if they are off by 30 days or more, because a wrong clock is more likely than a key stolen
+//! months ago.
 
 use aws_lc_rs::signature::{ED25519, UnparsedPublicKey};
 use rcgen::{
@@ -23,17 +23,17 @@ use crate::random::Random;
 pub(crate) const DAY_SECONDS: i64 = 24 * 60 * 60;
 /// How long a member's certificate is valid.
 pub(crate) const VALID_SECONDS: i64 = 90 * DAY_SECONDS;
-/// A certificate begins so long before it was made: clocks differ a little.
+/// Certificates are backdated by this much to allow for clock skew.
 const EARLIER_SECONDS: i64 = DAY_SECONDS;
 /// Dates that are wrong by less are accepted, and reported.
 pub(crate) const TOLERATED_SECONDS: i64 = 30 * DAY_SECONDS;
-/// Nothing looks at the dates of the authority: who replaced it would replace the cluster.
+/// The CA's dates are never checked: replacing the CA would mean replacing the cluster.
 const AUTHORITY_SECONDS: i64 = 100 * 365 * DAY_SECONDS;
-/// Longest certificate and request that is looked at. Ours have about 400 bytes.
+/// Maximum size of a certificate or request. Ours have about 400 bytes.
 pub(crate) const CERTIFICATE_BYTES: usize = 2048;
 const NAME_PREFIX: &str = "raft-store:member:";
 
-/// Why a certificate is none of this cluster's.
+/// Why a certificate was rejected or could not be created.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error("the certificate cannot be parsed")]
@@ -57,7 +57,7 @@ fn made(error: impl std::fmt::Display) -> Error {
     Error::Made(error.to_string())
 }
 
-/// What a certificate of this cluster says.
+/// The relevant fields of a member certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Facts {
     pub(crate) member: MemberId,
@@ -84,19 +84,18 @@ impl Facts {
         Err(Error::ClockOrCertificate { days })
     }
 
-    /// A third of its time is over, or it has not begun.
+    /// Whether to renew it: a third of its lifetime has passed, or it is not valid yet.
     pub(crate) fn is_due(&self, now: i64) -> bool {
         now < self.begins || now - self.begins >= VALID_SECONDS / 3
     }
 }
 
-/// The authority's certificate: what members trust. It proves itself by nothing but having been given by somebody who
-/// knew the join secret.
+/// The CA certificate. It is trusted only because it came from a peer that knew the join secret.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Authority {
     pub(crate) der: CertificateDer<'static>,
     key: [u8; 32],
-    /// As encoded.
+    /// DER-encoded.
     subject: Vec<u8>,
 }
 
@@ -118,7 +117,7 @@ impl Authority {
         })
     }
 
-    /// What a certificate says, if this authority signed it. Dates are not looked at.
+    /// Parses a certificate and verifies that this CA signed it. Does not check dates.
     pub(crate) fn check(&self, der: &[u8]) -> Result<Facts, Error> {
         let certificate = parse(der)?;
         let ours = certificate.issuer().as_raw() == self.subject;
@@ -129,7 +128,7 @@ impl Authority {
     }
 }
 
-/// What a certificate says that its own key has signed: of a member that has no other yet.
+/// Parses and verifies the self-signed certificate of a joining member.
 pub(crate) fn check_self_signed(der: &[u8]) -> Result<Facts, Error> {
     let certificate = parse(der)?;
     let facts = facts(&certificate)?;
@@ -200,7 +199,7 @@ fn member_of(names: &[GeneralName<'_>]) -> Option<MemberId> {
     }
 }
 
-/// One name, one spelling.
+/// Accepts only the canonical spelling.
 fn parse_name(name: &str) -> Option<MemberId> {
     let digits = name.strip_prefix(NAME_PREFIX)?;
     let member = MemberId(u64::from_str_radix(digits, 16).ok()?);
@@ -212,7 +211,7 @@ fn name_of(member: MemberId) -> Result<Vec<SanType>, Error> {
     Ok(vec![SanType::URI(name)])
 }
 
-/// Sixteen random bytes that are positive and not zero.
+/// A random, positive 16-byte serial number.
 fn serial(random: &dyn Random) -> SerialNumber {
     let mut bytes = [0; 16];
     random.fill(&mut bytes);
@@ -256,7 +255,6 @@ fn member_params(
     Ok(params)
 }
 
-/// A new key.
 pub(crate) fn new_key() -> Result<KeyPair, Error> {
     KeyPair::generate_for(&PKCS_ED25519).map_err(made)
 }
@@ -274,7 +272,7 @@ pub(crate) fn public_key(key: &KeyPair) -> [u8; 32] {
         .expect("every key here is Ed25519")
 }
 
-/// A new authority.
+/// Creates a CA certificate.
 pub(crate) fn new_authority(
     key: &KeyPair,
     now: i64,
@@ -289,7 +287,7 @@ pub(crate) fn new_authority(
     Authority::parse(certificate.der())
 }
 
-/// What a member shows that has no certificate yet.
+/// Creates the certificate that a member presents until the CA has issued one.
 pub(crate) fn self_signed(
     member: MemberId,
     key: &KeyPair,
@@ -300,7 +298,7 @@ pub(crate) fn self_signed(
     Ok(params.self_signed(key).map_err(made)?.der().clone())
 }
 
-/// Asks for a certificate.
+/// Creates a certificate signing request.
 pub(crate) fn request(member: MemberId, key: &KeyPair) -> Result<Vec<u8>, Error> {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
@@ -309,7 +307,7 @@ pub(crate) fn request(member: MemberId, key: &KeyPair) -> Result<Vec<u8>, Error>
     Ok(request.der().to_vec())
 }
 
-/// The key that a request is over and signed with.
+/// The member and key of a verified signing request.
 pub(crate) struct Requested {
     pub(crate) member: MemberId,
     pub(crate) key: [u8; 32],
@@ -353,7 +351,7 @@ pub(crate) fn issue(
     let issuer = Issuer::from_ca_cert_der(&authority.der, authority_key).map_err(made)?;
     let params = member_params(requested.member, now, random)?;
     let certificate = params.signed_by(&requested.public, &issuer).map_err(made)?;
-    // What this member would not accept is not given away.
+    // Never issue a certificate that this member would reject.
     let facts = authority.check(certificate.der())?;
     if (facts.member, facts.key) != (requested.member, requested.key) {
         return Err(Error::Request);

@@ -1,5 +1,4 @@
-//! A member's key and what was granted to it, in one file of its directory, replaced whole: key and certificate so
-//! always belong together.
+//! A member's key and certificates. They share one atomically replaced file, so that they always match.
 //!
 //! `[magic 8][format 2][member 8][key][authority][certificate][sealed authority][CRC-32C 4]`; the last three are empty
 //! while there are none. The key is on disk before anybody hears of it: an id is tied to its key for ever.
@@ -23,7 +22,7 @@ const NAME: &str = "credentials";
 const KEY_BYTES: usize = 512;
 const FILE_BYTES: usize = 16 << 10;
 
-/// Why a file holds no credentials.
+/// Why the credentials could not be read or written.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
@@ -40,7 +39,7 @@ pub enum Error {
     Certificate(#[from] certificate::Error),
 }
 
-/// A certificate and who has signed it.
+/// An issued certificate and its CA.
 #[derive(Clone)]
 pub(crate) struct Granted {
     pub(crate) authority: Authority,
@@ -49,7 +48,7 @@ pub(crate) struct Granted {
 }
 
 impl Granted {
-    /// Checks that the certificate is `authority`'s and this member's own. Dates are not looked at.
+    /// Checks that `authority` issued the certificate to `owner`. Does not check dates.
     pub(crate) fn new(
         authority: Authority,
         certificate: &[u8],
@@ -72,12 +71,12 @@ pub(crate) struct Credentials {
     pub(crate) member: MemberId,
     pub(crate) key: KeyPair,
     pub(crate) granted: Option<Granted>,
-    /// Of a founder whose store does not have it yet.
+    /// The encrypted CA, which a founder keeps until it is in the store.
     pub(crate) sealed: Option<Bytes>,
 }
 
 impl Credentials {
-    /// Those in `dir`, begun with a new key if there are none.
+    /// Loads the credentials in `dir`, or creates them with a new key.
     pub(crate) fn open(disk: &dyn Disk, dir: &Path, member: MemberId) -> Result<Self, Error> {
         let path = dir.join(NAME);
         if disk.list(dir)?.contains(&path) {

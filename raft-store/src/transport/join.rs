@@ -1,4 +1,4 @@
-//! How a certificate is asked for: by a stranger who knows the join secret, or by a member that wants its own renewed.
+//! The protocol for requesting a certificate, either to join with the join secret or to renew one.
 //!
 //! Messages are `[length 2][body]`, at most 4 KiB. A joiner begins with a proof for each secret it has (≤ 2); the member
 //! answers with its own proof, or a refusal; only then both believe what the other says. Then, and on a renewal at
@@ -22,18 +22,18 @@ use crate::random::Random;
 
 /// Longest message.
 const MESSAGE_BYTES: usize = 4096;
-/// Secrets that are valid at one time.
+/// Maximum number of secrets that are valid at once.
 pub(crate) const SECRETS: usize = 2;
 const FORMAT: u8 = 1;
-/// What the proofs are over.
+/// Label of the TLS exporter value that the proofs cover.
 pub(crate) const EXPORTER: &[u8] = b"EXPORTER-raft-store-join";
 
-/// Why nobody got a certificate.
+/// Why a certificate request was refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     #[error("the join secret does not match")]
     Secret,
-    /// Believed only behind a proof: whoever says so knows the secret.
+    /// Trusted only after the sender has proved that it knows the secret.
     #[error("the contacted member has no cluster yet")]
     NoCluster,
     #[error("the contacted member cannot sign certificates at the moment")]
@@ -57,7 +57,7 @@ impl Refusal {
     ];
 
     fn byte(self) -> u8 {
-        // Six of them.
+        // The six values fit in a byte.
         Self::ALL.iter().position(|it| *it == self).unwrap_or(0) as u8
     }
 }
@@ -71,10 +71,10 @@ pub enum Error {
     Codec(#[from] codec::Error),
     #[error("a message of {0} bytes")]
     Length(usize),
-    /// The other side was told, or has told.
+    /// A refusal was sent or received.
     #[error("refused: {0}")]
     Refused(#[from] Refusal),
-    /// The asked one does not know the secret.
+    /// The contacted member does not know the secret.
     #[error("the contacted member did not prove that it knows the join secret")]
     Unproven,
     #[error("{0}")]
@@ -106,13 +106,13 @@ pub(crate) async fn receive(wire: &mut impl Wire) -> Result<Vec<u8>, Error> {
     Ok(body)
 }
 
-/// Says why not.
+/// Sends a refusal and returns it as the error.
 pub(crate) async fn refuse(wire: &mut impl Wire, reason: Refusal) -> Result<(), Error> {
     send(wire, &[1, reason.byte()]).await?;
     Err(reason.into())
 }
 
-/// An answer's body, or the refusal that it is.
+/// Returns the body of an answer, or its refusal as an error.
 fn read_answer(body: &[u8]) -> Result<Reader<'_>, Error> {
     let mut from = Reader::new(body);
     if from.u8("answer")? == 0 {
@@ -145,7 +145,7 @@ pub(crate) async fn prove(
     let proof: [u8; PROOF_BYTES] = from.array("proof")?;
     from.finish("proof")?;
     let holds = |secret: &JoinSecret| secret.is_proof(Side::Member, exporter, &proof);
-    // All are looked at, so that the time tells nothing.
+    // Check every secret to avoid a timing leak.
     let holding = secrets.iter().filter(|secret| holds(secret)).count();
     if holding == 0 {
         return Err(Error::Unproven);
@@ -205,7 +205,7 @@ pub(crate) async fn ask(
     Ok(granted)
 }
 
-/// What is needed to sign.
+/// The dependencies for issuing certificates.
 pub(crate) struct Office<'a> {
     /// `None`: this member has no cluster yet.
     pub(crate) registry: Option<&'a dyn Registry>,
@@ -215,7 +215,7 @@ pub(crate) struct Office<'a> {
 }
 
 impl Office<'_> {
-    /// A certificate for `request`, whose key and name must be those the connection has `shown`.
+    /// Issues a certificate. The key and name in `request` must match the certificate presented on the connection.
     pub(crate) async fn grant(&self, request: &[u8], shown: &Facts) -> Result<Granted, Refusal> {
         let registry = self.registry.ok_or(Refusal::NoCluster)?;
         let requested = certificate::read_request(request).map_err(|_| Refusal::Request)?;

@@ -27,7 +27,7 @@ pub use registry::Registry;
 pub use secret::JoinSecret;
 pub use tcp::{Counters, TcpParts, TcpSettings, TcpTransport};
 
-/// A future behind a pointer: these traits are used as objects.
+/// A boxed future, which allows these traits to be used as trait objects.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// A stream of bytes both ways.
@@ -35,10 +35,10 @@ pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
-/// A stream that is open, with what was proven when it was opened.
+/// An open stream to an authenticated member.
 pub struct Connected {
     pub stream: Box<dyn Stream>,
-    /// Whose certificate the other end has shown.
+    /// The member named in the peer's certificate.
     pub member: MemberId,
     /// Its address as the system sees it, for limits and log lines. It proves nothing.
     pub address: String,
@@ -46,9 +46,8 @@ pub struct Connected {
 
 /// Opens streams to other members and accepts theirs. Dropping a future that is not ready gives the attempt up.
 pub trait Transport: Send + Sync {
-    /// Opens a stream to whoever listens at `address` (`host:port`). Where members need certificates and this one has
-    /// none, it asks there for one first: `NotConnected` if nobody there has a cluster, `PermissionDenied` if this member
-    /// is not let in, `WouldBlock` if not now.
+    /// Opens a stream to `address` (`host:port`). If this member needs a certificate, it requests one there first. That fails
+    /// with `NotConnected` if the peer has no cluster, `PermissionDenied` if refused, or `WouldBlock` if refused temporarily.
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Connected>>;
 
     /// How long to wait for [`Transport::connect`]. The default suits a transport that needs one round trip.
@@ -60,14 +59,14 @@ pub trait Transport: Send + Sync {
     /// still dials.
     fn accept(&self) -> BoxFuture<'_, io::Result<Connected>>;
 
-    /// This member founds a cluster: whatever its members need to know each other is made, durably. Called when the
-    /// founding record names this member and before consensus begins; harmless when repeated. `goes_on`: consensus has
-    /// begun in an earlier run, so what there is belongs to this cluster.
+    /// Durably creates the credentials of a new cluster. Called once the founding record names this member, before consensus
+    /// starts. Idempotent. `goes_on` means that consensus started in an earlier run, so existing credentials belong to this
+    /// cluster.
     fn found(&self, _goes_on: bool) -> BoxFuture<'_, io::Result<()>> {
         Box::pin(std::future::ready(Ok(())))
     }
 
-    /// The store is open, and keeps what the transports of all members share. Called once.
+    /// Provides the shared registry. Called once, when the store is open.
     fn attach(&self, _registry: Arc<dyn Registry>) {}
 }
 

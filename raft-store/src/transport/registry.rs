@@ -1,4 +1,4 @@
-//! What the transports of all members share, kept in the store: the sealed authority, and whose key an id is.
+//! Transport data that all members share through the store: the encrypted CA, and the public key of each member id.
 
 use std::io;
 
@@ -10,10 +10,10 @@ use crate::ids::{MemberId, Revision};
 /// Keys that begin with this are the store's own: everybody may read them, callers cannot write them.
 pub const RESERVED_PREFIX: &[u8] = b"\0raft-store\0";
 
-/// What became of [`Registry::bind`].
+/// The result of [`Registry::bind`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Bound {
-    /// The id has this key, now or since long.
+    /// The id is now, or was already, bound to this key.
     Yes,
     /// The id has another key.
     OtherKey,
@@ -21,24 +21,23 @@ pub enum Bound {
     Removed,
 }
 
-/// Offered by the store to its transport. Errors mean "not now".
+/// The store's interface for its transport. Errors are temporary.
 pub trait Registry: Send + Sync {
-    /// The sealed authority as this member knows it.
+    /// This member's copy of the encrypted CA.
     fn authority(&self) -> io::Result<Option<(Bytes, Revision)>>;
 
-    /// Puts a sealed authority in the place of the one of revision `replaces`, or where none was. False: another is there.
+    /// Stores the encrypted CA if its current revision is `replaces` (`None` if absent). Otherwise returns `false`.
     fn put_authority(
         &self,
         sealed: Bytes,
         replaces: Option<Revision>,
     ) -> BoxFuture<'_, io::Result<bool>>;
 
-    /// Ties an id to a public key for ever. Of several keys for one id the first wins. An error, too, while too many ids
-    /// are tied that never became members.
+    /// Permanently binds an id to a public key. The first key wins. Also fails while too many bound ids have never become
+    /// members.
     fn bind(&self, member: MemberId, key: [u8; 32]) -> BoxFuture<'_, io::Result<Bound>>;
 
-    /// Where this member leads: forgets whose key an id was once its member was removed, and of many ids that never
-    /// became members the oldest.
+    /// On the leader, deletes the bindings of removed members, and the oldest bindings if many ids never became members.
     fn forget_removed(&self) -> BoxFuture<'_, io::Result<()>>;
 
     /// Where other members can be reached.

@@ -1,7 +1,7 @@
-//! The join secret: who knows it may become a member. Both sides prove that they know it without showing it.
+//! The join secret, which allows a server to become a member. Both sides prove that they know it without revealing it.
 //!
-//! A proof is an HMAC over what only the two ends of one TLS connection share (its exporter), with a label for each
-//! direction, so that it proves nothing on another connection and nothing when it is sent back.
+//! A proof is an HMAC over the TLS exporter value and a label for the direction, so it cannot be replayed on another connection
+//! or reflected to its sender.
 
 use std::fmt;
 
@@ -11,14 +11,14 @@ use crate::random::Random;
 
 /// The shortest secret: 128 bits.
 pub const MIN_BYTES: usize = 16;
-/// The longest.
+/// The longest secret: 512 bits.
 pub const MAX_BYTES: usize = 64;
-/// What [`JoinSecret::mint`] makes.
+/// Length of a secret from [`JoinSecret::mint`].
 const MINTED_BYTES: usize = 32;
 /// A proof's length.
 pub(crate) const PROOF_BYTES: usize = 32;
 
-/// Why a text is no join secret.
+/// Why a join secret could not be parsed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error("a join secret must have at least 128 bits: 32 hexadecimal digits")]
@@ -33,7 +33,7 @@ pub enum Error {
 #[derive(Clone)]
 pub struct JoinSecret(Vec<u8>);
 
-/// Who proves.
+/// The sender of a proof.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Side {
     Joiner,
@@ -41,7 +41,7 @@ pub(crate) enum Side {
 }
 
 impl JoinSecret {
-    /// A new one of 256 bits.
+    /// Generates a 256-bit secret.
     pub fn mint(random: &dyn Random) -> Self {
         let mut bytes = vec![0; MINTED_BYTES];
         random.fill(&mut bytes);
@@ -66,12 +66,12 @@ impl JoinSecret {
         Ok(Self(bytes))
     }
 
-    /// The secret itself, for the file or the screen that it was made for.
+    /// The secret in hexadecimal, to be saved or displayed.
     pub fn text(&self) -> String {
         self.0.iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
-    /// 32 bytes for one purpose.
+    /// Derives a key for one purpose.
     pub(crate) fn derive(&self, salt: &[u8], purpose: &[u8]) -> [u8; 32] {
         let salt = hkdf::Salt::new(hkdf::HKDF_SHA256, salt);
         let mut derived = [0; 32];
@@ -86,13 +86,13 @@ impl JoinSecret {
         hmac::Key::new(hmac::HMAC_SHA256, &self.derive(&[], b"raft-store proof"))
     }
 
-    /// What `side` shows on the connection with this exporter.
+    /// Computes the proof that `side` sends on the connection with this exporter value.
     pub(crate) fn prove(&self, side: Side, exporter: &[u8; 32]) -> [u8; PROOF_BYTES] {
         let tag = hmac::sign(&self.proof_key(), &message(side, exporter));
         tag.as_ref().try_into().expect("SHA-256 has 32 bytes")
     }
 
-    /// Whether `proof` is what `side` shows; in constant time.
+    /// Verifies a proof from `side` in constant time.
     pub(crate) fn is_proof(&self, side: Side, exporter: &[u8; 32], proof: &[u8]) -> bool {
         hmac::verify(&self.proof_key(), &message(side, exporter), proof).is_ok()
     }

@@ -1,8 +1,8 @@
-//! The transport of production: one TCP port, TLS 1.3 both ways, certificates of the cluster's own authority.
+//! The production transport: one TCP port with mutual TLS 1.3, using certificates from the cluster's own CA.
 //!
-//! A member without a certificate asks for one, by the join secret, at the first address that it connects to; the
-//! founder makes the authority. Whoever has not shown a certificate gets 5 s, 16 KiB and one of a bounded number of
-//! places; behind that streams belong to the layer above.
+//! The founder creates the CA. A member without a certificate uses the join secret to request one from the first address that
+//! it connects to. Unauthenticated connections are limited in number, and to 5 s and 16 KiB each. Authenticated streams are
+//! passed to the layer above.
 
 mod dial;
 mod listen;
@@ -34,7 +34,7 @@ use crate::ids::MemberId;
 use crate::limits::JOINERS;
 use crate::random::Random;
 
-/// Streams of members that nobody has taken from [`Transport::accept`] yet.
+/// Maximum number of authenticated streams waiting for [`Transport::accept`].
 const ACCEPTED: usize = 64;
 /// Connections that the system keeps until they are accepted.
 const BACKLOG: u32 = 1024;
@@ -46,11 +46,11 @@ pub struct TcpSettings {
     pub listen: SocketAddr,
     /// The member's directory, that of [`crate::Settings::dir`].
     pub dir: PathBuf,
-    /// The join secret; during its rotation two. The first is the one that this member seals with.
+    /// The join secret, or two during a rotation. This member encrypts the CA with the first.
     pub secrets: Vec<JoinSecret>,
 }
 
-/// What the transport stands on.
+/// The transport's dependencies.
 #[derive(Clone)]
 pub struct TcpParts {
     pub disk: Arc<dyn Disk>,
@@ -81,21 +81,21 @@ impl From<Error> for io::Error {
     fn from(error: Error) -> Self {
         match error {
             Error::Io(error) | Error::Credentials(credentials::Error::Io(error)) => error,
-            // Somebody has one, and it is of no use here: a clock is wrong, or it is another cluster's.
+            // The certificate is unusable: a clock is wrong, or it belongs to another cluster.
             Error::Certificate(error) => io::Error::new(io::ErrorKind::PermissionDenied, error),
             error => io::Error::other(error),
         }
     }
 }
 
-/// What the port has met since the start.
+/// Connection counters since startup.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Connections whose other end proved nothing, with those below that were refused.
+    /// Connections that failed to authenticate, including the refusals counted below.
     pub failed: u64,
     /// Unfinished connections that were closed because newer ones came.
     pub displaced: u64,
-    /// Certificates that are none of this cluster's.
+    /// Certificates not issued by this cluster.
     pub foreign: u64,
     /// Certificates, or clocks, wrong by less than 30 days: accepted.
     pub dates_tolerated: u64,
@@ -122,18 +122,18 @@ struct Shared {
     judge: Arc<Judge>,
     seen: Arc<Seen>,
     secrets: RwLock<Vec<JoinSecret>>,
-    /// Held while the credentials change, over the disk's work.
+    /// Held while the credentials change, including the disk write.
     credentials: Mutex<Credentials>,
     setup: RwLock<Arc<Setup>>,
     registry: OnceLock<Arc<dyn Registry>>,
-    /// Until the port is closed: whoever closes it does so at once, whatever the task is doing.
+    /// Stored here so that the port can be closed at once, without waiting for the accept task.
     listener: parking_lot::Mutex<Option<TcpListener>>,
     unfinished: Unfinished,
     joiners: Semaphore,
     accepted: mpsc::Sender<Connected>,
-    /// Ends the upkeep's sleep.
+    /// Wakes the maintenance task.
     look: tokio::sync::Notify,
-    /// The secrets are new here: the authority may have to be sealed anew.
+    /// Set when the secrets change, because the CA may need re-encrypting.
     new_secrets: std::sync::atomic::AtomicBool,
 }
 
@@ -204,13 +204,13 @@ impl TcpTransport {
         self.shared.setup().facts.is_some()
     }
 
-    /// When its certificate ends, in seconds since 1970.
+    /// When its certificate expires, in seconds since 1970.
     pub fn certificate_ends(&self) -> Option<i64> {
         Some(self.shared.setup().facts?.ends)
     }
 
-    /// Other join secrets from now on, as [`TcpSettings::secrets`]. A rotation has three steps, each on all members: the
-    /// old and the new one; the new and the old one, which seals the authority anew; the new one alone.
+    /// Replaces [`TcpSettings::secrets`]. A rotation has three steps, each on all members: old and new secret; new and old
+    /// secret, which re-encrypts the CA; the new secret alone.
     pub fn set_secrets(&self, secrets: Vec<JoinSecret>) {
         *self.shared.secrets.write() = secrets;
         let new = &self.shared.new_secrets;
@@ -218,7 +218,7 @@ impl TcpTransport {
         self.shared.look.notify_one();
     }
 
-    /// Since the start.
+    /// Connection counters since startup.
     pub fn counters(&self) -> Counters {
         let read = |counter: &std::sync::atomic::AtomicU64| {
             counter.load(std::sync::atomic::Ordering::Relaxed)
@@ -292,7 +292,7 @@ impl Shared {
         self.parts.clock.wait(Duration::from_millis(milliseconds))
     }
 
-    /// Writes changed credentials and takes them into use.
+    /// Saves and activates changed credentials.
     fn take(&self, credentials: &Credentials) -> Result<(), Error> {
         credentials.write(&*self.parts.disk, &self.dir)?;
         let setup = Setup::new(credentials, &self.judge, &*self.parts.random)?;
@@ -300,17 +300,17 @@ impl Shared {
         Ok(())
     }
 
-    /// Takes a new certificate into use: for connections from now on.
+    /// Saves a new certificate and uses it for future connections.
     fn take_granted(&self, credentials: &mut Credentials, granted: Granted) -> Result<(), Error> {
         let before = credentials.granted.replace(granted);
         self.take(credentials)
             .inspect_err(|_| credentials.granted = before)
     }
 
-    /// The authority and this member's certificate. The store is given the authority once it is open.
+    /// Creates the CA and this member's certificate. The CA is added to the store once that is open.
     async fn found(&self, goes_on: bool) -> Result<(), Error> {
         let mut credentials = self.credentials.lock().await;
-        // A certificate from before may be of a cluster that this member was about to join, whose key it does not have.
+        // An existing certificate may come from an unfinished join of another cluster, whose CA key this member lacks.
         let made = match goes_on {
             true => credentials.granted.is_some(),
             false => credentials.sealed.is_some(),

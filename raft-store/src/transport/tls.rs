@@ -1,8 +1,7 @@
-//! TLS 1.3 between members: what is offered, and who is believed. What a connection is for is its protocol name (ALPN),
-//! so that it is settled before anything is read from it.
+//! TLS 1.3 configuration and certificate verification. ALPN selects a connection's purpose before any data is read.
 //!
-//! Names and addresses prove nothing: the only question is whether the certificate is the authority's. Usages in it are
-//! not looked at. Sessions are never resumed: each connection proves both ends anew.
+//! Host names, addresses and key usages are ignored: the certificate must be issued by the cluster CA. Sessions are never
+//! resumed, so every connection authenticates both ends.
 
 use std::fmt;
 use std::sync::Arc;
@@ -31,7 +30,7 @@ pub(crate) enum Purpose {
     Talk,
     /// A member wants its certificate renewed.
     Renew,
-    /// Somebody wants to become a member, or one whose certificate is too old wants to be one again.
+    /// A server joins, or a member whose certificate expired too long ago rejoins.
     Join,
 }
 
@@ -46,7 +45,7 @@ impl Purpose {
         }
     }
 
-    /// The one that is named.
+    /// Parses an ALPN protocol name.
     pub(crate) fn of(protocol: &[u8]) -> Option<Self> {
         Self::ALL
             .into_iter()
@@ -54,14 +53,14 @@ impl Purpose {
     }
 }
 
-/// What the port has met since the start, for whoever looks after the member.
+/// Connection counters since startup, for monitoring.
 #[derive(Default)]
 pub(crate) struct Seen {
-    /// Handshakes and exchanges that came to nothing.
+    /// Failed handshakes and certificate requests.
     pub(crate) failed: AtomicU64,
     /// Connections that were closed because newer ones came.
     pub(crate) displaced: AtomicU64,
-    /// Certificates that are none of the cluster's.
+    /// Certificates not issued by this cluster.
     pub(crate) foreign: AtomicU64,
     /// Certificates whose dates are wrong by less than 30 days: accepted.
     pub(crate) dates_tolerated: AtomicU64,
@@ -72,7 +71,7 @@ pub(crate) struct Seen {
     pub(crate) said: Said,
 }
 
-/// What the log says seldom, since anybody, or any member, can make it happen.
+/// Rate limits for log messages that a peer can trigger.
 #[derive(Default)]
 pub(crate) struct Said {
     pub(crate) no_socket: Seldom,
@@ -87,7 +86,7 @@ pub(crate) fn count(counter: &AtomicU64) {
     counter.fetch_add(1, Ordering::Relaxed);
 }
 
-/// Judges the certificates of peers.
+/// Verifies peer certificates, and counts and logs problems.
 pub(crate) struct Judge {
     pub(crate) wall: Arc<dyn WallClock>,
     pub(crate) clock: Arc<dyn Clock>,
@@ -95,7 +94,7 @@ pub(crate) struct Judge {
 }
 
 impl Judge {
-    /// A peer's certificate, on a connection of members.
+    /// Verifies a member's certificate, including its dates.
     pub(crate) fn member(
         &self,
         authority: &Authority,
@@ -135,13 +134,13 @@ impl Judge {
     }
 }
 
-/// What a verifier lets through.
+/// The certificates that a verifier accepts.
 enum Trust {
     /// Certificates of this authority.
     Members(Authority),
-    /// A key that signs for itself, with a member's name: of a joiner, which proves itself afterwards.
+    /// A joiner's self-signed certificate with a member name. The joiner then proves that it knows the secret.
     SelfSigned,
-    /// Any key: that of a member that is asked to let this one join, and proves itself afterwards.
+    /// Any certificate, when joining. The contacted member then proves that it knows the secret.
     Any,
 }
 
@@ -167,7 +166,7 @@ impl Verifier {
         checked.map(|_| ()).map_err(|error| {
             rustls::Error::InvalidCertificate(match error {
                 certificate::Error::Foreign => CertificateError::UnknownIssuer,
-                // The peer is told what may be wrong with it, too.
+                // The alert also tells the peer what may be wrong.
                 certificate::Error::ClockOrCertificate { .. } => CertificateError::Expired,
                 certificate::Error::Unreadable => CertificateError::BadEncoding,
                 _ => CertificateError::ApplicationVerificationFailure,
@@ -176,7 +175,7 @@ impl Verifier {
     }
 
     fn refuse_old(&self) -> Result<HandshakeSignatureValid, rustls::Error> {
-        // Only TLS 1.3 is offered: nobody comes here.
+        // Unreachable, because only TLS 1.3 is offered.
         Err(rustls::Error::General("only TLS 1.3 is supported".into()))
     }
 
@@ -264,9 +263,9 @@ impl ClientCertVerifier for Verifier {
     }
 }
 
-/// What this member shows and believes now. Replaced whole when its certificate is; connections that are open stay.
+/// The current TLS configuration. It is replaced with the certificate, which does not affect open connections.
 pub(crate) struct Setup {
-    /// Without a certificate nobody is talked to.
+    /// `None` until this member has a certificate.
     members: Option<Pair>,
     joining: Pair,
     /// The certificate as it was granted.
@@ -383,7 +382,7 @@ fn client(
     Ok(Arc::new(config))
 }
 
-/// rustls wants a name to connect to; nobody reads it.
+/// A placeholder for the server name that rustls requires.
 pub(crate) fn no_name() -> ServerName<'static> {
     ServerName::try_from("member.invalid").expect("a name")
 }

@@ -1,7 +1,7 @@
-//! Connections whose other end has proven nothing yet: bounded in number, in all and an address. When a new one comes
-//! over the bound, an old one goes, one that has said nothing first: a peer says what it has to say within milliseconds,
-//! so a flood displaces itself and hardly ever a peer. Handshakes of one address take turns, so many a second, and those
-//! of all strangers together; where members are, nobody waits for strangers or goes for them.
+//! Limits unauthenticated connections, in total and per address. At the limit, a new connection displaces an old one,
+//! preferably a silent one. Real peers send their hello within milliseconds, so a flood mostly displaces itself. Handshakes are
+//! rate-limited per address, and across all unknown addresses. Connections from member addresses never wait for those from
+//! unknown addresses, and are displaced last.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
@@ -14,17 +14,17 @@ use crate::limits::{
     HANDSHAKES_A_SECOND, STRANGERS_HANDSHAKES_A_SECOND, UNFINISHED, UNFINISHED_AN_ADDRESS,
 };
 
-/// Between two handshakes of one address, on the whole.
+/// Average interval between handshakes from one address.
 const STEP: Duration = Duration::from_micros(1_000_000 / HANDSHAKES_A_SECOND);
-/// The same of all strangers.
+/// Average interval between handshakes from all unknown addresses together.
 const STRANGERS_STEP: Duration = Duration::from_micros(1_000_000 / STRANGERS_HANDSHAKES_A_SECOND);
-/// So far one may be ahead of that: as many at once as in a second.
+/// Allows a burst of one second's worth of handshakes.
 const AHEAD: Duration = Duration::from_secs(1);
 /// Longest wait for a turn.
 const LONGEST_WAIT: Duration = Duration::from_secs(1);
-/// With so many addresses, those that owe nothing are forgotten.
+/// Idle rate limiters are removed when there are this many.
 const SWEEP_AT: usize = 1_024;
-/// Addresses of members that are known, the newest: several for each member that a cluster may have.
+/// Maximum number of remembered member addresses. Allows several per member in the largest cluster.
 const MEMBERS: usize = 256;
 
 /// Limits the number and rate of connections whose peer has not authenticated yet.
@@ -36,15 +36,15 @@ struct Table {
     next: u64,
     /// In the order in which they came.
     open: BTreeMap<u64, Entry>,
-    /// Of each address.
+    /// Rate limiters by address.
     turns: BTreeMap<IpAddr, Turns>,
     strangers: Turns,
-    /// Where members are, oldest first.
+    /// Member addresses, oldest first.
     members: VecDeque<IpAddr>,
     closed: bool,
 }
 
-/// When what was had would be over at an even pace.
+/// A rate limiter: the time at which the admitted handshakes would finish at a steady rate.
 #[derive(Clone, Copy, Default)]
 struct Turns(Duration);
 
@@ -60,15 +60,15 @@ impl Turns {
 
 struct Entry {
     from: IpAddr,
-    /// It comes from where a member is.
+    /// Whether it comes from a member address.
     member: bool,
-    /// It has said hello.
+    /// Whether its TLS ClientHello has arrived.
     speaks: bool,
     /// `None`: it is being started.
     task: Option<AbortHandle>,
 }
 
-/// Who shares a bound.
+/// The key for per-address limits: an IPv4 address or an IPv6 /64.
 fn origin(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => {
@@ -80,10 +80,10 @@ fn origin(address: IpAddr) -> IpAddr {
 }
 
 impl Unfinished {
-    /// Starts a connection's task by `start`, which is told its number. Says how many were displaced for it.
+    /// Calls `start` with the connection's number to spawn its task. Returns how many connections were displaced.
     ///
-    /// Tasks are started and aborted without the lock: a runtime that is ending drops a task there and then, and the
-    /// task says so here.
+    /// Tasks are spawned and aborted without the lock: a runtime that is shutting down drops a task immediately, and the task
+    /// then takes the lock to remove itself.
     pub(crate) fn begin(
         &self,
         address: SocketAddr,
@@ -103,17 +103,17 @@ impl Unfinished {
         count
     }
 
-    /// It has said hello.
+    /// Records that the TLS ClientHello has arrived.
     pub(crate) fn speaks(&self, number: u64) {
         if let Some(entry) = self.0.lock().open.get_mut(&number) {
             entry.speaks = true;
         }
     }
 
-    /// A member is at this address: it has proven so, or the store says so.
+    /// Records a member address, learned from authentication or from the store.
     pub(crate) fn is_member_s(&self, address: IpAddr) {
         let (mut table, address) = (self.0.lock(), origin(address));
-        // The one that was heard of longest ago goes first.
+        // Evict the least recently seen address.
         table.members.retain(|known| *known != address);
         if table.members.len() == MEMBERS {
             table.members.pop_front();
@@ -121,7 +121,7 @@ impl Unfinished {
         table.members.push_back(address);
     }
 
-    /// How long a handshake has to wait for its turn. `None`: others wait for too long already.
+    /// How long a handshake must wait. `None` if the wait would be too long.
     pub(crate) fn turn(&self, address: SocketAddr, now: Duration) -> Option<Duration> {
         let (mut table, from) = (self.0.lock(), origin(address.ip()));
         if table.turns.len() >= SWEEP_AT {
@@ -144,18 +144,18 @@ impl Unfinished {
         Some(wait)
     }
 
-    /// It is finished, one way or the other.
+    /// Removes a connection that has authenticated or failed.
     pub(crate) fn end(&self, number: u64) {
         self.0.lock().open.remove(&number);
     }
 
-    /// One goes, to give back what it holds of the system.
+    /// Closes one connection to free system resources.
     pub(crate) fn displace_one(&self) -> bool {
         let displaced = self.0.lock().displace(|_| true);
         displaced.map(Entry::end).is_some()
     }
 
-    /// All go, and no more come.
+    /// Closes all connections and rejects new ones.
     pub(crate) fn close(&self) {
         let all = {
             let mut table = self.0.lock();
@@ -173,7 +173,7 @@ impl Unfinished {
 
 impl Entry {
     fn end(self) {
-        // One that is being started finds that it is not known any more.
+        // A task that is still being spawned is aborted by `begin`.
         if let Some(task) = self.task {
             task.abort();
         }
@@ -181,7 +181,7 @@ impl Entry {
 }
 
 impl Table {
-    /// A place for a new one, and who goes for it; `None`: no more come.
+    /// Adds a connection. Returns its number and the displaced entries, or `None` if closed.
     fn enter(&mut self, from: IpAddr) -> Option<(u64, Vec<Entry>)> {
         if self.closed {
             return None;
@@ -205,7 +205,7 @@ impl Table {
         Some((number, displaced))
     }
 
-    /// Whether it has neither ended nor been displaced before it was known.
+    /// Stores the task handle. Returns `false` if the connection has already finished or been displaced.
     fn started(&mut self, number: u64, task: &AbortHandle) -> bool {
         let entry = self.open.get_mut(&number);
         entry.map(|entry| entry.task = Some(task.clone())).is_some()

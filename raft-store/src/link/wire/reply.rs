@@ -6,7 +6,7 @@ use crate::ids::MemberId;
 use crate::limits::FRAME_BYTES;
 use crate::link::messages::{Appended, Forwarded, NotServed, Removing, Renewed, Reply};
 
-/// A reply's body.
+/// Appends the encoded reply to `head`.
 pub(in crate::link) fn encode_reply(reply: &Reply, head: Vec<u8>) -> Result<Vec<u8>, Error> {
     let mut to = Writer::with_buffer(head, FRAME_BYTES);
     put_reply(&mut to, reply);
@@ -136,7 +136,6 @@ fn put_not_served(to: &mut Writer, why: NotServed) {
     }
 }
 
-/// Of a reply's body.
 pub(in crate::link) fn decode_reply(body: &[u8]) -> Result<Reply, Error> {
     let from = &mut Reader::new(body);
     let reply = match from.u8("reply")? {

@@ -11,18 +11,18 @@ use crate::link::messages::Request;
 use crate::log::Entry;
 use crate::snapshot::file::META_BYTES;
 
-/// Fewest bytes of an entry and of a proposal.
+/// Minimum encoded sizes.
 const ENTRY_LEAST: usize = 11;
 const PROPOSAL_LEAST: usize = 4;
 
-/// A request's body; `TooLarge` when no frame holds it.
+/// Appends the encoded request to `head`. Fails with `TooLarge` if it does not fit in a frame.
 pub(in crate::link) fn encode_request(request: &Request, head: Vec<u8>) -> Result<Vec<u8>, Error> {
     let mut to = Writer::with_buffer(head, FRAME_BYTES);
     put_request(&mut to, request);
     to.finish("request")
 }
 
-/// What each request begins with.
+/// The first byte of an encoded request.
 fn kind(request: &Request) -> u8 {
     match request {
         Request::Append { .. } => 1,
@@ -121,7 +121,7 @@ fn put_entries(to: &mut Writer, entries: &[Entry]) {
     }
 }
 
-/// Of a request's body. Entries, keys and values are not copied: they keep `whole` alive.
+/// Entries, keys and values are not copied: they keep `whole` allocated.
 pub(in crate::link) fn decode_request(whole: &Bytes) -> Result<Request, Error> {
     let from = &mut Reader::new(whole);
     let request = match from.u8("request")? {

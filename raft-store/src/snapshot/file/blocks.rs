@@ -1,4 +1,4 @@
-//! Blocks: gathered and written with their sums, read and verified.
+//! Writes and verifies checksummed blocks.
 
 use super::{Error, ITEM_BYTES, SNAPSHOT_FORMAT, Written};
 use crate::codec::{self, Reader, Writer};
@@ -13,7 +13,7 @@ const END: u8 = 1;
 /// Gathers items into blocks.
 pub(super) struct Blocks<W> {
     to: W,
-    /// The block begun: room for its header, then items.
+    /// The current block: space for its header, then items.
     block: Vec<u8>,
     number: u32,
     bytes: u64,
@@ -77,7 +77,7 @@ impl<W: Write> Blocks<W> {
         &mut self.to
     }
 
-    /// Gives back what was written to.
+    /// Writes the final blocks and returns the underlying writer.
     pub(super) fn finish(mut self) -> Result<(Written, W), Error> {
         self.flush(DATA)?;
         let hash = *self.hasher.finalize().as_bytes();
@@ -88,11 +88,11 @@ impl<W: Write> Blocks<W> {
     }
 }
 
-/// Takes blocks apart.
+/// Reads and verifies blocks.
 pub(super) struct Source<R> {
     from: R,
     number: u32,
-    /// Taken so far.
+    /// Bytes read so far.
     pub(super) bytes: u64,
     hasher: blake3::Hasher,
 }

@@ -1,4 +1,4 @@
-//! The items of a snapshot, put together to the state they came from.
+//! Rebuilds the state from a snapshot's items.
 
 use super::*;
 
@@ -7,10 +7,10 @@ use super::*;
 pub(super) struct Parts {
     restore: Option<Restore>,
     meta: Option<Vec<u8>>,
-    /// The tag of the last item, those of one kind as one.
+    /// The previous item's tag, with `RESULT` counted as `WINDOW` and `CHUNK` as `RECORD`.
     last: u8,
     window: Option<Incarnation>,
-    /// Of one chunk.
+    /// Records of the current chunk.
     records: Vec<Record>,
 }
 

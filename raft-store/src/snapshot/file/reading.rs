@@ -1,16 +1,16 @@
-//! A snapshot read block by block, so that whoever reads it can pause between them.
+//! Reads a snapshot block by block, so that the caller can pause in between.
 
 use super::blocks::Source;
 use super::parts::Parts;
 use super::*;
 
-/// A state on its way from `from`.
+/// A snapshot read in progress.
 pub(crate) struct Reading<R> {
     source: Source<R>,
     parts: Parts,
     limits: Limits,
     block: Vec<u8>,
-    /// The last block was read.
+    /// Set once the last block has been read.
     hash: Option<[u8; 32]>,
 }
 
@@ -45,7 +45,7 @@ impl<R: Read> Reading<R> {
         self.source.bytes
     }
 
-    /// What was read, when no block is left.
+    /// Returns the snapshot after all blocks have been read.
     pub(crate) fn finish(self) -> Result<Loaded, Error> {
         let hash = self.hash.ok_or(Error::Content("no end"))?;
         let bytes = self.source.bytes;

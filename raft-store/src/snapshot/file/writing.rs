@@ -1,12 +1,12 @@
-//! A snapshot written in slices, so that whoever writes it can pause between them.
+//! Writes a snapshot in slices, so that the caller can pause in between.
 
 use super::blocks::Blocks;
 use super::*;
 
-/// Bytes of records that one slice writes at least, if so many are left.
+/// Minimum bytes of records in each slice except the last.
 const SLICE_BYTES: usize = SNAPSHOT_BLOCK_BYTES;
 
-/// A state on its way to `to`.
+/// A snapshot write in progress.
 pub(crate) struct Writing<W> {
     state: State,
     blocks: Blocks<W>,
@@ -72,7 +72,7 @@ impl<W: Write> Writing<W> {
         Ok(false)
     }
 
-    /// Writes what comes behind the records. Gives `to` back.
+    /// Writes the items that follow the records, and returns the underlying writer.
     pub(crate) fn finish(mut self) -> Result<(Written, W), Error> {
         for (owner, upto) in self.state.orphans() {
             let content = encoded(|to| {

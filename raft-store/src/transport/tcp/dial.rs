@@ -1,4 +1,4 @@
-//! The opening side: as a member, or to become one.
+//! Outgoing connections, including joins and certificate renewals.
 
 use std::io;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ impl From<join::Error> for Error {
     }
 }
 
-/// What TLS says of a certificate that another authority has signed.
+/// Converts the TLS error for an unknown issuer to [`certificate::Error::Foreign`].
 fn foreign(error: Error) -> Error {
     let Error::Io(error) = error else {
         return error;
@@ -47,7 +47,7 @@ fn foreign(error: Error) -> Error {
 }
 
 impl Shared {
-    /// Opens a stream as a member; joins first where this one has no certificate that others take.
+    /// Opens a stream to a member. Joins first if this member has no usable certificate.
     pub(super) async fn connect(&self, address: &str) -> io::Result<Connected> {
         let dial = async {
             if !self.is_certified() {
@@ -61,7 +61,7 @@ impl Shared {
         Ok(connected.map_err(|_| io::ErrorKind::TimedOut)??)
     }
 
-    /// Whether there is a certificate, and not one that ended so long ago that nobody takes it.
+    /// Whether this member has a certificate whose dates peers would accept.
     fn is_certified(&self) -> bool {
         let facts = self.setup().facts;
         facts.is_some_and(|facts| facts.check_dates(self.now()).is_ok())
@@ -105,7 +105,7 @@ impl Shared {
         Ok(stream)
     }
 
-    /// A person has to know what is wrong with this member; that nobody answers, or has no cluster, is nothing wrong.
+    /// Logs join failures that need an operator. An unreachable peer, or one without a cluster, is normal.
     fn tell_refused(&self, address: &str, error: &Error) {
         let wrong = match error {
             Error::Io(error) => {
@@ -119,7 +119,7 @@ impl Shared {
         }
     }
 
-    /// A member that was joining another cluster would otherwise look for this one for ever, and say nothing.
+    /// Without this warning, a member with another cluster's certificate would retry silently forever.
     fn tell_foreign(&self, address: &str, error: &Error) {
         let foreign = matches!(error, Error::Certificate(certificate::Error::Foreign));
         if foreign && self.seen.said.other_cluster.may(self.parts.clock.now()) {
@@ -132,15 +132,15 @@ impl Shared {
         }
     }
 
-    /// A request over this member's key, and whose it is.
+    /// Returns a signing request, with this member's id and public key.
     async fn request(&self) -> Result<(Vec<u8>, (MemberId, [u8; 32])), Error> {
         let credentials = self.credentials.lock().await;
         let owner = (self.member, credentials.public_key());
         Ok((certificate::request(self.member, &credentials.key)?, owner))
     }
 
-    /// Becomes a member with a certificate from whoever listens at `address`. Several may be asked at once: one that
-    /// does not answer must not hold up the others.
+    /// Requests a certificate from the member at `address`. Joins may run concurrently, so that an unresponsive peer does not
+    /// block the others.
     async fn join(&self, address: &str) -> Result<(), Error> {
         let secrets = self.secrets();
         if secrets.is_empty() {
@@ -174,7 +174,7 @@ impl Shared {
         self.take_granted(&mut credentials, granted)
     }
 
-    /// A member never changes its authority, and takes no certificate that it would not take from others.
+    /// Rejects a certificate from a different CA, or one that this member would not accept from a peer.
     fn check_granted(&self, granted: &Granted) -> Result<(), certificate::Error> {
         let setup = self.setup();
         let ours = setup.authority.as_ref();

@@ -1,4 +1,4 @@
-//! The accepting side of the port: who has shown a certificate is handed on, everybody else is bounded.
+//! Incoming connections. They are subject to limits until they authenticate, and are then passed on.
 
 use std::io;
 use std::net::SocketAddr;
@@ -21,9 +21,9 @@ use crate::transport::join::{self, Office};
 use crate::transport::tls::{Purpose, count};
 use crate::transport::{Connected, certificate};
 
-/// How long nothing is accepted when the system has no more sockets.
+/// Pause in accepting after the system runs out of sockets.
 const PAUSE_MS: u64 = 100;
-/// How long a joiner with another secret keeps its place among the unfinished.
+/// How long a joiner with a wrong secret keeps counting towards the limit of unauthenticated connections.
 const WRONG_SECRET_MS: u64 = 1_000;
 
 /// Accepts until the port is closed.
@@ -33,7 +33,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
             Ok((stream, address)) => begin(&shared, stream, address),
             Err(error) if is_of_the_connection(&error) => {}
             Err(error) => {
-                // Out of sockets or memory, which passes: what proves nothing gives back what it has.
+                // Temporarily out of sockets or memory. Close an unauthenticated connection to free some.
                 if shared.seen.said.no_socket.may(shared.parts.clock.now()) {
                     tracing::warn!(%error, "cannot accept a connection on the cluster port");
                 }
@@ -53,7 +53,7 @@ async fn accept(shared: &Shared) -> Option<io::Result<(TcpStream, SocketAddr)>> 
     .await
 }
 
-/// It was gone before it was accepted.
+/// Whether the error affects only the connection being accepted.
 fn is_of_the_connection(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, ConnectionReset, Interrupted};
     matches!(
@@ -77,7 +77,7 @@ fn begin(shared: &Arc<Shared>, stream: TcpStream, address: SocketAddr) {
     }
 }
 
-/// One connection until it is proven, or closed.
+/// An incoming connection that has not authenticated yet.
 struct Serving {
     shared: Arc<Shared>,
     number: u64,
@@ -92,7 +92,7 @@ impl Drop for Serving {
     }
 }
 
-/// Why a connection came to nothing.
+/// Why an incoming connection failed.
 #[derive(Debug, thiserror::Error)]
 enum Ended {
     #[error(transparent)]
@@ -139,7 +139,7 @@ impl Serving {
     /// The TLS handshake.
     async fn greet(&self, stream: TcpStream) -> Result<(Purpose, Stream), Ended> {
         stream.set_nodelay(true)?;
-        // Until it says something it costs its socket and this task.
+        // Allocate no TLS state until the peer sends data.
         stream.readable().await?;
         let stream = Metered {
             stream: Socket::new(stream),
@@ -161,7 +161,7 @@ impl Serving {
             .ok_or(Ended::Protocol)?;
         let config = self.shared.setup().server(purpose).ok_or(Ended::Protocol)?;
         let stream = start.into_stream(config).await?;
-        // What rustls has agreed to, not what was looked at above.
+        // Use the protocol that rustls negotiated, not the one chosen above.
         let agreed = stream.get_ref().1.alpn_protocol().and_then(Purpose::of);
         Ok((agreed.ok_or(Ended::Protocol)?, stream))
     }
@@ -181,7 +181,7 @@ impl Serving {
         handed.map_err(|_| Ended::Busy)
     }
 
-    /// A joiner's proof of the secret.
+    /// Verifies that a joiner knows the secret.
     async fn check(&self, mut stream: Stream) -> Result<Stream, Ended> {
         let exporter = exporter(stream.get_ref().1)?;
         let secrets = self.shared.secrets();
@@ -197,7 +197,7 @@ impl Serving {
             {
                 tracing::warn!(address = %self.address, "refused a join request with a wrong join secret");
             }
-            // It keeps its place: so many tries a second has an address, and no more.
+            // Holding the connection limits the attempts per second from one address.
             tokio::time::sleep(self.shared.limit(WRONG_SECRET_MS)).await;
         }
         checked?;
@@ -216,10 +216,10 @@ impl Serving {
         self.office(&mut stream, &facts).await
     }
 
-    /// Grants a certificate for what the connection has shown.
+    /// Issues a certificate for the identity presented on the connection.
     async fn office(&self, stream: &mut Stream, shown: &certificate::Facts) -> Result<(), Ended> {
         let request = join::receive(stream).await?;
-        // From here on no flood takes its place; who asks nothing, proven or not, holds no other.
+        // From here on, a flood cannot displace it. Until it sends a request, even an authenticated peer can be displaced.
         self.shared.unfinished.end(self.number);
         let secrets = self.shared.secrets();
         // Without a certificate of its own this member belongs to no cluster, even if its store is open already.
@@ -233,12 +233,12 @@ impl Serving {
         };
         let granted = match self.shared.joiners.try_acquire() {
             Ok(_place) => office.grant(&request, shown).await,
-            // It must not take this for a port where nobody is.
+            // Reply, so that the joiner does not conclude that no member is here.
             Err(_) => Err(join::Refusal::NotNow),
         };
         join::answer(stream, granted).await?;
         tracing::info!(member = %shown.member, address = %self.address, "issued a certificate to a member");
-        // So that the end of the stream does not overtake the answer.
+        // Shut down cleanly, so that the answer is not lost.
         use tokio::io::AsyncWriteExt;
         Ok(stream.shutdown().await?)
     }
@@ -251,13 +251,13 @@ fn shown(stream: &Stream) -> Result<&CertificateDer<'static>, Ended> {
         .ok_or(Ended::Protocol)
 }
 
-/// What only the two ends of a connection know.
+/// The TLS exporter value, which only the two ends know.
 fn exporter(connection: &rustls::ServerConnection) -> Result<[u8; 32], io::Error> {
     let exported = connection.export_keying_material([0; 32], join::EXPORTER, None);
     exported.map_err(io::Error::other)
 }
 
-/// A stream of which only so many bytes are read.
+/// A stream with a limit on the bytes read.
 pub(super) struct Metered {
     stream: Socket,
     left: usize,

@@ -1,5 +1,5 @@
-//! What an open member's port looks after: the founder's authority into the store, sealed under the secret that is
-//! valid now, a certificate that is renewed in time, no keys of members that were removed, and where members are.
+//! Periodic maintenance: stores the founder's CA, re-encrypts it after a secret rotation, renews the certificate, deletes the
+//! keys of removed members, and refreshes the list of member addresses.
 
 use std::io;
 use std::net::SocketAddr;
@@ -18,11 +18,11 @@ use crate::transport::{authority, certificate};
 
 /// How often the certificates are checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(3_600);
-/// When something was not possible, it is tried again after this time, later after twice as long, up to the longest.
+/// Initial and maximum retry delay. It doubles after each failure.
 const AGAIN: Duration = Duration::from_millis(200);
 const AGAIN_LONGEST: Duration = Duration::from_secs(300);
 
-/// Looks until it is dropped.
+/// Runs until it is dropped.
 pub(super) async fn run(shared: Arc<Shared>) {
     let mut again = AGAIN;
     loop {
@@ -50,8 +50,8 @@ impl Shared {
         let Some(registry) = self.registry.get().cloned() else {
             return Ok(());
         };
-        // Behind a start nobody has proven anything yet, and a flood must not keep members out. Where rows say names,
-        // those count that have proven themselves.
+        // After a restart no peer has authenticated yet, but a flood must not lock members out. Members listed by host name are
+        // recognised only once they authenticate.
         for address in registry.addresses() {
             if let Ok(address) = address.parse::<SocketAddr>() {
                 self.unfinished.is_member_s(address.ip());
@@ -63,7 +63,7 @@ impl Shared {
         Ok(registry.forget_removed().await?)
     }
 
-    /// Of a founder: its authority belongs into the store, and its own id has its key.
+    /// On the founder, moves the CA into the store and binds the founder's id to its key.
     async fn store_authority(&self, registry: &dyn Registry) -> Result<(), Error> {
         let mut credentials = self.credentials.lock().await;
         let Some(sealed) = credentials.sealed.clone() else {
@@ -76,7 +76,7 @@ impl Shared {
         if bound != Bound::Yes {
             return Err(not_now("the founder's id is registered with another key"));
         }
-        // Only what is seen in the store is forgotten here.
+        // Keep the local copy until the CA is visible in the store.
         if registry.authority()?.is_none() {
             return Err(not_now("the cluster CA is not in the store yet"));
         }
@@ -85,8 +85,8 @@ impl Shared {
         written.inspect_err(|_| credentials.sealed = Some(sealed))
     }
 
-    /// After a rotation: the first member that seals with the new secret does it for all. Those whose secrets are the older
-    /// ones leave it at that.
+    /// Re-encrypts the CA after a rotation. The first member to prefer the new secret does it. Members with older settings do
+    /// not undo it.
     async fn seal_anew(&self, registry: &dyn Registry) -> Result<(), Error> {
         if registry.authority()?.is_none() {
             return Ok(());
@@ -122,7 +122,8 @@ impl Shared {
         }
     }
 
-    /// Renewed at a third of its time: by another member, whose clock then counts, or by itself where it is alone.
+    /// Renews the certificate after a third of its lifetime. Another member signs it, using its own clock, unless this member
+    /// is alone.
     async fn renew_in_time(&self, registry: &dyn Registry) -> Result<(), Error> {
         let due = |shared: &Self| {
             let facts = shared.setup().facts;
