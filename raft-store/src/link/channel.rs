@@ -77,9 +77,12 @@ impl Channel {
 
     /// Waits until the peer has opened this channel. False if the connection has ended.
     pub(super) async fn opened_by_peer(&self) -> bool {
-        let known = || match self.sender.connection.channels.has_ended() {
-            true => Some(false),
-            false => self.is_opened_by_peer().then_some(true),
+        let known = || {
+            if self.sender.connection.channels.has_ended() {
+                Some(false)
+            } else {
+                self.is_opened_by_peer().then_some(true)
+            }
         };
         self.sender.outgoing.more.wait(known).await
     }
@@ -138,7 +141,7 @@ pub(super) struct Channels(Mutex<Ends>);
 
 #[derive(Default)]
 struct Ends {
-    by_name: BTreeMap<String, Ending>,
+    by_name: BTreeMap<String, Endpoint>,
     /// How many outgoing channel numbers have been assigned.
     sending: u16,
     /// Inboxes in the order of the peer's channel numbers.
@@ -149,7 +152,7 @@ struct Ends {
 }
 
 #[derive(Default)]
-struct Ending {
+struct Endpoint {
     outgoing: Option<Arc<Outgoing>>,
     inbox: Arc<Inbox>,
     taken: bool,
@@ -157,7 +160,7 @@ struct Ending {
 
 /// A protocol violation by the peer.
 #[derive(Debug)]
-pub(super) struct Misplaced;
+pub(super) struct ProtocolViolation;
 
 impl Channels {
     /// Opens the channel `name` on a connection, as the run `own`.
@@ -172,19 +175,19 @@ impl Channels {
             return Err(ChannelError::Unreachable);
         }
         let known = ends.by_name.get(name);
-        let new = known.is_none_or(|ending| ending.outgoing.is_none());
+        let new = known.is_none_or(|endpoint| endpoint.outgoing.is_none());
         let full = new && usize::from(ends.sending) >= CHANNELS;
         if full || name.is_empty() || name.len() > frame::NAME_BYTES {
             return Err(ChannelError::TooMany);
         }
-        let ending = ends.by_name.entry(name.to_owned()).or_default();
-        if std::mem::replace(&mut ending.taken, true) {
+        let endpoint = ends.by_name.entry(name.to_owned()).or_default();
+        if std::mem::replace(&mut endpoint.taken, true) {
             return Err(ChannelError::Taken);
         }
-        let outgoing = ending.outgoing.get_or_insert_with(|| {
+        let outgoing = endpoint.outgoing.get_or_insert_with(|| {
             let number = frame::FIRST_CHANNEL + ends.sending;
             ends.sending += 1;
-            let mut arrived = ending.inbox.state.lock();
+            let mut arrived = endpoint.inbox.state.lock();
             arrived.credit = CHANNEL_BYTES;
             let credit = arrived.number.map_or(0, |_| CHANNEL_BYTES);
             drop(arrived);
@@ -207,7 +210,7 @@ impl Channels {
         };
         let receiver = ChannelReceiver {
             connection: connection.clone(),
-            inbox: ending.inbox.clone(),
+            inbox: endpoint.inbox.clone(),
             current: Bytes::new(),
             owed: 0,
         };
@@ -221,23 +224,23 @@ impl Channels {
         token: Incarnation,
         name: String,
         floor: Incarnation,
-    ) -> Result<(), Misplaced> {
+    ) -> Result<(), ProtocolViolation> {
         let mut ends = self.0.lock();
         let expected = usize::from(number.wrapping_sub(frame::FIRST_CHANNEL));
         if ends.token.is_some_and(|known| known != token) {
-            return Err(Misplaced);
+            return Err(ProtocolViolation);
         }
         // Each side numbers in order.
         if expected != ends.receiving.len() || expected >= CHANNELS {
-            return Err(Misplaced);
+            return Err(ProtocolViolation);
         }
         let ended = ends.ended;
-        let ending = ends.by_name.entry(name).or_default();
-        let inbox = ending.inbox.clone();
+        let endpoint = ends.by_name.entry(name).or_default();
+        let inbox = endpoint.inbox.clone();
         if inbox.state.lock().number.replace(number).is_some() {
-            return Err(Misplaced);
+            return Err(ProtocolViolation);
         }
-        if let Some(outgoing) = ending.outgoing.as_ref().filter(|_| !ended) {
+        if let Some(outgoing) = endpoint.outgoing.as_ref().filter(|_| !ended) {
             *outgoing.credit.lock() = CHANNEL_BYTES;
             outgoing.more.ring();
         }
@@ -252,14 +255,14 @@ impl Channels {
     }
 
     /// The peer gives credit back.
-    pub(super) fn credited(&self, number: u16, bytes: u64) -> Result<(), Misplaced> {
+    pub(super) fn credited(&self, number: u16, bytes: u64) -> Result<(), ProtocolViolation> {
         let ends = self.0.lock();
         let outgoing = ends
             .by_name
             .values()
             .filter_map(|one| one.outgoing.as_ref());
         let outgoing = outgoing.clone().find(|one| one.number == number);
-        let outgoing = outgoing.ok_or(Misplaced)?.clone();
+        let outgoing = outgoing.ok_or(ProtocolViolation)?.clone();
         if ends.ended {
             return Ok(());
         }
@@ -269,7 +272,9 @@ impl Channels {
         let sum = usize::try_from(bytes)
             .ok()
             .and_then(|bytes| credit.checked_add(bytes));
-        *credit = sum.filter(|sum| *sum <= CHANNEL_BYTES).ok_or(Misplaced)?;
+        *credit = sum
+            .filter(|sum| *sum <= CHANNEL_BYTES)
+            .ok_or(ProtocolViolation)?;
         drop(credit);
         outgoing.more.ring();
         Ok(())
@@ -285,10 +290,10 @@ impl Channels {
     pub(super) fn end(&self) {
         let mut ends = self.0.lock();
         ends.ended = true;
-        for ending in ends.by_name.values() {
-            ending.inbox.state.lock().gone = true;
-            ending.inbox.arrived.notify_one();
-            if let Some(outgoing) = &ending.outgoing {
+        for endpoint in ends.by_name.values() {
+            endpoint.inbox.state.lock().gone = true;
+            endpoint.inbox.arrived.notify_one();
+            if let Some(outgoing) = &endpoint.outgoing {
                 *outgoing.credit.lock() = 0;
                 outgoing.more.ring();
             }
@@ -326,9 +331,9 @@ impl Channels {
 
     fn give_back(&self, inbox: &Arc<Inbox>) {
         let mut ends = self.0.lock();
-        let mut endings = ends.by_name.values_mut();
-        if let Some(ending) = endings.find(|one| Arc::ptr_eq(&one.inbox, inbox)) {
-            ending.taken = false;
+        let mut endpoints = ends.by_name.values_mut();
+        if let Some(endpoint) = endpoints.find(|one| Arc::ptr_eq(&one.inbox, inbox)) {
+            endpoint.taken = false;
         }
     }
 }
@@ -373,9 +378,12 @@ impl Inbox {
 
 impl Inbox {
     /// Queues complete frames of this channel. Returns `Ok(false)` if they are dropped because their run is over.
-    pub(super) fn put(&self, run: &Bytes, copy: bool) -> Result<bool, Misplaced> {
+    pub(super) fn put(&self, run: &Bytes, copy: bool) -> Result<bool, ProtocolViolation> {
         let mut state = self.state.lock();
-        state.credit = state.credit.checked_sub(run.len()).ok_or(Misplaced)?;
+        state.credit = state
+            .credit
+            .checked_sub(run.len())
+            .ok_or(ProtocolViolation)?;
         if state.stale {
             // Dropped frames return no credit, so the sender stops.
             return Ok(false);
@@ -441,12 +449,16 @@ impl ChannelSender {
         let mut credit = self.outgoing.credit.lock();
         if *credit < cost {
             drop(credit);
-            return Err(match self.connection.channels.has_ended() {
-                true => self.connection.channels.gone().into(),
-                false => SendError::Full,
+            return Err(if self.connection.channels.has_ended() {
+                self.connection.channels.gone().into()
+            } else {
+                SendError::Full
             });
         }
-        let put = self.connection.out.put_behind(self.outgoing.number, frame);
+        let put = self
+            .connection
+            .out
+            .put_channel_frame(self.outgoing.number, frame);
         if matches!(put, Put::Done) {
             *credit -= cost;
         }
@@ -464,7 +476,7 @@ impl ChannelSender {
             (enough || self.connection.channels.has_ended()).then_some(())
         };
         self.outgoing.more.wait(has_credit).await;
-        self.connection.out.room_behind().await;
+        self.connection.out.channel_room().await;
     }
 }
 

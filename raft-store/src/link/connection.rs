@@ -14,7 +14,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{sleep, timeout};
 
-use super::channel::{Channels, Inbox, Misplaced};
+use super::channel::{Channels, Inbox, ProtocolViolation};
 use super::frame::{self, CONTROL, Control, FIRST_CHANNEL, REPLY, REQUEST};
 use super::messages::{Lane, Reply, Request};
 use super::outbox::Outbox;
@@ -29,29 +29,29 @@ use crate::transport::{BoxFuture, Stream};
 /// Bytes reserved for a read.
 const READ_BYTES: usize = 64 * 1024;
 /// More buffer space is reserved when less than this is free.
-const READ_LEAST: usize = 16 * 1024;
+const MIN_READ_BYTES: usize = 16 * 1024;
 /// Channel frames are copied if they would keep a buffer of more than this multiple of their size allocated.
-const KEPT_FOR: usize = 8;
-const PING_EVERY: Duration = Duration::from_millis(500);
+const MAX_RETAINED_RATIO: usize = 8;
+const PING_INTERVAL: Duration = Duration::from_millis(500);
 /// A connection that receives nothing for this long is closed.
 const DEAD_AFTER: Duration = Duration::from_secs(2);
 /// The same for [`Lane::Traffic`], whose pings wait behind the application's tasks.
 const TRAFFIC_DEAD_AFTER: Duration = Duration::from_secs(15);
 /// Time allowed for writing queued frames after a close.
-const LAST_WORDS: Duration = Duration::from_millis(500);
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 /// A snapshot connection is closed after this long without requests.
 const IDLE: Duration = Duration::from_secs(10);
 
 /// The dependencies of a connection's reader.
-pub(super) struct Around {
+pub(super) struct ReaderContext {
     pub(super) serve: Arc<dyn Serve>,
     pub(super) clock: Arc<dyn Clock>,
     /// Notified of repeated hellos and of the close.
-    pub(super) told: Arc<dyn Told>,
+    pub(super) events: Arc<dyn ConnectionEvents>,
 }
 
 /// Callbacks to the owner of the connections.
-pub(super) trait Told: Send + Sync {
+pub(super) trait ConnectionEvents: Send + Sync {
     /// The peer says hello again. `Err`: the reason byte with which the connection is refused now.
     fn hello_again(&self, connection: &Connection, hello: Hello) -> Result<(), u8>;
 
@@ -122,9 +122,10 @@ impl Connection {
         self.out.room().await;
         let (number, receiver) = self.freed.wait(|| self.place()).await?;
         body[frame::HEAD_BYTES..frame::HEAD_BYTES + 8].copy_from_slice(&number.to_le_bytes());
-        match self.out.put(&body) {
-            true => Ok(receiver),
-            false => Err(NotSent::Ended),
+        if self.out.put(&body) {
+            Ok(receiver)
+        } else {
+            Err(NotSent::Ended)
         }
     }
 
@@ -224,13 +225,13 @@ impl Connection {
         }
         // The writer may be the first to notice a failure.
         self.close();
-        let _ = timeout(clock.wait(LAST_WORDS), half.shutdown()).await;
+        let _ = timeout(clock.wait(CLOSE_TIMEOUT), half.shutdown()).await;
     }
 
     /// Completes [`CLOSE_TIMEOUT`] after the connection closes.
     async fn cut_off(&self, clock: &dyn Clock) {
         self.ended().await;
-        sleep(clock.wait(LAST_WORDS)).await;
+        sleep(clock.wait(CLOSE_TIMEOUT)).await;
     }
 
     /// Reads frames and serves requests until the connection closes. `buffer` holds the bytes received after the hello.
@@ -238,12 +239,12 @@ impl Connection {
         self: Arc<Self>,
         half: ReadHalf<Box<dyn Stream>>,
         buffer: BytesMut,
-        around: Around,
+        context: ReaderContext,
     ) {
-        let now = around.clock.now();
+        let now = context.clock.now();
         let mut reader = Reader {
             connection: &self,
-            around: &around,
+            context: &context,
             half,
             buffer,
             whole: 0,
@@ -257,7 +258,7 @@ impl Connection {
             tracing::debug!(peer = %self.peer, lane = ?self.lane, %error, "a connection has ended");
         }
         self.close();
-        around.told.ended(&self);
+        context.events.ended(&self);
     }
 }
 
@@ -269,7 +270,7 @@ enum End {
     #[error("{0}")]
     Codec(#[from] codec::Error),
     #[error("its end was told")]
-    Told,
+    Closed,
     #[error("the other end does not answer")]
     Silent,
     #[error("not used any more")]
@@ -277,12 +278,12 @@ enum End {
     #[error("the other end does not read what it is answered")]
     Unread,
     #[error("something that does not belong here")]
-    Misplaced,
+    ProtocolViolation,
 }
 
 struct Reader<'a> {
     connection: &'a Connection,
-    around: &'a Around,
+    context: &'a ReaderContext,
     half: ReadHalf<Box<dyn Stream>>,
     buffer: BytesMut,
     /// Size of the buffer's allocation. Any remaining slice keeps all of it allocated.
@@ -300,8 +301,8 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     async fn run(&mut self) -> Result<(), End> {
-        let clock = self.around.clock.clone();
-        let tick = sleep(clock.wait(PING_EVERY));
+        let clock = self.context.clock.clone();
+        let tick = sleep(clock.wait(PING_INTERVAL));
         tokio::pin!(tick);
         loop {
             while self.has_room()
@@ -318,7 +319,7 @@ impl Reader<'_> {
             }
             tokio::select! {
                 biased;
-                () = self.connection.end.notified() => return Err(End::Told),
+                () = self.connection.end.notified() => return Err(End::Closed),
                 Some((number, bytes, reply)) = self.serving.next() => {
                     self.served_bytes -= bytes;
                     self.answer(number, &reply)?;
@@ -332,7 +333,7 @@ impl Reader<'_> {
                 }
                 () = &mut tick => {
                     self.tick()?;
-                    tick.set(sleep(clock.wait(PING_EVERY)));
+                    tick.set(sleep(clock.wait(PING_INTERVAL)));
                 }
             }
         }
@@ -353,12 +354,12 @@ impl Reader<'_> {
                 .connection
                 .channels
                 .inbox(channel)
-                .ok_or(End::Misplaced)?,
+                .ok_or(End::ProtocolViolation)?,
         };
         // Copy small batches: they may stay unread while other traffic fills buffer after buffer.
-        let few = bytes * KEPT_FOR < self.whole;
+        let few = bytes * MAX_RETAINED_RATIO < self.whole;
         if !inbox.put(&run, few)? {
-            self.around.told.dropped(frame::count(&run));
+            self.context.events.dropped(frame::count(&run));
         }
         self.inbox = Some((channel, inbox));
         Ok(())
@@ -371,9 +372,9 @@ impl Reader<'_> {
                 let (number, body) = frame::numbered(body)?;
                 let request = wire::decode_request(&body)?;
                 if request.lane() != self.connection.lane {
-                    return Err(End::Misplaced);
+                    return Err(End::ProtocolViolation);
                 }
-                let reply = self.around.serve.serve(self.connection.peer, request);
+                let reply = self.context.serve.serve(self.connection.peer, request);
                 let bytes = body.len();
                 self.served_bytes += bytes;
                 let serving = async move { (number, bytes, reply.await) };
@@ -385,13 +386,13 @@ impl Reader<'_> {
                 let reply = wire::decode_reply(&body)?;
                 let waiting = self.connection.calls.lock().waiting.remove(&number);
                 // A reply without a request is a protocol violation.
-                let waiting = waiting.ok_or(End::Misplaced)?;
+                let waiting = waiting.ok_or(End::ProtocolViolation)?;
                 // The caller may have timed out.
                 let _ = waiting.send(reply);
                 self.connection.freed.ring();
                 Ok(())
             }
-            _ => Err(End::Misplaced),
+            _ => Err(End::ProtocolViolation),
         }
     }
 
@@ -400,7 +401,7 @@ impl Reader<'_> {
         match control {
             Control::Ping(number) => connection.say(&Control::Pong(number)),
             Control::Pong(number) if number > connection.pings.load(Ordering::Acquire) => {
-                return Err(End::Misplaced);
+                return Err(End::ProtocolViolation);
             }
             Control::Pong(number) => {
                 connection.pongs.fetch_max(number, Ordering::AcqRel);
@@ -409,14 +410,14 @@ impl Reader<'_> {
             Control::Refused(reason) => {
                 connection.calls.lock().refused = Some(reason);
                 if let Some(why) = wire::reason(reason) {
-                    self.around.serve.refused(connection.peer, why);
+                    self.context.serve.refused(connection.peer, why);
                 }
-                return Err(End::Told);
+                return Err(End::Closed);
             }
             Control::Open { .. } | Control::Credit { .. }
                 if !matches!(connection.lane, Lane::Calls | Lane::Traffic) =>
             {
-                return Err(End::Misplaced);
+                return Err(End::ProtocolViolation);
             }
             Control::Open {
                 number,
@@ -424,10 +425,10 @@ impl Reader<'_> {
                 name,
             } => {
                 if token > Incarnation::CEILING {
-                    return Err(End::Misplaced);
+                    return Err(End::ProtocolViolation);
                 }
                 let token = Incarnation(token);
-                let floor = self.around.told.floor(connection.peer, token);
+                let floor = self.context.events.floor(connection.peer, token);
                 connection.channels.opened(number, token, name, floor)?;
             }
             Control::Credit { number, bytes } => connection.channels.credited(number, bytes)?,
@@ -435,11 +436,11 @@ impl Reader<'_> {
                 let same = (lane, hello.member, hello.nonce)
                     == (connection.lane, connection.peer, connection.nonce);
                 if !same {
-                    return Err(End::Misplaced);
+                    return Err(End::ProtocolViolation);
                 }
-                if let Err(reason) = self.around.told.hello_again(connection, hello) {
+                if let Err(reason) = self.context.events.hello_again(connection, hello) {
                     connection.refuse(reason);
-                    return Err(End::Told);
+                    return Err(End::Closed);
                 }
             }
         }
@@ -454,7 +455,7 @@ impl Reader<'_> {
     }
 
     fn tick(&mut self) -> Result<(), End> {
-        let now = self.around.clock.now();
+        let now = self.context.clock.now();
         let busy = !self.serving.is_empty() || !self.connection.calls.lock().waiting.is_empty();
         if busy {
             self.used = now;
@@ -480,16 +481,16 @@ async fn read(
     whole: &mut usize,
 ) -> io::Result<usize> {
     // Small reads share a buffer.
-    if buffer.capacity() - buffer.len() < READ_LEAST {
+    if buffer.capacity() - buffer.len() < MIN_READ_BYTES {
         buffer.reserve(READ_BYTES);
         *whole = buffer.capacity();
     }
     half.read_buf(buffer).await
 }
 
-impl From<Misplaced> for End {
-    fn from(_: Misplaced) -> Self {
-        End::Misplaced
+impl From<ProtocolViolation> for End {
+    fn from(_: ProtocolViolation) -> Self {
+        End::ProtocolViolation
     }
 }
 

@@ -12,12 +12,12 @@ use super::messages::Lane;
 use super::peer::{Peer, ToDial};
 
 /// Minimum interval between dials of one peer.
-const PACE: Duration = Duration::from_millis(100);
+const MIN_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum interval between background dials.
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+const MAX_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Backoff state for one peer.
-struct Pace {
+struct Backoff {
     pause: Duration,
     last: Option<Duration>,
     /// Which of the less likely addresses is next.
@@ -27,8 +27,8 @@ struct Pace {
 impl Shared {
     /// Dials a peer as long as somebody needs it.
     pub(super) async fn dial_for(self: Arc<Self>, peer: Arc<Peer>) {
-        let mut pace = Pace {
-            pause: PACE,
+        let mut backoff = Backoff {
+            pause: MIN_INTERVAL,
             last: None,
             next: 0,
         };
@@ -36,17 +36,14 @@ impl Shared {
             let (lane, urgent) = match peer.to_dial(self.is_kept(peer.id)) {
                 ToDial::Forget if self.forget(&peer) => return,
                 ToDial::Forget | ToDial::Nothing => {
-                    pace.pause = PACE;
+                    backoff.pause = MIN_INTERVAL;
                     peer.kick.notified().await;
                     continue;
                 }
                 ToDial::Lane { lane, urgent } => (lane, urgent),
             };
-            let due = match urgent {
-                true => PACE,
-                false => pace.pause,
-            };
-            let since = pace
+            let due = if urgent { MIN_INTERVAL } else { backoff.pause };
+            let since = backoff
                 .last
                 .map_or(due, |last| self.clock().now().saturating_sub(last));
             if since < due {
@@ -58,25 +55,25 @@ impl Shared {
                 }
                 continue;
             }
-            self.dial(&peer, lane, &mut pace).await;
+            self.dial(&peer, lane, &mut backoff).await;
         }
     }
 
     /// One dial: the likeliest address, then another one.
-    async fn dial(self: &Arc<Self>, peer: &Arc<Peer>, lane: Lane, pace: &mut Pace) {
+    async fn dial(self: &Arc<Self>, peer: &Arc<Peer>, lane: Lane, backoff: &mut Backoff) {
         peer.dial_begins();
         let known = self.book.of(peer.id);
         let mut tried = known.iter().take(1).collect::<Vec<_>>();
         if known.len() > 1 {
-            tried.push(&known[1 + pace.next % (known.len() - 1)]);
-            pace.next += 1;
+            tried.push(&known[1 + backoff.next % (known.len() - 1)]);
+            backoff.next += 1;
         }
         let mut outcome = Err(LinkError::Unreachable);
         for (at, address) in tried.iter().enumerate() {
             if at > 0 {
-                sleep(self.clock().wait(PACE)).await;
+                sleep(self.clock().wait(MIN_INTERVAL)).await;
             }
-            pace.last = Some(self.clock().now());
+            backoff.last = Some(self.clock().now());
             let filled = peer.changed.wait(|| peer.live(lane).map(drop));
             outcome = tokio::select! {
                 biased;
@@ -87,12 +84,12 @@ impl Shared {
                 break;
             }
         }
-        pace.last = pace.last.or(Some(self.clock().now()));
-        pace.pause = match &outcome {
-            Ok(()) => PACE,
-            Err(LinkError::Refused(_)) => LONGEST_PAUSE,
+        backoff.last = backoff.last.or(Some(self.clock().now()));
+        backoff.pause = match &outcome {
+            Ok(()) => MIN_INTERVAL,
+            Err(LinkError::Refused(_)) => MAX_INTERVAL,
             Err(_) => {
-                let longer = (pace.pause * 2).min(LONGEST_PAUSE);
+                let longer = (backoff.pause * 2).min(MAX_INTERVAL);
                 // Jitter keeps two members from dialling each other in lockstep.
                 longer - longer.mul_f64(self.parts.random.below(256) as f64 / 1024.0)
             }

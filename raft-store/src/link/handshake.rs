@@ -11,7 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 
-use super::connection::{Around, Connection};
+use super::connection::{Connection, ReaderContext};
 use super::frame::{self, CONTROL, CROSSED, Control};
 use super::manager::Shared;
 use super::messages::Lane;
@@ -22,11 +22,11 @@ use crate::limits::HELLO_BYTES;
 use crate::transport::{Connected, Stream};
 
 /// Applies to both sides.
-pub(super) const HELLO_WITHIN: Duration = Duration::from_secs(5);
+pub(super) const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 /// A run that does not answer a ping within this time is considered dead.
-const RUN_ANSWERS_WITHIN: Duration = Duration::from_secs(1);
+const RUN_PING_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for sending the reason for a refusal.
-const REFUSAL_WITHIN: Duration = Duration::from_secs(1);
+const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Why there is no connection.
 #[derive(Debug, thiserror::Error)]
@@ -102,7 +102,7 @@ impl Shared {
             stream.flush().await?;
             first(&mut stream, &mut buffer).await
         };
-        let answer = timeout(self.clock().wait(HELLO_WITHIN), exchange).await;
+        let answer = timeout(self.clock().wait(HELLO_TIMEOUT), exchange).await;
         let hello = match answer.map_err(|_| Failed::Late)?? {
             Control::Hello(said, hello) if said == lane => hello,
             Control::Refused(reason) => {
@@ -117,7 +117,7 @@ impl Shared {
         let verdict = self.judge(peer, &hello).await;
         let installed = verdict.and_then(|()| peer.install(&connection, hello.clone(), None));
         if let Err(reason) = installed {
-            self.turn_away(peer, stream, reason).await;
+            self.send_refusal(peer, stream, reason).await;
             return Err(Failed::by(reason));
         }
         self.begin(peer, connection, &hello, (stream, buffer));
@@ -131,7 +131,7 @@ impl Shared {
         } = connected;
         let mut buffer = BytesMut::new();
         let first = first(&mut stream, &mut buffer);
-        let first = timeout(self.clock().wait(HELLO_WITHIN), first).await;
+        let first = timeout(self.clock().wait(HELLO_TIMEOUT), first).await;
         let Control::Hello(lane, hello) = first.map_err(|_| Failed::Late)?? else {
             return Err(Failed::NoHello);
         };
@@ -143,7 +143,7 @@ impl Shared {
         let accepted = Some((self.me, self.clock().now()));
         let installed = verdict.and_then(|()| peer.install(&connection, hello.clone(), accepted));
         if let Err(reason) = installed {
-            self.turn_away(&peer, stream, reason).await;
+            self.send_refusal(&peer, stream, reason).await;
             return Err(Failed::by(reason));
         }
         self.begin(&peer, connection, &hello, (stream, buffer));
@@ -162,9 +162,10 @@ impl Shared {
         if hello.member == self.me {
             let own = self.serve.hello().nonce;
             // This member at one of its own addresses, or a copy of its disk.
-            return match hello.nonce == own {
-                true => Err(CROSSED),
-                false => refuse(Refused::TwoRuns),
+            return if hello.nonce == own {
+                Err(CROSSED)
+            } else {
+                refuse(Refused::TwoRuns)
             };
         }
         loop {
@@ -176,7 +177,7 @@ impl Shared {
             let clock = self.clock();
             let asked = others
                 .iter()
-                .map(|one| one.is_alive(clock, RUN_ANSWERS_WITHIN));
+                .map(|one| one.is_alive(clock, RUN_PING_TIMEOUT));
             let mut answers: FuturesUnordered<_> = asked.collect();
             let mut lives = false;
             while let Some(answer) = answers.next().await {
@@ -194,7 +195,7 @@ impl Shared {
     }
 
     /// Sends the reason for a refusal, and logs it at most once a minute.
-    async fn turn_away(&self, peer: &Peer, mut stream: Box<dyn Stream>, reason: u8) {
+    async fn send_refusal(&self, peer: &Peer, mut stream: Box<dyn Stream>, reason: u8) {
         if reason != CROSSED && peer.said.may(self.clock().now()) {
             let reason = wire::reason(reason);
             tracing::warn!(peer = %peer.id, ?reason, "refused a connection from a peer");
@@ -208,7 +209,7 @@ impl Shared {
             Ok::<_, io::Error>(())
         };
         // The stream is dropped either way.
-        let _ = timeout(self.clock().wait(REFUSAL_WITHIN), telling).await;
+        let _ = timeout(self.clock().wait(REFUSAL_TIMEOUT), telling).await;
     }
 
     fn begin(
@@ -224,10 +225,10 @@ impl Shared {
         }
         self.book.note_hello(peer.id, &hello.addresses);
         let (reading, writing) = tokio::io::split(stream);
-        let around = Around {
+        let context = ReaderContext {
             serve: self.serve.clone(),
             clock: self.parts.clock.clone(),
-            told: self.clone(),
+            events: self.clone(),
         };
         let runtime = self.traffic_runtime.get();
         let runtime = runtime.filter(|_| connection.lane == Lane::Traffic);
@@ -236,6 +237,6 @@ impl Shared {
         self.parts.tasks.spawn(writer);
         self.parts
             .tasks
-            .spawn(connection.read(reading, buffer, around));
+            .spawn(connection.read(reading, buffer, context));
     }
 }

@@ -11,7 +11,7 @@ use tokio::runtime::Handle;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::channel::{Channel, ChannelError, Channels, Dropped};
-use super::connection::{Connection, NotSent, Told};
+use super::connection::{Connection, ConnectionEvents, NotSent};
 use super::frame::Control;
 use super::messages::{Lane, Reply, Request};
 use super::peer::{Held, Peer, ToDial};
@@ -278,7 +278,7 @@ fn not_let_in(error: &io::Error) -> Option<Refused> {
     }
 }
 
-impl Told for Shared {
+impl ConnectionEvents for Shared {
     fn hello_again(&self, connection: &Connection, hello: Hello) -> Result<(), u8> {
         self.serve.judge(&hello).map_err(wire::reason_byte)?;
         self.book.note_hello(connection.peer, &hello.addresses);
@@ -317,9 +317,12 @@ impl Shared {
     ) -> Result<Arc<Connection>, ChannelError> {
         let (peer, _held) = self.hold(to);
         let (_wanted, _) = peer.want(lane, true);
-        let live = || match self.is_closed() {
-            true => Some(None),
-            false => peer.live(lane).map(Some),
+        let live = || {
+            if self.is_closed() {
+                Some(None)
+            } else {
+                peer.live(lane).map(Some)
+            }
         };
         let connection = peer.changed.wait(live).await;
         connection.ok_or(ChannelError::Unreachable)

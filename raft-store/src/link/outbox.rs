@@ -58,7 +58,7 @@ impl Outbox {
     }
 
     /// Appends a frame of a channel, if there is room. It may wait for [`Outbox::flush`].
-    pub(super) fn put_behind(&self, channel: u16, body: &[u8]) -> Put {
+    pub(super) fn put_channel_frame(&self, channel: u16, body: &[u8]) -> Put {
         let mut waiting = self.waiting.lock();
         if waiting.closed {
             return Put::Closed;
@@ -80,7 +80,7 @@ impl Outbox {
     }
 
     /// The same for frames of channels.
-    pub(super) async fn room_behind(&self) {
+    pub(super) async fn channel_room(&self) {
         self.below(OUTBOX_CHANNELS_BYTES).await;
     }
 

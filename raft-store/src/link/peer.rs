@@ -178,9 +178,10 @@ impl Peer {
             || state.wanted.iter().any(|count| *count > 0)
             || state.lanes.iter().any(Option::is_some)
             || !state.runs.is_empty();
-        match needed {
-            true => ToDial::Nothing,
-            false => ToDial::Forget,
+        if needed {
+            ToDial::Nothing
+        } else {
+            ToDial::Forget
         }
     }
 
@@ -301,9 +302,10 @@ impl Peer {
             .filter(|one| one.nonce != nonce && !one.has_ended())
             .cloned()
             .collect();
-        match others.is_empty() {
-            true => Runs::One,
-            false => Runs::Other(others),
+        if others.is_empty() {
+            Runs::One
+        } else {
+            Runs::Other(others)
         }
     }
 

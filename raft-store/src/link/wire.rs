@@ -15,7 +15,7 @@ use crate::limits::{ADDRESS_BYTES, MEMBER_ADDRESSES};
 use crate::log::{LogId, Vote};
 
 /// Highest accepted term or index.
-const COUNTED: u64 = 1 << 62;
+const MAX_TERM_OR_INDEX: u64 = 1 << 62;
 /// The one format of frames that this build speaks.
 const FORMAT: u16 = 1;
 
@@ -36,22 +36,24 @@ fn option<'a, T>(
     what: &'static str,
     get: impl FnOnce(&mut Reader<'a>) -> Result<T, Error>,
 ) -> Result<Option<T>, Error> {
-    match from.bool(what)? {
-        true => get(from).map(Some),
-        false => Ok(None),
+    if from.bool(what)? {
+        get(from).map(Some)
+    } else {
+        Ok(None)
     }
 }
 
 /// Reads a term or index, rejecting values that could overflow later.
 fn counted(from: &mut Reader<'_>, what: &'static str) -> Result<u64, Error> {
     let value = from.varint(what)?;
-    match value <= COUNTED {
-        true => Ok(value),
-        false => Err(Error::TooLarge {
+    if value <= MAX_TERM_OR_INDEX {
+        Ok(value)
+    } else {
+        Err(Error::TooLarge {
             what,
             value,
-            limit: COUNTED,
-        }),
+            limit: MAX_TERM_OR_INDEX,
+        })
     }
 }
 

@@ -26,7 +26,7 @@ impl Batch {
         while let Some(next) = state.queue.front() {
             let voids = matches!(
                 next.operation,
-                Operation::Truncate { .. } | Operation::Anew { .. }
+                Operation::Truncate { .. } | Operation::Reset { .. }
             );
             let full = bytes + next.bytes > limit_bytes;
             if !queued.is_empty() && (full || (voids && has_entries)) {
@@ -59,7 +59,7 @@ fn encode(queued: &[Queued], committed: Option<Option<LogId>>) -> Vec<u8> {
             Operation::Truncate { after } => {
                 Record::Truncate { after: *after }.put(&mut writer);
             }
-            Operation::Anew { at } => Record::Anew { at: *at }.put(&mut writer),
+            Operation::Reset { at } => Record::Reset { at: *at }.put(&mut writer),
             Operation::Entries(entries) => put_entries(&mut writer, entries),
         }
     }

@@ -141,7 +141,7 @@ pub enum Record {
         after: Option<LogId>,
     },
     /// Discards all entries. The next entry follows this id.
-    Anew {
+    Reset {
         at: LogId,
     },
     Committed(Option<LogId>),
@@ -210,7 +210,7 @@ impl Record {
                 writer.u8(3);
                 put_optional_id(writer, *after);
             }
-            Self::Anew { at } => {
+            Self::Reset { at } => {
                 writer.u8(4);
                 put_id(writer, *at);
             }
@@ -226,9 +226,10 @@ impl Record {
         Ok(match reader.u8("record")? {
             1 => Self::Begin {
                 last: take_optional_id(reader)?,
-                vote: match reader.bool("vote")? {
-                    true => Some(take_vote(reader)?),
-                    false => None,
+                vote: if reader.bool("vote")? {
+                    Some(take_vote(reader)?)
+                } else {
+                    None
                 },
                 committed: take_optional_id(reader)?,
             },
@@ -236,7 +237,7 @@ impl Record {
             3 => Self::Truncate {
                 after: take_optional_id(reader)?,
             },
-            4 => Self::Anew {
+            4 => Self::Reset {
                 at: take_id(reader)?,
             },
             5 => Self::Committed(take_optional_id(reader)?),
@@ -260,9 +261,10 @@ fn take_id(reader: &mut Reader<'_>) -> Result<LogId, Error> {
 }
 
 fn take_optional_id(reader: &mut Reader<'_>) -> Result<Option<LogId>, Error> {
-    Ok(match reader.bool("log id")? {
-        true => Some(take_id(reader)?),
-        false => None,
+    Ok(if reader.bool("log id")? {
+        Some(take_id(reader)?)
+    } else {
+        None
     })
 }
 
@@ -338,7 +340,7 @@ mod tests {
             },
             Record::Vote(vote),
             Record::Truncate { after: id },
-            Record::Anew { at: entry(5).id },
+            Record::Reset { at: entry(5).id },
             Record::Committed(None),
             Record::Entries((0..50).map(entry).collect()),
         ];

@@ -83,10 +83,10 @@ fn holding(bytes: &[u8]) -> SimDisk {
     disk
 }
 
-type Told = (super::LogState, Option<Vote>, Option<LogId>, Vec<Entry>);
+type Contents = (super::LogState, Option<Vote>, Option<LogId>, Vec<Entry>);
 
 /// What a log says; all that it says it has can be read.
-fn told(log: &Log) -> Told {
+fn contents(log: &Log) -> Contents {
     let state = log.log_state();
     let next = |id: Option<LogId>| id.map_or(0, |id| id.index.saturating_add(1));
     let (mut from, to) = (next(state.purged), next(state.last));
@@ -104,14 +104,14 @@ fn told(log: &Log) -> Told {
 }
 
 /// It opens or is refused; what is opened can be read, and is the same when it is opened again.
-fn open_twice(bytes: &[u8]) -> Option<Told> {
+fn open_twice(bytes: &[u8]) -> Option<Contents> {
     let disk = holding(bytes);
     let (log, jobs) = open(&disk).ok()?;
-    let first = told(&log);
+    let first = contents(&log);
     jobs.run();
     drop((log, jobs));
     let (log, _jobs) = open(&disk).expect("as before");
-    assert_eq!(told(&log), first);
+    assert_eq!(contents(&log), first);
     Some(first)
 }
 

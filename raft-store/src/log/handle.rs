@@ -3,7 +3,7 @@
 use super::frame::entry_bytes;
 use super::keeper::Keeper;
 use super::read::{in_memory, read};
-use super::reader::{Asked, Reader};
+use super::reader::{ReadRequest, Reader};
 use super::recover;
 use super::shared::{Operation, Queued, RECORD_BYTES, Shared, Spare, State};
 use super::writer::Writer;
@@ -165,7 +165,7 @@ impl Log {
     /// they are durable. On an error nothing was appended and `done` is dropped.
     pub fn append(&self, entries: Vec<Entry>, done: Done) -> Result<(), Error> {
         let mut state = self.state()?;
-        if let Some(at) = state.anew_later {
+        if let Some(at) = state.pending_reset {
             return Err(Error::Unpublished(at));
         }
         let next = state.next_index();
@@ -261,9 +261,9 @@ impl Log {
             state.last = Some(upto);
             state.voided += 1;
             state.tail.restart(upto.index + 1);
-            state.anew_later = Some(upto);
+            state.pending_reset = Some(upto);
         }
-        self.start_anew_if_covered(&mut state);
+        self.reset_if_covered(&mut state);
         drop(state);
         self.owner.shared.wake_writer();
         self.owner.shared.wake_keeper();
@@ -276,17 +276,17 @@ impl Log {
         if state.published.is_none_or(|old| old.index < upto.index) {
             state.published = Some(upto);
         }
-        self.start_anew_if_covered(&mut state);
+        self.reset_if_covered(&mut state);
         drop(state);
         self.owner.shared.wake_writer();
         self.owner.shared.wake_keeper();
     }
 
-    fn start_anew_if_covered(&self, state: &mut State) {
+    fn reset_if_covered(&self, state: &mut State) {
         let covered = state.published.map(|id| id.index);
-        if let Some(at) = state.anew_later.filter(|at| Some(at.index) <= covered) {
-            state.anew_later = None;
-            self.queue(state, Operation::Anew { at }, RECORD_BYTES, None);
+        if let Some(at) = state.pending_reset.filter(|at| Some(at.index) <= covered) {
+            state.pending_reset = None;
+            self.queue(state, Operation::Reset { at }, RECORD_BYTES, None);
         }
     }
 
@@ -305,23 +305,23 @@ impl Log {
         limit_bytes: usize,
         voided: Option<u64>,
     ) -> oneshot::Receiver<Result<Vec<Entry>, Error>> {
-        let (tell, told) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         let mut state = self.owner.shared.lock();
         if let Some(entries) = in_memory(&state, &range, limit_bytes, voided) {
             // Cannot fail: the receiver is still in scope.
-            let _ = tell.send(Ok(entries));
+            let _ = sender.send(Ok(entries));
         } else if let Some(asked) = &mut state.asked {
-            asked.retain(|asked| !asked.tell.is_closed());
-            asked.push_back(Asked {
+            asked.retain(|asked| !asked.sender.is_closed());
+            asked.push_back(ReadRequest {
                 range,
                 limit_bytes,
                 voided,
-                tell,
+                sender,
             });
             drop(state);
             self.owner.shared.wake_reader();
         }
-        told
+        receiver
     }
 
     /// Number of truncations and resets since the log was opened.

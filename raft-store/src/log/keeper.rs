@@ -20,13 +20,13 @@ const FILL_BYTES: u64 = 1 << 20;
 const RETRY: Duration = Duration::from_secs(1);
 
 /// A segment that is being filled under a temporary name.
-pub struct Making {
+pub struct UnfinishedSegment {
     file: Box<dyn File>,
     header: Header,
     filled: u64,
 }
 
-impl Making {
+impl UnfinishedSegment {
     /// Creates the file and allocates its space.
     pub fn begin(
         settings: &Settings,
@@ -92,7 +92,7 @@ pub fn make(
     id: u64,
 ) -> Result<Segment, Error> {
     let io = |error| Error::io(&segment::path(&settings.dir, id), error);
-    let mut making = Making::begin(settings, disk, random, id).map_err(io)?;
+    let mut making = UnfinishedSegment::begin(settings, disk, random, id).map_err(io)?;
     while making.fill().map_err(io)?.is_some() {
         making.file.wait_for_sync();
     }
@@ -101,7 +101,7 @@ pub fn make(
 
 pub struct Keeper {
     shared: Arc<Shared>,
-    making: Option<Making>,
+    making: Option<UnfinishedSegment>,
 }
 
 impl Keeper {
@@ -117,7 +117,9 @@ impl Keeper {
         let io = |error| Error::io(&segment::path(&settings.dir, id), error);
         let mut making = match self.making.take() {
             Some(making) => making,
-            None => Making::begin(settings, disk, &*self.shared.random, id).map_err(io)?,
+            None => {
+                UnfinishedSegment::begin(settings, disk, &*self.shared.random, id).map_err(io)?
+            }
         };
         if let Some(time) = making.fill().map_err(io)? {
             self.making = Some(making);

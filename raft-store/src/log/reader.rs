@@ -9,12 +9,12 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 
 /// A queued read.
-pub struct Asked {
+pub struct ReadRequest {
     pub range: Range<u64>,
     pub limit_bytes: usize,
     /// See [`super::Log::voided`].
     pub voided: Option<u64>,
-    pub tell: oneshot::Sender<Result<Vec<Entry>, Error>>,
+    pub sender: oneshot::Sender<Result<Vec<Entry>, Error>>,
 }
 
 pub struct Reader(pub Arc<Shared>);
@@ -31,9 +31,9 @@ impl Job for Reader {
             return Next::Wait(None);
         };
         // Skip cancelled reads. The caller may have queued a new one.
-        if !asked.tell.is_closed() {
+        if !asked.sender.is_closed() {
             let entries = read(&self.0, asked.range, asked.limit_bytes, asked.voided);
-            let _ = asked.tell.send(entries);
+            let _ = asked.sender.send(entries);
         }
         Next::Again
     }

@@ -201,7 +201,7 @@ impl Replay {
                     self.purged = after;
                 }
             }
-            Record::Anew { at } => {
+            Record::Reset { at } => {
                 (self.purged, self.last) = (Some(at), Some(at));
                 self.tail.restart(at.index + 1);
                 self.marks.truncate(0);
@@ -334,9 +334,10 @@ fn refuse_damage(current: &Scanned, spares: &[Scanned], replay: &Replay) -> Resu
     }
     let later = |spare: &Scanned| spare.has_later(FRAMES_AT, sequence);
     match spares.first() {
-        Some(first) if spares.iter().any(later) => Err(match current.ends_well() {
-            true => first.corrupt(FRAMES_AT, WHAT),
-            false => current.corrupt(current.end, WHAT),
+        Some(first) if spares.iter().any(later) => Err(if current.ends_well() {
+            first.corrupt(FRAMES_AT, WHAT)
+        } else {
+            current.corrupt(current.end, WHAT)
         }),
         _ => Ok(()),
     }
@@ -368,7 +369,7 @@ fn state(
         durable_vote: replay.vote,
         committed: replay.committed,
         published: None,
-        anew_later: None,
+        pending_reset: None,
         tail: replay.tail,
         voided: 0,
         asked: Some(VecDeque::new()),

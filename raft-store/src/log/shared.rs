@@ -1,6 +1,6 @@
 //! State shared by callers and the log's jobs, behind one lock that is never held during I/O.
 
-use super::reader::Asked;
+use super::reader::ReadRequest;
 use super::segment::{Readable, Segment};
 use super::tail::{Marks, Tail};
 use super::{Counters, Done, Entry, LogId, Settings, Vote};
@@ -20,7 +20,7 @@ pub enum Operation {
     Vote(Vote),
     Entries(Vec<Entry>),
     Truncate { after: Option<LogId> },
-    Anew { at: LogId },
+    Reset { at: LogId },
 }
 
 pub struct Queued {
@@ -54,12 +54,12 @@ pub struct State {
     pub committed: Option<LogId>,
     pub published: Option<LogId>,
     /// A pending reset to this id, written once a published snapshot covers it.
-    pub anew_later: Option<LogId>,
+    pub pending_reset: Option<LogId>,
     pub tail: Tail,
     /// Number of truncations and resets since startup.
     pub voided: u64,
     /// Queued reads, at most one per waiting caller. `None` once the reader has stopped.
-    pub asked: Option<VecDeque<Asked>>,
+    pub asked: Option<VecDeque<ReadRequest>>,
     /// Sparse index of the entries on disk.
     pub marks: Marks,
     pub segments: VecDeque<Held>,

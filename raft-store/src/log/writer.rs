@@ -110,9 +110,10 @@ impl Writer {
 
     /// Moves on to the spare segment when the batch does not fit here.
     fn room(&mut self, batch: &Batch) -> io::Result<Room> {
-        let reserve = match batch.has_entries {
-            true => self.shared.settings.reserve_bytes(),
-            false => 0,
+        let reserve = if batch.has_entries {
+            self.shared.settings.reserve_bytes()
+        } else {
+            0
         };
         let begin = if self.at.begun { 0 } else { self.begin().len() };
         let needed = frame_bytes(begin + batch.body.len()) as u64;
@@ -189,7 +190,7 @@ impl Writer {
                     self.at.last = after;
                     state.marks.truncate(after.map_or(0, |id| id.index + 1));
                 }
-                Operation::Anew { at } => {
+                Operation::Reset { at } => {
                     self.at.last = Some(at);
                     state.marks.truncate(0);
                     state

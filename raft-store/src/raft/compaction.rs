@@ -56,10 +56,10 @@ impl Kept {
         let mut first = 0;
         while let Some(old) = self.samples.front().filter(|sample| is_old(sample)) {
             first = old.next;
-            match self.samples.get(1).is_some_and(is_old) {
-                true => drop(self.samples.pop_front()),
-                false => break,
+            if !self.samples.get(1).is_some_and(is_old) {
+                break;
             }
+            self.samples.pop_front();
         }
         first
     }
@@ -126,16 +126,16 @@ impl Compaction {
         else {
             return Ok(());
         };
-        let (tell, told) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         let built = Box::new(move |result| {
             // Nobody waits when the store has ended.
-            let _ = tell.send(result);
+            let _ = sender.send(result);
         });
         let job = self
             .core
             .snapshots()
             .build(&*self.spawner, state, meta, built)?;
-        let built = told.await;
+        let built = receiver.await;
         drop(job);
         built.map_err(|_| Error::Content("the task that builds the snapshot has stopped"))??;
         Ok(())

@@ -207,24 +207,24 @@ pub(crate) async fn start(
         stopping: AtomicBool::new(false),
         failure: Mutex::new(None),
     }));
-    let told = core.watched();
+    let receiver = core.watched();
     core.begin().await.map_err(raft_error)?;
     parts.tasks.spawn(elections::run(core.clone()));
-    Ok((core, told))
+    Ok((core, receiver))
 }
 
 impl Core {
     /// Spawns a task that monitors the core and reports a fatal error.
     fn watched(&self) -> oneshot::Receiver<Fatal> {
-        let (tell, told) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         let watching = self.clone();
         self.tasks().spawn(async move {
             if let Some(fatal) = watching.watch().await {
                 // The receiver may have been dropped.
-                let _ = tell.send(fatal);
+                let _ = sender.send(fatal);
             }
         });
-        told
+        receiver
     }
 
     /// Creates a single-member cluster. Does nothing if the log is already initialised.

@@ -84,7 +84,7 @@ impl Append {
 }
 
 /// The member whose vote or leadership a request claims. This must be its sender.
-fn spoken_for(request: &Request) -> Option<MemberId> {
+fn claimed_sender(request: &Request) -> Option<MemberId> {
     let vote = match request {
         Request::Append { vote, .. }
         | Request::Vote { vote, .. }
@@ -121,7 +121,7 @@ impl Inbox {
 
     async fn reply(&self, from: MemberId, request: Request) -> Reply {
         let core = &self.0.core;
-        if core.is_barred(from) || spoken_for(&request).is_some_and(|by| by != from) {
+        if core.is_barred(from) || claimed_sender(&request).is_some_and(|by| by != from) {
             return Reply::Unfit;
         }
         match request {
@@ -163,9 +163,9 @@ impl Inbox {
                     None
                 }
                 Some(place) => {
-                    let (tell, told) = oneshot::channel();
-                    place.next = Some(tell);
-                    Some(told)
+                    let (sender, receiver) = oneshot::channel();
+                    place.next = Some(sender);
+                    Some(receiver)
                 }
             }
         };

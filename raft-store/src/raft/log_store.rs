@@ -42,7 +42,7 @@ const READ_BYTES: usize = 512 << 10;
 const READ_TIMEOUT: Duration = Duration::from_millis(200);
 /// After this many consecutive timeouts, reads wait indefinitely. A hung disk blocks the core too, and further heartbeats would
 /// keep the peer from electing a leader that can write.
-const PATIENT: u32 = 5;
+const MAX_READ_TIMEOUTS: u32 = 5;
 
 /// Blocks local reads until all entries found at startup are applied. They include everything read before the restart.
 #[derive(Default)]
@@ -186,7 +186,7 @@ impl RaftLogReader<Types> for LogStore {
             return Ok(Vec::new());
         }
         let read = self.read(start..end, READ_BYTES);
-        let read = if self.waited < PATIENT {
+        let read = if self.waited < MAX_READ_TIMEOUTS {
             timeout(READ_TIMEOUT, read).await.ok()
         } else {
             Some(read.await)

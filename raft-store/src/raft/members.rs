@@ -12,7 +12,7 @@ use crate::ids::MemberId;
 use crate::log::LogId;
 
 /// No entries are kept for a member that is silent for longer. It gets a snapshot when it returns.
-const LATELY: Duration = Duration::from_secs(10);
+const MAX_SILENCE: Duration = Duration::from_secs(10);
 
 /// The newest membership in the log here, committed or not.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -99,7 +99,7 @@ impl Core {
 
     /// The first log index still needed by any member that has responded recently.
     pub(crate) fn needed(&self) -> Option<u64> {
-        let lately = self.clock().now().saturating_sub(LATELY);
+        let lately = self.clock().now().saturating_sub(MAX_SILENCE);
         let progress = self.progress();
         let others = progress
             .iter()

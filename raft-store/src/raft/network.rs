@@ -25,7 +25,7 @@ use openraft::{EmptyNode, OptionalSend, RaftNetwork, RaftNetworkFactory};
 use tokio::time::Instant;
 
 use super::budget::fitting;
-use super::peers::{BETWEEN_TRIES, Peers};
+use super::peers::{Peers, RETRY_INTERVAL};
 use super::types::{Snapshot, Types, Vote, exact_vote, from_log_id, to_log_id, to_logged, to_vote};
 use crate::ids::MemberId;
 use crate::link::messages::{Appended, Reply, Request};
@@ -155,7 +155,7 @@ impl Client {
 
     /// openraft asks again at once, so this is the pause between two attempts, whatever has failed.
     async fn pause(&self, began: Instant, limit: Duration) {
-        tokio::time::sleep(self.network.peers.wait(BETWEEN_TRIES)).await;
+        tokio::time::sleep(self.network.peers.wait(RETRY_INTERVAL)).await;
         tokio::select! {
             biased;
             () = self.network.link.connected(self.to) => {}
@@ -199,9 +199,10 @@ impl Client {
         match appended {
             Appended::All => {
                 answered(last);
-                Ok(match cut {
-                    true => AppendEntriesResponse::PartialSuccess(last.map(from_log_id)),
-                    false => AppendEntriesResponse::Success,
+                Ok(if cut {
+                    AppendEntriesResponse::PartialSuccess(last.map(from_log_id))
+                } else {
+                    AppendEntriesResponse::Success
                 })
             }
             Appended::Some(upto) if previous <= upto && upto <= last => {

@@ -91,13 +91,13 @@ pub(crate) async fn begin_log(
         node: member.0,
         committed: false,
     };
-    let (tell, told) = oneshot::channel();
+    let (sender, receiver) = oneshot::channel();
     let done = Box::new(move |result| {
         // Nobody waits: this call was given up.
-        let _ = tell.send(result);
+        let _ = sender.send(result);
     });
     log.save_vote(vote, done)?;
-    let saved = told
+    let saved = receiver
         .await
         .unwrap_or_else(|_| Err(std::io::ErrorKind::Other.into()));
     let what = "the log of the new cluster";

@@ -22,7 +22,7 @@ use crate::log::Vote;
 /// A leader without a quorum's answer for so long proposes nothing, answers no reads, and goes mute.
 const NO_QUORUM_AFTER: Duration = Duration::from_secs(1);
 /// Delay before retrying a peer that did not answer.
-pub(super) const BETWEEN_TRIES: Duration = Duration::from_millis(100);
+pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// A replication stream that sends no request for this many heartbeats (3 s) is stuck.
 const STUCK_BEATS: u32 = 15;
 
@@ -113,9 +113,12 @@ impl State {
         now: Duration,
         of: impl Fn(&Note) -> Option<Duration>,
     ) -> Option<Duration> {
-        let time = |member: &MemberId| match *member == me {
-            true => Some(now),
-            false => self.notes.get(member).and_then(&of),
+        let time = |member: &MemberId| {
+            if *member == me {
+                Some(now)
+            } else {
+                self.notes.get(member).and_then(&of)
+            }
         };
         let of_one = |voters: &BTreeSet<MemberId>| {
             let mut times: Vec<_> = voters.iter().map(time).collect();
@@ -273,7 +276,7 @@ impl Peers {
 
     /// `to` did not answer, or not as it should.
     pub(super) fn failed(&self, to: MemberId) {
-        let again = self.clock.now() + BETWEEN_TRIES;
+        let again = self.clock.now() + RETRY_INTERVAL;
         self.state.lock().failed.insert(to, again);
     }
 
@@ -286,7 +289,7 @@ impl Peers {
         };
         let pause = again.saturating_sub(now);
         if pause.is_zero() {
-            *again = now + BETWEEN_TRIES;
+            *again = now + RETRY_INTERVAL;
         }
         pause
     }

@@ -71,9 +71,10 @@ impl Promises {
             promise.vote = promise.vote.max(vote);
             return Verdict::Good;
         }
-        match promise.bad.replace(hello.nonce) == Some(hello.nonce) {
-            true => Verdict::Reverted,
-            false => Verdict::Again,
+        if promise.bad.replace(hello.nonce) == Some(hello.nonce) {
+            Verdict::Reverted
+        } else {
+            Verdict::Again
         }
     }
 }

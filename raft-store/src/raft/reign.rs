@@ -51,9 +51,10 @@ impl Core {
         let vote = to_vote(&self.raft().server_metrics().borrow().vote);
         // Before the core has reported for the first time.
         let found = self.found_vote();
-        match (vote.term, vote.node) < (found.term, found.node) {
-            true => found,
-            false => vote,
+        if (vote.term, vote.node) < (found.term, found.node) {
+            found
+        } else {
+            vote
         }
     }
 

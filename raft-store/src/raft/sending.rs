@@ -11,7 +11,7 @@ use openraft::raft::SnapshotResponse;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::network::{Client, Failure};
-use super::peers::BETWEEN_TRIES;
+use super::peers::RETRY_INTERVAL;
 use super::types::exact_vote;
 use crate::link::messages::{Reply, Request};
 use crate::log::Vote;
@@ -21,12 +21,12 @@ use crate::snapshot::send::Outgoing;
 use crate::spawner::Spawner;
 
 /// Long enough for the peer to write a chunk and sync a few MiB.
-const ANSWER: Duration = Duration::from_secs(5);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Retry delay after a snapshot was rejected by the peer or could not be read.
-const AFTER_DAMAGE: Duration = Duration::from_secs(1);
+const RESEND_DELAY: Duration = Duration::from_secs(1);
 
 /// The peer's reply during a transfer.
-enum Said {
+enum TransferReply {
     /// Its next chunk begins here.
     Have(u64),
     /// The peer has the snapshot, or no longer needs it.
@@ -52,7 +52,7 @@ impl Client {
                     if let Err(error) = outgoing {
                         tracing::error!(%error, "the published snapshot cannot be read");
                     }
-                    self.rest(vote, AFTER_DAMAGE).await;
+                    self.rest(vote, RESEND_DELAY).await;
                     continue;
                 }
             };
@@ -63,7 +63,7 @@ impl Client {
                 let vote = exact_vote(vote);
                 return SnapshotResponse { vote };
             }
-            self.rest(vote, AFTER_DAMAGE).await;
+            self.rest(vote, RESEND_DELAY).await;
         }
     }
 
@@ -85,24 +85,24 @@ impl Client {
                     return None;
                 }
             };
-            match self.say(request, vote).await {
-                Ok(Said::Have(offset)) => {
+            match self.exchange(request, vote).await {
+                Ok(TransferReply::Have(offset)) => {
                     if at.is_some_and(|at| offset <= at) {
                         // The peer is still processing the data, or has lost some.
-                        self.rest(vote, BETWEEN_TRIES).await;
+                        self.rest(vote, RETRY_INTERVAL).await;
                     }
                     let sent = at.map_or(0, |at| offset.saturating_sub(at));
                     sleep_until(began + pause(sent)).await;
                     at = Some(offset);
                 }
-                Ok(Said::Installed(vote)) => return Some(vote),
-                Ok(Said::Bad) => {
+                Ok(TransferReply::Installed(vote)) => return Some(vote),
+                Ok(TransferReply::Bad) => {
                     tracing::warn!(to = %self.to(), "the peer rejected a snapshot");
                     return None;
                 }
                 Err(failure) => {
                     tracing::debug!(to = %self.to(), %failure, "a snapshot goes on later");
-                    self.rest(vote, BETWEEN_TRIES).await;
+                    self.rest(vote, RETRY_INTERVAL).await;
                     // Offer again to learn where to resume.
                     at = None;
                 }
@@ -110,34 +110,35 @@ impl Client {
         }
     }
 
-    async fn say(&self, request: Request, vote: Vote) -> Result<Said, Failure> {
+    async fn exchange(&self, request: Request, vote: Vote) -> Result<TransferReply, Failure> {
         let peers = self.peers();
         peers.asking(self.to(), vote);
         let sent = peers.now();
         let muted = peers.is_mute(vote);
-        let request = match muted {
+        let request = if muted {
             // Send nothing that counts as contact with the leader.
-            true => Request::Ping { vote },
-            false => request,
+            Request::Ping { vote }
+        } else {
+            request
         };
-        let reply = self.ask(request, ANSWER);
+        let reply = self.ask(request, REPLY_TIMEOUT);
         let mut reply = std::pin::pin!(reply);
         let reply = loop {
             tokio::select! {
                 biased;
                 reply = &mut reply => break reply?,
-                () = sleep(BETWEEN_TRIES) => peers.asking(self.to(), vote),
+                () = sleep(RETRY_INTERVAL) => peers.asking(self.to(), vote),
             }
         };
-        let said = match reply {
-            Reply::SnapshotHave { offset } => Said::Have(offset),
-            Reply::SnapshotInstalled { vote } => return Ok(Said::Installed(vote)),
+        let status = match reply {
+            Reply::SnapshotHave { offset } => TransferReply::Have(offset),
+            Reply::SnapshotInstalled { vote } => return Ok(TransferReply::Installed(vote)),
             Reply::Pong {
                 vote: Some(higher), ..
             } if higher > vote => {
-                return Ok(Said::Installed(higher));
+                return Ok(TransferReply::Installed(higher));
             }
-            Reply::SnapshotBad => Said::Bad,
+            Reply::SnapshotBad => TransferReply::Bad,
             Reply::Pong { .. } => {
                 peers.ponged(self.to(), vote, sent);
                 return Err(Failure::Mute);
@@ -146,7 +147,7 @@ impl Client {
         };
         // It hears this leader, although no entry reaches it.
         peers.ponged(self.to(), vote, sent);
-        Ok(said)
+        Ok(status)
     }
 }
 

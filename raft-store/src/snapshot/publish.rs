@@ -145,9 +145,10 @@ impl Snapshots {
 
     fn clear(&self, path: &Path) -> io::Result<()> {
         let disk = &*self.0.disk;
-        match disk.list(&self.0.dir)?.iter().any(|found| found == path) {
-            true => disk.remove(path),
-            false => Ok(()),
+        if disk.list(&self.0.dir)?.iter().any(|found| found == path) {
+            disk.remove(path)
+        } else {
+            Ok(())
         }
     }
 

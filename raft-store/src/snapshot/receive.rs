@@ -42,7 +42,7 @@ enum Asked {
     Chunk {
         offset: u64,
         chunk: Bytes,
-        tell: oneshot::Sender<Result<u64, Error>>,
+        sender: oneshot::Sender<Result<u64, Error>>,
     },
     Finish(Verified),
 }
@@ -107,20 +107,20 @@ impl Incoming {
 
     /// Writes a chunk if it is the next one. Returns the next expected offset.
     pub(crate) async fn chunk(&self, offset: u64, chunk: Bytes) -> Result<u64, Error> {
-        let (tell, told) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         self.ask(Asked::Chunk {
             offset,
             chunk,
-            tell,
+            sender,
         });
-        told.await.unwrap_or(Err(ENDED))
+        receiver.await.unwrap_or(Err(ENDED))
     }
 
     /// Verifies what was written, and publishes it.
     pub(crate) async fn finish(&self) -> Result<Received, Error> {
-        let (tell, told) = oneshot::channel();
-        self.ask(Asked::Finish(tell));
-        told.await.unwrap_or(Err(ENDED))
+        let (sender, receiver) = oneshot::channel();
+        self.ask(Asked::Finish(sender));
+        receiver.await.unwrap_or(Err(ENDED))
     }
 }
 
@@ -181,10 +181,10 @@ impl Receive {
     }
 
     /// Reads back some more of what was written.
-    fn verify(&mut self, mut reader: Box<PacedReader>, tell: Verified) -> Next {
+    fn verify(&mut self, mut reader: Box<PacedReader>, sender: Verified) -> Next {
         let result = match reader.step() {
-            Ok(Some(time)) if !tell.is_closed() => {
-                self.step = Step::Verify(reader, tell);
+            Ok(Some(time)) if !sender.is_closed() => {
+                self.step = Step::Verify(reader, sender);
                 return Next::After(time);
             }
             Ok(Some(_)) => Err(ENDED),
@@ -194,7 +194,7 @@ impl Receive {
         let result = self.failed(result);
         // Published: the file has another name now.
         self.out = None;
-        let _ = tell.send(result);
+        let _ = sender.send(result);
         Next::Again
     }
 
@@ -211,22 +211,22 @@ impl Receive {
             Asked::Chunk {
                 offset,
                 chunk,
-                tell,
+                sender,
             } => {
                 let written = self.write(offset, &chunk);
                 match self.failed(written) {
-                    Ok(()) => self.step = Step::Wrote(tell),
-                    Err(error) => drop(tell.send(Err(error))),
+                    Ok(()) => self.step = Step::Wrote(sender),
+                    Err(error) => drop(sender.send(Err(error))),
                 }
             }
-            Asked::Finish(tell) => {
+            Asked::Finish(sender) => {
                 let synced = match &mut self.out {
                     Some(out) => out.flush().map_err(Error::Io),
                     None => Err(ENDED),
                 };
                 match self.failed(synced) {
-                    Ok(()) => self.step = Step::Synced(tell),
-                    Err(error) => drop(tell.send(Err(error))),
+                    Ok(()) => self.step = Step::Synced(sender),
+                    Err(error) => drop(sender.send(Err(error))),
                 }
             }
         }
@@ -248,22 +248,22 @@ impl Job for Receive {
                 }
                 Next::Again
             }
-            Step::Wrote(tell) => {
+            Step::Wrote(sender) => {
                 let have = self.out.as_ref().map_or(0, |out| out.at);
                 self.shared.state.lock().have = have;
                 // The caller may have been cancelled.
-                let _ = tell.send(Ok(have));
+                let _ = sender.send(Ok(have));
                 Next::Again
             }
-            Step::Synced(tell) => {
+            Step::Synced(sender) => {
                 let reader = self.snapshots.verify(&self.path);
                 match self.failed(reader) {
-                    Ok(reader) => self.step = Step::Verify(Box::new(reader), tell),
-                    Err(error) => drop(tell.send(Err(error))),
+                    Ok(reader) => self.step = Step::Verify(Box::new(reader), sender),
+                    Err(error) => drop(sender.send(Err(error))),
                 }
                 Next::Again
             }
-            Step::Verify(reader, tell) => self.verify(reader, tell),
+            Step::Verify(reader, sender) => self.verify(reader, sender),
             Step::Ask => {
                 let mut state = self.shared.state.lock();
                 if state.given_up {

@@ -27,7 +27,7 @@ pub(crate) struct Save {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     limits: Limits,
-    told: Option<oneshot::Sender<Result<Saved, Error>>>,
+    sender: Option<oneshot::Sender<Result<Saved, Error>>>,
     step: Step,
 }
 
@@ -57,34 +57,34 @@ impl Save {
         (disk, path): (Arc<dyn Disk>, PathBuf),
         limits: Limits,
         (state, meta): (State, Vec<u8>),
-        told: oneshot::Sender<Result<Saved, Error>>,
+        sender: oneshot::Sender<Result<Saved, Error>>,
     ) -> Self {
         Self {
             disk,
             path,
             limits,
-            told: Some(told),
+            sender: Some(sender),
             step: Step::Begin(Box::new(state), meta),
         }
     }
 
     /// The temporary path. No other save can use it, because `path` is reserved first.
-    fn aside(&self) -> PathBuf {
+    fn temporary(&self) -> PathBuf {
         let mut name = self.path.clone().into_os_string();
         name.push(".unfinished");
         name.into()
     }
 
     fn begin(&mut self, state: State, meta: &[u8]) -> Result<Next, Error> {
-        let (disk, aside) = (&*self.disk, self.aside());
-        if disk.list(dir_of(&aside))?.contains(&aside) {
-            disk.remove(&aside)?;
+        let (disk, temporary) = (&*self.disk, self.temporary());
+        if disk.list(dir_of(&temporary))?.contains(&temporary) {
+            disk.remove(&temporary)?;
         }
         let expected = Expected {
             index: state.applied(),
             hash: state.hash(),
         };
-        let writer = PacedWriter::begin(disk, &aside, state, meta)?;
+        let writer = PacedWriter::begin(disk, &temporary, state, meta)?;
         self.step = Step::Write(Box::new(writer), expected);
         Ok(Next::Again)
     }
@@ -113,9 +113,9 @@ impl Save {
         if hash != written.hash || state.hash() != expected.hash {
             return Err(Error::Content("read back, it is not what was written"));
         }
-        self.disk.rename(&self.aside(), &self.path)?;
+        self.disk.rename(&self.temporary(), &self.path)?;
         self.disk.sync_dir(dir_of(&self.path))?;
-        self.tell(Ok(Saved {
+        self.report(Ok(Saved {
             index: expected.index,
             bytes: written.bytes,
             hash,
@@ -124,14 +124,14 @@ impl Save {
     }
 
     fn go_on(&mut self, step: Step) -> Result<Next, Error> {
-        if self.told.as_ref().is_some_and(oneshot::Sender::is_closed) {
+        if self.sender.as_ref().is_some_and(oneshot::Sender::is_closed) {
             return Err(Error::Content("given up"));
         }
         match step {
             Step::Begin(..) | Step::Done => Ok(Next::Done),
             Step::Write(writer, expected) => self.write(writer, expected),
             Step::Synced(expected, written) => {
-                let reader = PacedReader::begin(&*self.disk, &self.aside(), self.limits)?;
+                let reader = PacedReader::begin(&*self.disk, &self.temporary(), self.limits)?;
                 self.step = Step::Read(Box::new(reader), expected, written);
                 Ok(Next::Again)
             }
@@ -139,17 +139,17 @@ impl Save {
         }
     }
 
-    fn tell(&mut self, result: Result<Saved, Error>) {
-        if let Some(told) = self.told.take() {
+    fn report(&mut self, result: Result<Saved, Error>) {
+        if let Some(sender) = self.sender.take() {
             // Nobody waits: the caller has given up.
-            let _ = told.send(result);
+            let _ = sender.send(result);
         }
     }
 }
 
 impl Job for Save {
     fn step(&mut self) -> Next {
-        if self.told.is_none() {
+        if self.sender.is_none() {
             return Next::Done;
         }
         let next = match std::mem::replace(&mut self.step, Step::Done) {
@@ -157,7 +157,7 @@ impl Job for Save {
             Step::Begin(state, meta) => match self.disk.open(&self.path, Open::Create) {
                 Ok(_) => self.begin(*state, &meta),
                 Err(error) => {
-                    self.tell(Err(error.into()));
+                    self.report(Err(error.into()));
                     return Next::Done;
                 }
             },
@@ -165,9 +165,9 @@ impl Job for Save {
         };
         next.unwrap_or_else(|error| {
             // Neither file is a usable backup.
-            let _ = self.disk.remove(&self.aside());
+            let _ = self.disk.remove(&self.temporary());
             let _ = self.disk.remove(&self.path);
-            self.tell(Err(error));
+            self.report(Err(error));
             Next::Done
         })
     }
@@ -187,11 +187,11 @@ mod tests {
     ) -> (Save, oneshot::Receiver<Result<Saved, Error>>) {
         let mut state = State::new(Limits::format_1());
         state.pass(applied).expect("the first");
-        let (tell, told) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         let to: (Arc<dyn Disk>, _) = (Arc::new(disk.clone()), PathBuf::from(name));
         (
-            Save::new(to, Limits::format_1(), (state, Vec::new()), tell),
-            told,
+            Save::new(to, Limits::format_1(), (state, Vec::new()), sender),
+            receiver,
         )
     }
 
@@ -203,14 +203,17 @@ mod tests {
                 format!("saved-{late}.monday"),
                 format!("saved-{late}.tuesday"),
             ];
-            let (mut one, mut told) = save(&disk, &names[0], 5);
+            let (mut one, mut receiver) = save(&disk, &names[0], 5);
             let (mut other, mut also) = save(&disk, &names[1], 7);
             for _ in 0..late {
                 one.step();
             }
             let both = |steps: [Next; 2]| steps == [Next::Done; 2];
             while !both([one.step(), other.step()]) {}
-            assert!(matches!(told.try_recv(), Ok(Ok(Saved { index: 5, .. }))));
+            assert!(matches!(
+                receiver.try_recv(),
+                Ok(Ok(Saved { index: 5, .. }))
+            ));
             assert!(matches!(also.try_recv(), Ok(Ok(Saved { index: 7, .. }))));
             for (name, index) in names.iter().zip([5, 7]) {
                 let loaded = load(&disk, Path::new(name), Limits::format_1());
@@ -223,11 +226,11 @@ mod tests {
     fn nothing_stays_of_one_given_up() {
         for steps in 0..4 {
             let disk = SimDisk::new(Arc::new(Seeded::new(1, "disk")));
-            let (mut job, told) = save(&disk, "saved", 5);
+            let (mut job, receiver) = save(&disk, "saved", 5);
             for _ in 0..steps {
                 job.step();
             }
-            drop(told);
+            drop(receiver);
             while job.step() != Next::Done {}
             let left = disk.list(Path::new("")).expect("listed");
             assert!(left.is_empty(), "after {steps} steps: {left:?}");

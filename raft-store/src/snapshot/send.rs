@@ -28,7 +28,7 @@ struct State {
 
 struct Asked {
     offset: u64,
-    tell: oneshot::Sender<io::Result<(Bytes, u32)>>,
+    sender: oneshot::Sender<io::Result<(Bytes, u32)>>,
 }
 
 impl Outgoing {
@@ -53,15 +53,15 @@ impl Outgoing {
 
     /// Reads up to [`SNAPSHOT_CHUNK_BYTES`] at `offset`, with their CRC-32C. Empty at the end. Only one call may be pending.
     pub(crate) async fn chunk(&self, offset: u64) -> io::Result<(Bytes, u32)> {
-        let (tell, told) = oneshot::channel();
-        self.shared.lock().asked = Some(Asked { offset, tell });
+        let (sender, receiver) = oneshot::channel();
+        self.shared.lock().asked = Some(Asked { offset, sender });
         self.job.waker.wake_by_ref();
         let ended = |_| {
             Err(io::Error::other(
                 "the task that reads the snapshot has stopped",
             ))
         };
-        told.await.unwrap_or_else(ended)
+        receiver.await.unwrap_or_else(ended)
     }
 }
 
@@ -96,11 +96,11 @@ impl Job for Read {
         }
         let asked = state.asked.take();
         drop(state);
-        let Some(Asked { offset, tell }) = asked else {
+        let Some(Asked { offset, sender }) = asked else {
             return Next::Wait(None);
         };
         // The caller may have been cancelled.
-        let _ = tell.send(self.chunk(offset));
+        let _ = sender.send(self.chunk(offset));
         Next::Again
     }
 }

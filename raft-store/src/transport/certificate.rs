@@ -59,7 +59,7 @@ fn made(error: impl std::fmt::Display) -> Error {
 
 /// The relevant fields of a member certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Facts {
+pub(crate) struct CertificateInfo {
     pub(crate) member: MemberId,
     pub(crate) key: [u8; 32],
     /// Seconds since 1970.
@@ -67,7 +67,7 @@ pub(crate) struct Facts {
     pub(crate) ends: i64,
 }
 
-impl Facts {
+impl CertificateInfo {
     /// By how many seconds the dates are wrong at `now`; zero inside them.
     pub(crate) fn wrong_by(&self, now: i64) -> i64 {
         let early = self.begins.saturating_sub(now);
@@ -118,7 +118,7 @@ impl Authority {
     }
 
     /// Parses a certificate and verifies that this CA signed it. Does not check dates.
-    pub(crate) fn check(&self, der: &[u8]) -> Result<Facts, Error> {
+    pub(crate) fn check(&self, der: &[u8]) -> Result<CertificateInfo, Error> {
         let certificate = parse(der)?;
         let ours = certificate.issuer().as_raw() == self.subject;
         if !ours || !is_signed_by(&certificate, &self.key) {
@@ -129,7 +129,7 @@ impl Authority {
 }
 
 /// Parses and verifies the self-signed certificate of a joining member.
-pub(crate) fn check_self_signed(der: &[u8]) -> Result<Facts, Error> {
+pub(crate) fn check_self_signed(der: &[u8]) -> Result<CertificateInfo, Error> {
     let certificate = parse(der)?;
     let facts = facts(&certificate)?;
     if !is_signed_by(&certificate, &facts.key) {
@@ -169,7 +169,7 @@ fn is_signed_by(certificate: &X509Certificate<'_>, key: &[u8; 32]) -> bool {
             .is_ok()
 }
 
-fn facts(certificate: &X509Certificate<'_>) -> Result<Facts, Error> {
+fn facts(certificate: &X509Certificate<'_>) -> Result<CertificateInfo, Error> {
     let mut member = None;
     for extension in certificate.extensions() {
         match extension.parsed_extension() {
@@ -184,7 +184,7 @@ fn facts(certificate: &X509Certificate<'_>) -> Result<Facts, Error> {
             _ => {}
         }
     }
-    Ok(Facts {
+    Ok(CertificateInfo {
         member: member.ok_or(Error::Name)?,
         key: ed25519_key(certificate)?,
         begins: certificate.validity().not_before.timestamp(),

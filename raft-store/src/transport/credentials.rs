@@ -11,7 +11,7 @@ use rcgen::KeyPair;
 use rustls::pki_types::CertificateDer;
 
 use super::authority::SEALED_BYTES;
-use super::certificate::{self, Authority, CERTIFICATE_BYTES, Facts};
+use super::certificate::{self, Authority, CERTIFICATE_BYTES, CertificateInfo};
 use crate::codec::{self, Reader, Writer};
 use crate::disk::{self, Disk, Open, read_exact_at};
 use crate::ids::MemberId;
@@ -44,7 +44,7 @@ pub enum Error {
 pub(crate) struct Granted {
     pub(crate) authority: Authority,
     pub(crate) certificate: CertificateDer<'static>,
-    pub(crate) facts: Facts,
+    pub(crate) facts: CertificateInfo,
 }
 
 impl Granted {

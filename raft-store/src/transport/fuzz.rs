@@ -5,9 +5,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tokio::runtime::Builder;
 
 use super::authority::{self, Signer};
-use super::certificate::{self, Authority, Facts};
+use super::certificate::{self, Authority, CertificateInfo};
 use super::credentials::{Credentials, Granted};
-use super::join::{self, Office};
+use super::join::{self, CertificateIssuer};
 use super::secret::{JoinSecret, Side};
 use crate::fuzz;
 use crate::ids::MemberId;
@@ -73,7 +73,7 @@ fn fuzz_certificate() {
     ];
     let own = certificate::check_self_signed(&examples[1]).expect("good");
     fuzz::run("certificate", &examples, fuzz::BRIEFLY, |input| {
-        let same = |said: &Facts, known: &Facts| assert_eq!(said, known);
+        let same = |said: &CertificateInfo, known: &CertificateInfo| assert_eq!(said, known);
         if let Ok(said) = ca.check(input) {
             same(&said, &world.granted.facts);
         }
@@ -166,7 +166,7 @@ fn fuzz_joining() {
             let checked = join::check_proofs(&mut other, &EXPORTED, world.secrets()).await;
             if checked.is_ok() {
                 assert!(input.windows(proof.len()).any(|part| part == proof));
-                let office = Office {
+                let office = CertificateIssuer {
                     registry: None,
                     secrets: world.secrets(),
                     now: NOW,

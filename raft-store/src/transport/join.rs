@@ -12,7 +12,7 @@ use std::io;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::authority;
-use super::certificate::{self, Authority, CERTIFICATE_BYTES, Facts};
+use super::certificate::{self, Authority, CERTIFICATE_BYTES, CertificateInfo};
 use super::credentials::Granted;
 use super::registry::{Bound, Registry};
 use super::secret::{JoinSecret, PROOF_BYTES, Side};
@@ -206,7 +206,7 @@ pub(crate) async fn ask(
 }
 
 /// The dependencies for issuing certificates.
-pub(crate) struct Office<'a> {
+pub(crate) struct CertificateIssuer<'a> {
     /// `None`: this member has no cluster yet.
     pub(crate) registry: Option<&'a dyn Registry>,
     pub(crate) secrets: &'a [JoinSecret],
@@ -214,9 +214,13 @@ pub(crate) struct Office<'a> {
     pub(crate) random: &'a dyn Random,
 }
 
-impl Office<'_> {
+impl CertificateIssuer<'_> {
     /// Issues a certificate. The key and name in `request` must match the certificate presented on the connection.
-    pub(crate) async fn grant(&self, request: &[u8], shown: &Facts) -> Result<Granted, Refusal> {
+    pub(crate) async fn grant(
+        &self,
+        request: &[u8],
+        shown: &CertificateInfo,
+    ) -> Result<Granted, Refusal> {
         let registry = self.registry.ok_or(Refusal::NoCluster)?;
         let requested = certificate::read_request(request).map_err(|_| Refusal::Request)?;
         let owner = (requested.member, requested.key);

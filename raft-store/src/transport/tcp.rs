@@ -132,7 +132,7 @@ struct Shared {
     joiners: Semaphore,
     accepted: mpsc::Sender<Connected>,
     /// Wakes the maintenance task.
-    look: tokio::sync::Notify,
+    wake_upkeep: tokio::sync::Notify,
     /// Set when the secrets change, because the CA may need re-encrypting.
     new_secrets: std::sync::atomic::AtomicBool,
 }
@@ -176,7 +176,7 @@ impl TcpTransport {
             unfinished: Unfinished::default(),
             joiners: Semaphore::new(JOINERS),
             accepted: sender,
-            look: tokio::sync::Notify::new(),
+            wake_upkeep: tokio::sync::Notify::new(),
             new_secrets: std::sync::atomic::AtomicBool::new(true),
         });
         let listening = tasks.spawn(listen::run(shared.clone()));
@@ -215,7 +215,7 @@ impl TcpTransport {
         *self.shared.secrets.write() = secrets;
         let new = &self.shared.new_secrets;
         new.store(true, std::sync::atomic::Ordering::SeqCst);
-        self.shared.look.notify_one();
+        self.shared.wake_upkeep.notify_one();
     }
 
     /// Connection counters since startup.
@@ -311,9 +311,10 @@ impl Shared {
     async fn found(&self, goes_on: bool) -> Result<(), Error> {
         let mut credentials = self.credentials.lock().await;
         // An existing certificate may come from an unfinished join of another cluster, whose CA key this member lacks.
-        let made = match goes_on {
-            true => credentials.granted.is_some(),
-            false => credentials.sealed.is_some(),
+        let made = if goes_on {
+            credentials.granted.is_some()
+        } else {
+            credentials.sealed.is_some()
         };
         if made {
             return Ok(());
@@ -330,7 +331,7 @@ impl Shared {
         credentials.sealed = Some(signer.seal(secret, random)?);
         let taken = self.take_granted(&mut credentials, granted);
         taken.inspect_err(|_| credentials.sealed = None)?;
-        self.look.notify_one();
+        self.wake_upkeep.notify_one();
         Ok(())
     }
 }

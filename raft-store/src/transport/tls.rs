@@ -17,7 +17,7 @@ use rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, SignatureScheme, version::TLS13,
 };
 
-use super::certificate::{self, Authority, Facts};
+use super::certificate::{self, Authority, CertificateInfo};
 use super::credentials::Credentials;
 use crate::clock::{Clock, WallClock};
 use crate::random::Random;
@@ -68,12 +68,12 @@ pub(crate) struct Seen {
     pub(crate) dates_refused: AtomicU64,
     /// Joiners that did not know the secret.
     pub(crate) wrong_secret: AtomicU64,
-    pub(crate) said: Said,
+    pub(crate) said: LogLimits,
 }
 
 /// Rate limits for log messages that a peer can trigger.
 #[derive(Default)]
-pub(crate) struct Said {
+pub(crate) struct LogLimits {
     pub(crate) no_socket: Seldom,
     pub(crate) wrong_secret: Seldom,
     pub(crate) no_certificate: Seldom,
@@ -99,7 +99,7 @@ impl Judge {
         &self,
         authority: &Authority,
         der: &[u8],
-    ) -> Result<Facts, certificate::Error> {
+    ) -> Result<CertificateInfo, certificate::Error> {
         let checked = authority.check(der).and_then(|facts| {
             let now = self.wall.unix_seconds();
             facts
@@ -269,7 +269,7 @@ pub(crate) struct Setup {
     members: Option<Pair>,
     joining: Pair,
     /// The certificate as it was granted.
-    pub(crate) facts: Option<Facts>,
+    pub(crate) facts: Option<CertificateInfo>,
     pub(crate) authority: Option<Authority>,
 }
 

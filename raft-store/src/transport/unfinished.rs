@@ -111,7 +111,7 @@ impl Unfinished {
     }
 
     /// Records a member address, learned from authentication or from the store.
-    pub(crate) fn is_member_s(&self, address: IpAddr) {
+    pub(crate) fn add_member_address(&self, address: IpAddr) {
         let (mut table, address) = (self.0.lock(), origin(address));
         // Evict the least recently seen address.
         table.members.retain(|known| *known != address);
@@ -313,7 +313,7 @@ mod tests {
             had += u64::from(unfinished.turn(host(number), now).is_some());
             if number == 50_000 {
                 assert_eq!(unfinished.turn(member, now), None, "nobody knows it");
-                unfinished.is_member_s(member.ip());
+                unfinished.add_member_address(member.ip());
             }
             if number > 50_000 && number % 1_000 == 0 {
                 assert_eq!(unfinished.turn(member, now), Some(Duration::ZERO));
@@ -331,7 +331,7 @@ mod tests {
     async fn a_member_s_connection_does_not_go_for_strangers() {
         let unfinished = Unfinished::default();
         let member = "192.0.2.1:1";
-        unfinished.is_member_s(member.parse::<SocketAddr>().expect("an address").ip());
+        unfinished.add_member_address(member.parse::<SocketAddr>().expect("an address").ip());
         let kept = begin(&unfinished, member);
         for number in 0..1_000 {
             let other = begin(&unfinished, &host(number).to_string());
@@ -343,7 +343,7 @@ mod tests {
         assert!(!kept.1.is_finished());
         assert_eq!(unfinished.len(), UNFINISHED);
         for number in 0..1_000 {
-            unfinished.is_member_s(host(number).ip());
+            unfinished.add_member_address(host(number).ip());
         }
         assert_eq!(unfinished.0.lock().members.len(), MEMBERS);
     }

@@ -7,9 +7,10 @@ async fn a_restart_is_let_in_at_once() {
     for (seed, says_so) in (0..20).flat_map(|seed| [(seed, true), (seed, false)]) {
         let (network, a, b) = two(seed);
         assert_eq!(a.ask(B, SECOND).await, pong());
-        match says_so {
-            true => network.crash(B),
-            false => network.power_off(B),
+        if says_so {
+            network.crash(B);
+        } else {
+            network.power_off(B);
         }
         b.gate.kill();
         let b = Node::start(&network, B, 21, "b:1");

@@ -17,7 +17,7 @@ fn id(index: u64) -> LogId {
 }
 
 fn vote() -> Vote {
-    let (term, node, committed) = (COUNTED, 3, true);
+    let (term, node, committed) = (MAX_TERM_OR_INDEX, 3, true);
     Vote {
         term,
         node,
@@ -235,7 +235,7 @@ fn all_come_back_and_damage_is_seen() {
     }
     // Nobody counts on from there.
     let beyond = Request::PreVote {
-        term: COUNTED + 1,
+        term: MAX_TERM_OR_INDEX + 1,
         last: None,
     };
     let bytes = encode_request(&beyond, Vec::new()).expect("small");

@@ -135,7 +135,7 @@ async fn only_the_key_that_was_shown_is_signed() {
     let signer = Signer::new(1_000_000, &SystemRandom).expect("made");
     let sealed = signer.seal(&known[0], &SystemRandom).expect("sealed");
     let registry = Signing(sealed);
-    let office = Office {
+    let office = CertificateIssuer {
         registry: Some(&registry),
         secrets: &known,
         now: 1_000_000,
@@ -176,7 +176,7 @@ async fn only_the_key_that_was_shown_is_signed() {
         assert!(served.is_ok());
         assert_eq!(asked.is_ok(), fits);
     }
-    let nowhere = Office {
+    let nowhere = CertificateIssuer {
         registry: None,
         ..office
     };

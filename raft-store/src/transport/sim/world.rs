@@ -184,12 +184,13 @@ impl World {
         (key, boot)
     }
 
-    pub(super) fn stop_hosts(&mut self, member: MemberId, says_so: bool) {
+    pub(super) fn stop_hosts(&mut self, member: MemberId, crashed: bool) {
         let of_member = self.hosts.iter().filter(|(_, host)| host.member == member);
         let keys: Vec<_> = of_member.map(|(key, _)| key.clone()).collect();
-        let condition = match says_so {
-            true => Condition::Crashed,
-            false => Condition::Off,
+        let condition = if crashed {
+            Condition::Crashed
+        } else {
+            Condition::Off
         };
         for key in keys {
             self.stop_host(&key, condition);
@@ -386,10 +387,11 @@ impl World {
             return;
         }
         let unread = wire.ends[1 - side].sent.bytes > 0;
-        match unread {
+        if unread {
             // As TCP does when what was sent is never read.
-            true => self.reset_end(id, 1 - side),
-            false => self.send(id, side, bytes::Bytes::new()),
+            self.reset_end(id, 1 - side);
+        } else {
+            self.send(id, side, bytes::Bytes::new());
         }
     }
 

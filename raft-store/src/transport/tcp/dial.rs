@@ -52,10 +52,10 @@ impl Shared {
         let dial = async {
             if !self.is_certified() {
                 let joined = self.join(address).await;
-                joined.inspect_err(|error| self.tell_refused(address, error))?;
+                joined.inspect_err(|error| self.log_refused(address, error))?;
             }
             let talked = self.talk(address).await.map_err(foreign);
-            talked.inspect_err(|error| self.tell_foreign(address, error))
+            talked.inspect_err(|error| self.log_foreign(address, error))
         };
         let connected = timeout(self.limit(DIAL_MS), dial).await;
         Ok(connected.map_err(|_| io::ErrorKind::TimedOut)??)
@@ -78,7 +78,7 @@ impl Shared {
         let shown = shown.first().ok_or(certificate::Error::Foreign)?;
         let facts = authority.check(shown)?;
         let address = stream.get_mut().0.stream()?.peer_addr()?;
-        self.unfinished.is_member_s(address.ip());
+        self.unfinished.add_member_address(address.ip());
         Ok(Connected {
             stream: Box::new(stream),
             member: facts.member,
@@ -106,7 +106,7 @@ impl Shared {
     }
 
     /// Logs join failures that need an operator. An unreachable peer, or one without a cluster, is normal.
-    fn tell_refused(&self, address: &str, error: &Error) {
+    fn log_refused(&self, address: &str, error: &Error) {
         let wrong = match error {
             Error::Io(error) => {
                 let kinds = [io::ErrorKind::PermissionDenied, io::ErrorKind::InvalidData];
@@ -120,7 +120,7 @@ impl Shared {
     }
 
     /// Without this warning, a member with another cluster's certificate would retry silently forever.
-    fn tell_foreign(&self, address: &str, error: &Error) {
+    fn log_foreign(&self, address: &str, error: &Error) {
         let foreign = matches!(error, Error::Certificate(certificate::Error::Foreign));
         if foreign && self.seen.said.other_cluster.may(self.parts.clock.now()) {
             tracing::warn!(

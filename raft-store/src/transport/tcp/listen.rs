@@ -17,7 +17,7 @@ use tokio_rustls::server::TlsStream;
 use super::Shared;
 use super::socket::Socket;
 use crate::limits::{PROVE_BYTES, PROVE_MS};
-use crate::transport::join::{self, Office};
+use crate::transport::join::{self, CertificateIssuer};
 use crate::transport::tls::{Purpose, count};
 use crate::transport::{Connected, certificate};
 
@@ -31,7 +31,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
     while let Some(accepted) = accept(&shared).await {
         match accepted {
             Ok((stream, address)) => begin(&shared, stream, address),
-            Err(error) if is_of_the_connection(&error) => {}
+            Err(error) if is_connection_error(&error) => {}
             Err(error) => {
                 // Temporarily out of sockets or memory. Close an unauthenticated connection to free some.
                 if shared.seen.said.no_socket.may(shared.parts.clock.now()) {
@@ -54,7 +54,7 @@ async fn accept(shared: &Shared) -> Option<io::Result<(TcpStream, SocketAddr)>> 
 }
 
 /// Whether the error affects only the connection being accepted.
-fn is_of_the_connection(error: &io::Error) -> bool {
+fn is_connection_error(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, ConnectionReset, Interrupted};
     matches!(
         error.kind(),
@@ -170,7 +170,7 @@ impl Serving {
         let setup = self.shared.setup();
         let authority = setup.authority.as_ref().ok_or(Ended::Protocol)?;
         let facts = authority.check(shown(&stream)?)?;
-        self.shared.unfinished.is_member_s(self.address.ip());
+        self.shared.unfinished.add_member_address(self.address.ip());
         stream.get_mut().0.left = usize::MAX;
         let connected = Connected {
             stream: Box::new(stream),
@@ -217,7 +217,11 @@ impl Serving {
     }
 
     /// Issues a certificate for the identity presented on the connection.
-    async fn office(&self, stream: &mut Stream, shown: &certificate::Facts) -> Result<(), Ended> {
+    async fn office(
+        &self,
+        stream: &mut Stream,
+        shown: &certificate::CertificateInfo,
+    ) -> Result<(), Ended> {
         let request = join::receive(stream).await?;
         // From here on, a flood cannot displace it. Until it sends a request, even an authenticated peer can be displaced.
         self.shared.unfinished.end(self.number);
@@ -225,7 +229,7 @@ impl Serving {
         // Without a certificate of its own this member belongs to no cluster, even if its store is open already.
         let registry = self.shared.registry.get();
         let registry = registry.filter(|_| self.shared.setup().authority.is_some());
-        let office = Office {
+        let office = CertificateIssuer {
             registry: registry.map(|registry| &**registry),
             secrets: &secrets,
             now: self.shared.now(),

@@ -56,7 +56,7 @@ impl Cluster {
     ) -> Setup {
         let key = certificate::new_key().expect("a key");
         let member = MemberId(7);
-        let facts = certificate::Facts {
+        let facts = certificate::CertificateInfo {
             member,
             key: certificate::public_key(&key),
             begins: 0,

@@ -12,32 +12,32 @@ use tokio::time::timeout;
 use super::{Error, Shared};
 use crate::limits::DIAL_MS;
 use crate::transport::credentials::Granted;
-use crate::transport::join::Office;
+use crate::transport::join::CertificateIssuer;
 use crate::transport::registry::{Bound, Registry};
 use crate::transport::{authority, certificate};
 
 /// How often the certificates are checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(3_600);
 /// Initial and maximum retry delay. It doubles after each failure.
-const AGAIN: Duration = Duration::from_millis(200);
-const AGAIN_LONGEST: Duration = Duration::from_secs(300);
+const MIN_RETRY_DELAY: Duration = Duration::from_millis(200);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(300);
 
 /// Runs until it is dropped.
 pub(super) async fn run(shared: Arc<Shared>) {
-    let mut again = AGAIN;
+    let mut again = MIN_RETRY_DELAY;
     loop {
-        let wait = match shared.look_after().await {
+        let wait = match shared.maintain().await {
             Ok(()) => {
-                again = AGAIN;
+                again = MIN_RETRY_DELAY;
                 CHECK_INTERVAL
             }
             Err(error) => {
                 tracing::debug!(%error, "the certificates are to be looked after once more");
-                again = (again * 2).min(AGAIN_LONGEST);
+                again = (again * 2).min(MAX_RETRY_DELAY);
                 again / 2
             }
         };
-        let _ = timeout(shared.parts.clock.wait(wait), shared.look.notified()).await;
+        let _ = timeout(shared.parts.clock.wait(wait), shared.wake_upkeep.notified()).await;
     }
 }
 
@@ -46,7 +46,7 @@ fn not_now(what: &'static str) -> Error {
 }
 
 impl Shared {
-    async fn look_after(&self) -> Result<(), Error> {
+    async fn maintain(&self) -> Result<(), Error> {
         let Some(registry) = self.registry.get().cloned() else {
             return Ok(());
         };
@@ -54,11 +54,11 @@ impl Shared {
         // recognised only once they authenticate.
         for address in registry.addresses() {
             if let Ok(address) = address.parse::<SocketAddr>() {
-                self.unfinished.is_member_s(address.ip());
+                self.unfinished.add_member_address(address.ip());
             }
         }
         self.store_authority(&*registry).await?;
-        self.seal_anew(&*registry).await?;
+        self.reseal(&*registry).await?;
         self.renew_in_time(&*registry).await?;
         Ok(registry.forget_removed().await?)
     }
@@ -87,7 +87,7 @@ impl Shared {
 
     /// Re-encrypts the CA after a rotation. The first member to prefer the new secret does it. Members with older settings do
     /// not undo it.
-    async fn seal_anew(&self, registry: &dyn Registry) -> Result<(), Error> {
+    async fn reseal(&self, registry: &dyn Registry) -> Result<(), Error> {
         if registry.authority()?.is_none() {
             return Ok(());
         }
@@ -157,7 +157,7 @@ impl Shared {
             return Ok(());
         };
         let secrets = self.secrets();
-        let office = Office {
+        let office = CertificateIssuer {
             registry: Some(registry),
             secrets: &secrets,
             now: self.now(),
