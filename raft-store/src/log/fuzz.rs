@@ -1,4 +1,4 @@
-//! Fuzz targets of recovery: damaged files, and files of frames with right sums whose records are damaged.
+//! Fuzzes recovery with damaged files, and with damaged records in frames whose checksums are valid.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -85,7 +85,7 @@ fn holding(bytes: &[u8]) -> SimDisk {
 
 type Contents = (super::LogState, Option<Vote>, Option<LogId>, Vec<Entry>);
 
-/// What a log says; all that it says it has can be read.
+/// Returns a log's contents, checking that all its entries are readable.
 fn contents(log: &Log) -> Contents {
     let state = log.log_state();
     let next = |id: Option<LogId>| id.map_or(0, |id| id.index.saturating_add(1));
@@ -115,7 +115,7 @@ fn open_twice(bytes: &[u8]) -> Option<Contents> {
     Some(first)
 }
 
-/// Whatever happens to a file, no entry becomes another.
+/// File damage never changes an entry.
 #[test]
 fn fuzz_log_file() {
     let whole = example();
@@ -135,7 +135,7 @@ fn fuzz_log_file() {
     });
 }
 
-/// The bodies of a file's frames, each behind its length: what is damaged is what they say.
+/// The length-prefixed bodies of a file's frames, for the fuzzer to mutate.
 fn bodies(whole: &[u8], nonce: &[u8; 16]) -> Vec<u8> {
     let mut to = Writer::new(SEGMENT_BYTES);
     let mut at = FRAMES_AT as usize;
@@ -173,7 +173,7 @@ fn forged(header: &Header, bodies: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// A writer with a defect, or with the sums of one: refused or read, without harm.
+/// Invalid records with valid checksums are either rejected or read safely.
 #[test]
 fn fuzz_log_records() {
     let whole = example();

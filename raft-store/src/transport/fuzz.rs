@@ -1,5 +1,4 @@
-//! Fuzz targets of everything that a port reads before or while somebody proves itself, and of the file with its key:
-//! no panic, no other meaning.
+//! Fuzzes all input read before or during authentication, and the credentials file. Nothing may panic or be misread.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tokio::runtime::Builder;
@@ -145,7 +144,7 @@ fn message(body: &[u8]) -> Vec<u8> {
     [&length[..], body].concat()
 }
 
-/// What a stranger sends to a member: nobody without the secret gets anything, and nobody another's name.
+/// A joiner gets no certificate without the secret, and never one for another member.
 #[test]
 fn fuzz_joining() {
     let world = world();
@@ -187,7 +186,7 @@ fn fuzz_joining() {
     });
 }
 
-/// What whoever is asked answers to a joiner: only a member is believed, and only its own certificate is taken.
+/// A joiner trusts only a member's answer, and accepts only a certificate issued for itself.
 #[test]
 fn fuzz_join_answers() {
     let world = world();

@@ -142,7 +142,7 @@ async fn the_end_is_told_at_once_at_both_ends() {
 async fn another_run_ends_the_channels_of_the_one_before() {
     let (network, a, b) = two(1);
     let (mut near, _far) = both(&a, &b, "stanzas").await;
-    // Silent, so that only the new run tells.
+    // No reset is sent, so only the new run reveals the restart.
     network.power_off(B);
     b.gate.kill();
     let begin = Instant::now();
@@ -175,12 +175,12 @@ async fn what_a_run_sends_that_is_over_is_dropped_and_counted() {
     far.sender.send(b"late").await.expect("sent");
     sleep(SECOND).await;
     assert_eq!(a.link.dropped_frames(), 2);
-    // Nor does another channel of it come to anything, whichever is opened first.
+    // That run cannot use another channel either, whichever side opens it first.
     let other = open(&b, "other", A, OTHER).await;
     let opened = a.link.channel("other", B, RUN).await;
     assert_eq!(opened.err(), Some(ChannelError::Unreachable));
     assert_eq!(other.sender.try_send(b"late"), Err(SendError::Full));
-    // A floor never sinks.
+    // The floor never decreases.
     a.link.runs_over(&BTreeMap::from([(B, Incarnation(1))]));
     far.sender.send(b"late").await.expect("sent");
     sleep(SECOND).await;

@@ -36,8 +36,7 @@ async fn slow_is_not_dead() {
     assert_eq!(a.ask(B, SECOND).await, pong());
     sleep(SECOND).await;
     let dials = network.dials(A, B) + network.dials(B, A);
-    // As when what was sent before fills the buffers of a narrow road: answers take long, and something comes all the
-    // time.
+    // Simulates a congested link: replies are slow, but data keeps arriving.
     network.set_latency(1200 * SECOND / 1000, 1300 * SECOND / 1000);
     sleep(20 * SECOND).await;
     assert_eq!(a.ask(B, 5 * SECOND).await, pong());
@@ -159,7 +158,7 @@ async fn one_seed_gives_one_run() {
     assert_ne!(run(1).await, run(2).await);
 }
 
-/// Five members, and for a while whatever a network and its machines can do.
+/// Five members under random network and machine faults.
 struct Storm {
     network: Network,
     random: Seeded,

@@ -1,4 +1,4 @@
-//! Fuzz target of a whole connection: whatever comes on it, it alone ends.
+//! Fuzzes a whole connection. Bad input may close that connection, but must not affect others.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

@@ -1,4 +1,4 @@
-//! Whoever has a certificate may send anything.
+//! Invalid input from an authenticated peer.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -10,7 +10,7 @@ use crate::random::Random;
 use crate::transport::Stream;
 use crate::transport::sim::SimTransport;
 
-/// A member, and one that speaks as it likes.
+/// A normal member, and a raw transport for a misbehaving peer.
 fn hostile(seed: u64) -> (Network, Node, Arc<SimTransport>) {
     let network = network(seed);
     let a = Node::start(&network, A, 10, "a:1");
@@ -26,7 +26,7 @@ fn says(lane: Lane, hello: Hello) -> Vec<u8> {
     Control::Hello(lane, hello).frame()
 }
 
-/// A connection on which `c` has said who it is.
+/// A connection on which `c` has sent its hello.
 async fn greeted(c: &SimTransport, lane: Lane) -> Box<dyn Stream> {
     let mut stream = dial(c).await;
     let said = says(lane, hello(C, 30, "c:1"));
@@ -76,7 +76,7 @@ async fn garbage_ends_its_connection_alone() {
         }
         let mut garbage = vec![0; 8 << 10];
         random.fill(&mut garbage);
-        // A length that could be, so that bodies are looked at as well.
+        // Use a valid length, so that the body is parsed too.
         garbage[..6].copy_from_slice(&[100, 0, 0, 0, (seed % 5) as u8, 0]);
         let _ = stream.write_all(&garbage).await;
         let (said, ended) = rest(&mut stream, 6 * SECOND).await;

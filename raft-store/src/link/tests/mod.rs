@@ -28,7 +28,7 @@ pub(super) const A: MemberId = MemberId(1);
 pub(super) const B: MemberId = MemberId(2);
 pub(super) const C: MemberId = MemberId(3);
 pub(super) const SECOND: Duration = Duration::from_secs(1);
-/// An append is served so long.
+/// The time that an append takes.
 const APPEND: Duration = Duration::from_millis(300);
 
 pub(super) fn vote(term: u64) -> Vote {
@@ -124,7 +124,7 @@ pub(super) fn hello(member: MemberId, nonce: u64, address: &str) -> Hello {
     }
 }
 
-/// What opens a channel.
+/// Encodes the frame that opens a channel.
 pub(super) fn open(number: u16, name: &str) -> Vec<u8> {
     let (token, name) = (5, name.to_owned());
     let open = Control::Open {
@@ -195,7 +195,7 @@ pub(super) fn pong() -> Result<Reply, LinkError> {
     })
 }
 
-/// Two that know each other.
+/// Two members that know each other's addresses.
 pub(super) fn two(seed: u64) -> (Network, Node, Node) {
     let network = network(seed);
     let a = Node::start(&network, A, 10, "a:1");

@@ -1,4 +1,4 @@
-//! Everything that is said comes back, and nothing else is taken for it.
+//! Round trips of all messages, and rejection of invalid encodings.
 
 use bytes::BytesMut;
 
@@ -192,7 +192,7 @@ fn hello_bytes() -> Vec<u8> {
     bytes
 }
 
-/// Neither panics nor takes for something else what was cut, or changed; what decodes has this one encoding.
+/// Checks that truncated or modified input causes no panic, and that every accepted encoding is canonical.
 fn damage(whole: &[u8], decodes: impl Fn(&[u8]) -> Option<Vec<u8>>) {
     assert_eq!(decodes(whole).as_deref(), Some(whole));
     for length in 0..whole.len() {
@@ -233,7 +233,7 @@ fn all_come_back_and_damage_is_seen() {
         assert_eq!(decode_reply(&bytes), Ok(one));
         damage(&bytes, reply);
     }
-    // Nobody counts on from there.
+    // A term over the limit is rejected.
     let beyond = Request::PreVote {
         term: MAX_TERM_OR_INDEX + 1,
         last: None,
@@ -249,7 +249,7 @@ fn all_come_back_and_damage_is_seen() {
     }
 }
 
-/// What decodes has this one encoding.
+/// Checks that every accepted encoding is canonical.
 fn one_encoding(decodes: impl Fn(&[u8]) -> Option<Vec<u8>>) -> impl Fn(&[u8]) {
     move |input| {
         if let Some(again) = decodes(input) {

@@ -1,5 +1,5 @@
-//! Faults by seed among three to five members: whatever happens, what was acknowledged is there, nobody ends by itself,
-//! nobody is barred, and when all is healed there is progress and one state.
+//! Seeded faults among three to five members. No acknowledged write is lost, no member stops itself or is barred, and after
+//! healing the cluster makes progress and converges.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What one sender may have with the core at a time.
+//! Limits on concurrent appends from one sender.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What streams and core read of the log when it is no longer in memory: by a job, and of one reign.
+//! Reads of uncached entries: they run in a job, and a replication stream never sees a later leader's entries.
 
 use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};
@@ -70,7 +70,7 @@ fn ids(entries: &[Entry]) -> Vec<(u64, u64)> {
     ids.map(|id| (id.leader_id.term, id.index)).collect()
 }
 
-/// What is known without anything else running.
+/// Polls a future once.
 async fn at_once<F: Future>(mut future: Pin<&mut F>) -> Option<F::Output> {
     poll_fn(|context| {
         Poll::Ready(match future.as_mut().poll(context) {

@@ -30,9 +30,9 @@ use crate::test_cluster::{has_log, parts};
 use crate::transport::BoxFuture;
 use crate::waiters::Waiters;
 
-/// Who proposes in these tests: a run that is registered once, and no member.
+/// The proposer in these tests. It is registered once, and is not a Raft member.
 const CLIENT: MemberId = MemberId(99);
-/// Whom a member hears whose inbox a test asks itself, and what that leader was elected with.
+/// The leader and its vote in tests that call an inbox directly.
 pub const LEADER: MemberId = MemberId(1);
 pub const VOTE: Vote = Vote {
     term: 5,
@@ -50,7 +50,7 @@ struct Net {
     delay: Duration,
     /// Requests sent to each member that reached nobody.
     lost: BTreeMap<MemberId, u64>,
-    /// Of snapshots, delivered.
+    /// Number of delivered snapshot chunks.
     chunks: u64,
     /// Panics when asked for a member.
     planted: Option<MemberId>,
@@ -439,7 +439,7 @@ impl World {
         }
     }
 
-    /// The term of each that runs.
+    /// The terms of the running members.
     pub(super) fn terms(&self) -> BTreeSet<u64> {
         let terms = self.members.values().map(|member| member.core.term());
         terms.collect()

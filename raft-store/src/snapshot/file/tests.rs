@@ -1,4 +1,4 @@
-//! Snapshots: they come back, and nothing else does.
+//! Snapshot round trips, and rejection of damaged files.
 
 use super::blocks::{Blocks, MAGIC, Source};
 use super::*;
@@ -131,7 +131,7 @@ fn every_bit_flip_and_every_cut_is_refused() {
     assert!(load(&[&bytes[..], &bytes[..]].concat(), small_limits()).is_err());
 }
 
-/// A stream of one block of `items`, with right sums: what a writer with a defect would send.
+/// Encodes `items` with valid checksums, as a faulty writer would.
 fn forged(items: &[(u8, Vec<u8>)]) -> Vec<u8> {
     let mut bytes = Vec::new();
     let mut blocks = Blocks::begin(&mut bytes).expect("a vector takes all");
@@ -224,7 +224,7 @@ fn content_that_does_not_hold_together_is_refused() {
     }
 }
 
-/// Nothing but what was written is read: the sums see to that.
+/// The checksums reject every modified file.
 #[test]
 fn fuzz_snapshot_file() {
     let mut world = World::new(3, small_limits());

@@ -33,7 +33,7 @@ impl Side {
         }
     }
 
-    /// Publishes one of a state with so many bytes beside it.
+    /// Publishes a snapshot with `bytes` bytes of metadata.
     fn publish(&self, applied: u64, bytes: usize) {
         let mut state = State::new(Limits::format_1());
         state.pass(applied).expect("the first");
@@ -49,7 +49,7 @@ impl Side {
         Incoming::begin(&self.snapshots, &self.jobs, id, bytes).expect("it starts")
     }
 
-    /// What a call comes to when the jobs have run.
+    /// Runs the jobs until `call` completes.
     fn run<T>(&self, call: impl Future<Output = T>) -> T {
         let mut call = std::pin::pin!(call);
         let mut context = Context::from_waker(Waker::noop());
@@ -151,7 +151,7 @@ fn what_is_not_what_was_offered_is_not_published() {
             "it has failed"
         );
     }
-    // A whole one, but another.
+    // A valid snapshot, but not the offered one.
     let (sender, other) = self::outgoing(50_000);
     let side = Side::new();
     let (id, bytes) = (outgoing.published.hash, other.published.bytes);

@@ -27,7 +27,7 @@ impl Cluster {
         issue(&self.authority, &self.key, &requested, NOW, &SystemRandom).expect("issued")
     }
 
-    /// Signed by this authority whatever it says.
+    /// Signs arbitrary parameters with this CA.
     fn sign(&self, params: &CertificateParams, key: &KeyPair) -> CertificateDer<'static> {
         let issuer = Issuer::from_ca_cert_der(&self.authority.der, &self.key).expect("an issuer");
         params
@@ -157,7 +157,7 @@ fn nothing_that_a_certificate_says_can_be_changed() {
         for bit in 0..8 {
             let mut damaged = good.to_vec();
             damaged[at] ^= 1 << bit;
-            // Around what is signed the parser forgives a bit or two.
+            // The parser tolerates a few bit flips outside the signed part.
             if let Ok(said) = cluster.authority.check(&damaged) {
                 assert_eq!(said, facts, "{at} {bit}");
                 forgiven += 1;

@@ -52,7 +52,7 @@ async fn one_secret_in_common_is_enough() {
 
 #[tokio::test]
 async fn a_proof_that_is_passed_on_proves_nothing() {
-    // Whoever stands between has two connections, and each has an exporter of its own.
+    // A man in the middle has two connections with different exporter values.
     let known = secrets(1);
     let (one, other) = proofs(&known, &known, [EXPORTED, [8; 32]]).await;
     assert!(is_secret(&one) && is_secret(&other));

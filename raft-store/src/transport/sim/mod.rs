@@ -1,8 +1,8 @@
 //! A simulated network of byte streams for many members on one runtime with a paused clock.
 //!
-//! Streams behave as TCP's do: bytes arrive in order, in pieces, late or never, and nobody is told of a lost one but by
-//! silence or a reset. Everything that is drawn comes from one seeded stream in the order of calls, so that one seed
-//! gives one run. Time is tokio's, whose paused clock knows whole milliseconds: shorter latencies take one.
+//! Streams behave like TCP: bytes arrive in order, in pieces, late or never, and loss shows only as silence or a reset. All
+//! randomness comes from one seeded generator in call order, so a seed reproduces a run. Tokio's paused clock has millisecond
+//! resolution, so shorter latencies are rounded up.
 
 mod stream;
 mod world;
@@ -18,7 +18,7 @@ use world::World;
 
 pub use stream::SimTransport;
 
-/// What the network tells its observer, in order. The observer must not call the network.
+/// Events passed to the observer, in order. The observer must not call the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Seen<'a> {
     /// `from` tries to open a stream; `to` is who has the address, whether it answers or not.
@@ -39,10 +39,10 @@ pub enum Seen<'a> {
     Reset { at: MemberId, stream: u64 },
 }
 
-/// Told of everything that happens on the network.
+/// Receives every network event.
 pub type Observer = Box<dyn FnMut(&Seen<'_>) + Send>;
 
-/// The network: clones are handles of the same one. All functions need a tokio runtime around them.
+/// A shared handle to the network. All methods must be called within a Tokio runtime.
 #[derive(Clone)]
 pub struct Network(Arc<Mutex<World>>);
 
@@ -52,19 +52,19 @@ impl Network {
         Self(Arc::new(Mutex::new(World::new(random))))
     }
 
-    /// Starts a host at `address`, that proves to be `member`; it takes the place of one that was there. Two hosts of one
-    /// member at two addresses are a copied disk.
+    /// Starts a host that authenticates as `member`, replacing any host at `address`. Two hosts of one member simulate a copied
+    /// disk.
     pub fn transport(&self, member: MemberId, address: &str) -> Arc<SimTransport> {
         let host = self.0.lock().start_host(member, address);
         Arc::new(SimTransport::new(self.0.clone(), host))
     }
 
-    /// Tells everything to `observer` from now on.
+    /// Sets the observer.
     pub fn observe(&self, observer: Observer) {
         self.0.lock().observer = Some(observer);
     }
 
-    /// Latency of all roads that have none of their own; drawn for each write.
+    /// Sets the default latency range. Each write gets a random latency from it.
     pub fn set_latency(&self, least: Duration, most: Duration) {
         self.0.lock().latency = (least, most);
     }
@@ -74,7 +74,7 @@ impl Network {
         self.0.lock().road(from, to).latency = Some((least, most));
     }
 
-    /// So many writes of a million in this direction reset their stream.
+    /// Sets how many writes per million in this direction reset their stream.
     pub fn set_loss(&self, from: MemberId, to: MemberId, writes_per_million: u32) {
         let mut world = self.0.lock();
         let road = world.road(from, to);
@@ -82,7 +82,7 @@ impl Network {
         road.faults += 1;
     }
 
-    /// Nothing arrives in this direction for `time`, what is under way included; then all of it does.
+    /// Delays all traffic in this direction for `time`, including bytes in flight.
     pub fn hold(&self, from: MemberId, to: MemberId, time: Duration) {
         self.0.lock().hold(from, to, time);
     }
@@ -95,8 +95,8 @@ impl Network {
         road.faults += 1;
     }
 
-    /// Ends a black hole, a hold and losses of one direction. Streams that lost bytes are sent them again within a second
-    /// or so, as TCP does; one in four stays dead without a word, as when something between has forgotten it.
+    /// Clears all faults in one direction. Lost bytes are retransmitted within about a second, but one affected stream in four
+    /// stays silently dead, as if a firewall had dropped its state.
     pub fn heal_one(&self, from: MemberId, to: MemberId) {
         self.0.lock().heal(from, to);
     }
@@ -120,7 +120,7 @@ impl Network {
         self.heal_one(other, one);
     }
 
-    /// Ends all faults of all roads. Latencies stay.
+    /// Clears all faults. Latencies are unchanged.
     pub fn heal_all(&self) {
         let mut world = self.0.lock();
         for (from, to) in world.roads_known() {
@@ -157,12 +157,12 @@ impl Network {
         world.dials.get(&(from, to)).copied().unwrap_or(0)
     }
 
-    /// Streams between two of which both ends are held.
+    /// Number of streams between two members that are open at both ends.
     pub fn streams(&self, one: MemberId, other: MemberId) -> usize {
         self.0.lock().streams_between(one, other)
     }
 
-    /// How often something went wrong on the road from `from` to `to`, if nothing does now.
+    /// Number of faults injected from `from` to `to`, or `None` while one is active.
     pub fn faults(&self, from: MemberId, to: MemberId) -> Option<u64> {
         let mut world = self.0.lock();
         let road = world.road(from, to);

@@ -16,7 +16,7 @@ use super::world::{BUFFER_BYTES, Condition, World};
 use crate::ids::MemberId;
 use crate::transport::{BoxFuture, Connected, Transport};
 
-/// When nothing answers, a dial is tried again so often.
+/// Retry interval for an unanswered dial.
 const DIAL_AGAIN: Duration = Duration::from_secs(1);
 /// One read or write in so many is cut short.
 const CUT_SHORT: u64 = 4;
@@ -28,7 +28,7 @@ pub struct SimTransport {
     boot: u64,
 }
 
-/// What becomes of a dial that has got through to where it was sent.
+/// The response to a dial that reached its destination.
 enum Answer {
     Opened,
     Refused,
@@ -78,7 +78,7 @@ impl SimTransport {
         Some(())
     }
 
-    /// Which host it goes to and when it arrives; `None`: on the way it is lost.
+    /// The destination and arrival time of a dial, or `None` if it is lost.
     fn set_out(&self, address: &str) -> Option<(Arc<str>, Instant)> {
         let mut world = self.world.lock();
         let there = world.addresses.get(address)?.clone();
@@ -91,7 +91,7 @@ impl SimTransport {
         Some((there, at))
     }
 
-    /// What the host there answers, and when that is here; `None`: it is lost.
+    /// The host's response and its arrival time, which is `None` if it is lost.
     fn arrive(&self, there: &Arc<str>) -> (Answer, Option<Instant>) {
         let mut world = self.world.lock();
         let host = &world.hosts[there];
@@ -172,7 +172,7 @@ struct SimStream {
     world: Arc<Mutex<World>>,
     id: u64,
     side: usize,
-    /// When the reader and the writer have to look again.
+    /// Wake-up timers of the reader and the writer.
     arrives: Option<Pin<Box<Sleep>>>,
     told: Option<Pin<Box<Sleep>>>,
 }
@@ -187,7 +187,7 @@ fn wait(place: &mut Option<Pin<Box<Sleep>>>, at: Instant, context: &mut Context<
 }
 
 impl SimStream {
-    /// Fails when this end is told of a reset, or nobody's any more.
+    /// Fails if this end is reset or released. Otherwise returns the time of a pending reset, if any.
     fn check(&self, world: &mut World) -> io::Result<Option<Instant>> {
         let end = world.wires.get(&self.id).map(|wire| &wire.ends[self.side]);
         let Some(end) = end.filter(|end| end.held) else {
@@ -245,7 +245,7 @@ impl SimStream {
         Ok(Ok(()))
     }
 
-    /// Sends some of `bytes`; `None`: there is no room.
+    /// Sends some of `bytes`. The inner `Err` means that the buffer is full, and holds the time of any pending reset.
     fn write(
         &self,
         context: &Context<'_>,

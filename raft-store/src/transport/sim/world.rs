@@ -1,4 +1,4 @@
-//! What there is on the network: hosts, roads between members, and streams on them.
+//! The simulated network's state: hosts, one-way paths (roads) between members, and streams.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -11,13 +11,13 @@ use super::{Observer, Seen};
 use crate::ids::MemberId;
 use crate::random::Random;
 
-/// Bytes of one direction that are sent and not yet read; a writer waits above.
+/// Maximum unread bytes in one direction before the writer blocks.
 pub(super) const BUFFER_BYTES: usize = 256 * 1024;
 /// Streams that wait to be accepted by one host; more are dialled again, as a full backlog makes TCP do.
 const BACKLOG: usize = 256;
 /// One healed stream in so many stays dead.
 const STAYS_DEAD: u64 = 4;
-/// Until lost bytes are sent again, at most.
+/// Maximum retransmission delay.
 const RETRANSMIT_MS: u64 = 1000;
 
 pub(super) struct World {
@@ -33,10 +33,10 @@ pub(super) struct World {
     pub(super) dials: BTreeMap<(MemberId, MemberId), u64>,
 }
 
-/// Someone's machine.
+/// A simulated machine.
 pub(super) struct Host {
     pub(super) member: MemberId,
-    /// How often a host was started here: what an earlier one held is not this one's.
+    /// Boot counter, which distinguishes this host from earlier ones at the address.
     pub(super) boot: u64,
     pub(super) condition: Condition,
     /// Streams to be accepted.
@@ -59,7 +59,7 @@ pub(super) struct Road {
     pub(super) loss: u32,
     pub(super) hole: bool,
     held_until: Option<Instant>,
-    /// How often something was done to it.
+    /// Number of injected faults.
     pub(super) faults: u64,
 }
 
@@ -179,7 +179,7 @@ impl World {
         };
         self.hosts.insert(key.clone(), host);
         self.addresses.insert(address.to_owned(), key.clone());
-        // It knows nothing of the streams of the one before, and says so to whoever sends on them.
+        // The new host resets the previous host's streams when it receives data on them.
         self.answer_strays();
         (key, boot)
     }
@@ -304,7 +304,7 @@ impl World {
         self.answer_strays();
     }
 
-    /// What one end sent into the hole that was on its road.
+    /// Retransmits the data that one end lost in a black hole.
     fn retransmit(&mut self, id: u64, side: usize, from: MemberId, to: MemberId) {
         let ends = &self.wires[&id].ends;
         let here = (ends[side].member, ends[1 - side].member) == (from, to);
@@ -328,7 +328,7 @@ impl World {
         wire.ends[1 - side].wake();
     }
 
-    /// Resets ends that have sent something to nobody, where a system is there to say so.
+    /// Resets ends that have sent data to a closed end whose machine is still on.
     fn answer_strays(&mut self) {
         for id in self.wires.keys().copied().collect::<Vec<_>>() {
             (0..2).for_each(|side| self.answer_stray(id, side));
@@ -347,7 +347,7 @@ impl World {
         }
     }
 
-    /// Puts bytes, or with none the end of the stream, on their way.
+    /// Sends bytes. Empty `bytes` mark the end of the stream.
     pub(super) fn send(&mut self, id: u64, side: usize, bytes: bytes::Bytes) {
         let ends = &self.wires[&id].ends;
         let (from, to) = (ends[side].member, ends[1 - side].member);
@@ -395,7 +395,7 @@ impl World {
         }
     }
 
-    /// A stream between two hosts; the second has it in its backlog. `None`: that one does not take it now.
+    /// Opens a stream and adds it to the backlog of `to`. Returns `None` if the backlog is full.
     pub(super) fn open(&mut self, from: &Arc<str>, to: &Arc<str>) -> Option<u64> {
         let (from_member, to_member) = (self.hosts[from].member, self.hosts[to].member);
         let host = self.hosts.get_mut(to).expect("looked up");

@@ -49,7 +49,7 @@ async fn cluster() -> Cluster {
 }
 
 impl Cluster {
-    /// What somebody shows and believes whose certificate was made by `make`.
+    /// The TLS configuration of a peer whose certificate is created by `make`.
     fn setup(
         &self,
         make: impl FnOnce(&rcgen::KeyPair) -> rustls::pki_types::CertificateDer<'static>,
@@ -76,7 +76,7 @@ impl Cluster {
         Setup::new(&credentials, &self.port.shared.judge, &SystemRandom).expect("a setup")
     }
 
-    /// Signed by the authority, whatever it says.
+    /// Signs arbitrary parameters with the CA.
     fn sign(
         &self,
         params: &rcgen::CertificateParams,
