@@ -19,21 +19,21 @@ use super::oversized::Oversized;
 use crate::metrics::Metrics;
 use crate::stream::wire::poll_read_into;
 
-/// More than this waiting to be written is written first.
+/// Once this many bytes are buffered, they are written before more stanzas are added.
 pub const WRITE_HIGH_BYTES: usize = 32 * 1024;
-/// No header is looked for behind so much white space.
+/// The most bytes that are read while looking for a stream header.
 const PEEK_BYTES: usize = 16 * 1024;
-/// The other side has so long to take the end of a stream.
-const CLOSING: Duration = Duration::from_secs(2);
+/// The timeout for writing the end of a stream.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How a stream comes to its end.
+/// Why a stream ended.
 #[derive(Debug)]
 pub enum StreamEnd {
     /// The other server has closed it.
     Closed,
-    /// The other server has said what is wrong.
+    /// The peer sent this stream error.
     Told(String),
-    /// The other server is to be told what is wrong.
+    /// This stream error must be sent to the peer.
     Wrong(StreamError),
     /// The connection is gone.
     Broken(io::Error),
@@ -71,12 +71,12 @@ pub enum Relayed {
     Oversized(Oversized),
 }
 
-/// What the other server sends.
+/// The receiving half of a stream.
 pub struct Reader<T> {
     half: ReadHalf<T>,
     framer: Framer,
     buffered: BytesMut,
-    /// What its header said.
+    /// The parsing context from the peer's stream header.
     context: StreamContext,
     /// Bytes read so far.
     pub bytes: u64,
@@ -87,7 +87,7 @@ pub struct Reader<T> {
 }
 
 impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
-    /// The next frame. Nothing is lost where whoever waits for it gives up.
+    /// Reads the next frame. Cancel-safe.
     async fn frame(&mut self) -> Result<Frame, StreamEnd> {
         loop {
             if let Some(frame) = self.framer.next(&mut self.buffered)? {
@@ -110,12 +110,12 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
         Ok(())
     }
 
-    /// Bytes that were read of the connection before, and come first.
+    /// Buffers bytes that were read from the connection earlier.
     pub fn unread(&mut self, bytes: &[u8]) {
         self.buffered.extend_from_slice(bytes);
     }
 
-    /// The header that comes next, which is left to be read; `None` where none does.
+    /// Returns the next stream header without consuming it, or `None` if no header follows.
     pub async fn peek_header(&mut self) -> Option<StreamHeader> {
         let mut framer = Framer::new(*self.framer.limits());
         let (mut copy, mut copied) = (BytesMut::new(), 0);
@@ -133,14 +133,14 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
         None
     }
 
-    /// The header that begins their stream.
+    /// Reads the peer's stream header, and checks that it opens a server stream.
     pub async fn header(&mut self) -> Result<StreamHeader, StreamEnd> {
         let header = self.any_header().await?;
         header.check(ns::SERVER)?;
         Ok(header)
     }
 
-    /// The same, whatever it says.
+    /// Reads the peer's stream header without checking it.
     pub async fn any_header(&mut self) -> Result<StreamHeader, StreamEnd> {
         let Frame::Open(header) = self.frame().await? else {
             return Err(StreamCondition::BadFormat.into());
@@ -159,7 +159,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
         }
     }
 
-    /// The same where it was read already.
+    /// Returns the next element if it is already in the buffer.
     pub fn buffered(&mut self) -> Result<Option<Relayed>, StreamEnd> {
         let limits = *self.framer.limits();
         let mut discard = match self.discard.take() {
@@ -207,18 +207,18 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
         };
         match Received::parse(bytes, &self.context, self.framer.limits())? {
             Received::Other(element) if element.is("error", ns::STREAM) => {
-                Err(StreamEnd::Told(told(&element)))
+                Err(StreamEnd::Told(error_text(&element)))
             }
             received => Ok(received),
         }
     }
 
-    /// Obeys other limits from now on.
+    /// Replaces the parser's limits.
     pub fn set_limits(&mut self, limits: Limits) {
         self.framer.set_limits(limits);
     }
 
-    /// The next element, which is no stanza.
+    /// Reads the next element, which must not be a stanza.
     pub async fn element(&mut self) -> Result<Element, StreamEnd> {
         let frame = self.frame().await?;
         match self.parse(frame)? {
@@ -229,7 +229,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
 }
 
 /// The condition and the text of a stream error.
-fn told(error: &Element) -> String {
+fn error_text(error: &Element) -> String {
     let parts = error
         .children()
         .filter(|part| part.ns() == ns::STREAM_ERRORS);
@@ -240,11 +240,11 @@ fn told(error: &Element) -> String {
     parts.collect::<Vec<_>>().join(", ")
 }
 
-/// What the other server is sent.
+/// The sending half of a stream.
 pub struct Writer<T> {
     half: WriteHalf<T>,
     out: Vec<u8>,
-    /// How much of that is written.
+    /// The number of bytes of `out` that have been written.
     written: usize,
 }
 
@@ -259,7 +259,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Writer<T> {
         self.out.len()
     }
 
-    /// Writes all that was sent, as one record where that is short. Whoever gives up waiting goes on where it stopped.
+    /// Writes the buffer, as one TLS record if it is short. Cancel-safe: the next call continues from the same place.
     pub async fn flush(&mut self) -> Result<(), StreamEnd> {
         if self.out.is_empty() {
             return Ok(());
@@ -294,7 +294,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Writer<T> {
                 let _ = self.half.shutdown().await;
             }
         };
-        let _ = timeout(CLOSING, all).await;
+        let _ = timeout(CLOSE_TIMEOUT, all).await;
     }
 
     /// Ends stream and connection.
@@ -303,7 +303,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Writer<T> {
         self.shut_down().await;
     }
 
-    /// The same, and says what is wrong where that is for us to say.
+    /// Closes the stream and the connection, with a stream error if this side detected one.
     pub async fn close_after(&mut self, end: &StreamEnd, metrics: &Metrics) {
         match end {
             StreamEnd::Wrong(error) => {
@@ -316,16 +316,16 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Writer<T> {
     }
 }
 
-/// Both ways of a connection.
+/// Both halves of a connection.
 pub struct Channel<T> {
-    /// What comes.
+    /// The receiving half.
     pub reader: Reader<T>,
-    /// What goes.
+    /// The sending half.
     pub writer: Writer<T>,
 }
 
 impl<T: AsyncRead + AsyncWrite + Unpin> Channel<T> {
-    /// A connection on which nothing was said yet.
+    /// Wraps a connection on which no stream is open yet.
     pub fn new(connection: T, limits: Limits) -> Channel<T> {
         let (read, write) = tokio::io::split(connection);
         Channel {
@@ -360,13 +360,13 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Channel<T> {
         self.writer.send(text.as_bytes());
     }
 
-    /// Expects a new header next: whoever has just shown who it is begins a new stream.
+    /// Expects a new header next, because the stream restarts after authentication.
     pub fn restart(&mut self) {
         let limits = *self.reader.framer.limits();
         self.reader.framer = Framer::new(limits);
     }
 
-    /// Opens a stream as the side that has connected: their header and features.
+    /// Opens a stream as the initiating side. Returns the peer's header and features.
     pub async fn begin(
         &mut self,
         from: &str,
@@ -377,19 +377,20 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Channel<T> {
         self.writer.flush().await?;
         let header = self.reader.header().await?;
         let features = self.reader.element().await?;
-        match features.is("features", ns::STREAM) {
-            true => Ok((header, features)),
-            false => Err(StreamCondition::BadFormat.into()),
+        if features.is("features", ns::STREAM) {
+            Ok((header, features))
+        } else {
+            Err(StreamCondition::BadFormat.into())
         }
     }
 
-    /// The connection, and what has come by it and is not read yet.
+    /// Returns the connection, and the bytes that were received but not parsed.
     pub fn into_parts(self) -> (T, BytesMut) {
         let connection = self.reader.half.unsplit(self.writer.half);
         (connection, self.reader.buffered)
     }
 
-    /// The connection, for TLS. Nothing may have come that belongs behind that: it was said in the clear.
+    /// Returns the connection for the TLS handshake. Fails if bytes are buffered, because they arrived unencrypted.
     pub fn into_connection(self) -> Result<T, StreamEnd> {
         if !self.reader.buffered.is_empty() {
             let text = "no data may be sent between STARTTLS and the TLS handshake";

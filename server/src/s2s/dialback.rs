@@ -15,20 +15,20 @@ use super::{Shared, outgoing};
 use crate::config::{Direction, ServerProof};
 use crate::destination::is_served;
 
-/// What came of a key.
+/// The result of checking a dialback key.
 pub struct Checked {
-    /// What the other server is told.
+    /// The answer for the remote server.
     answer: Dialback,
-    /// How it is proven, or why it is not believed.
+    /// The authentication method, or the reason for the rejection.
     found: Result<How, String>,
 }
 
 impl Stream {
-    /// A key to believe, or a question about one of ours.
+    /// Handles a remote server's key, or its request to verify one of ours.
     pub(super) fn on_dialback(&mut self, element: &Element) -> Result<(), StreamEnd> {
         let asked = Dialback::parse(element)?;
         let Says::Key(key) = &asked.says else {
-            // An answer that nobody has asked for.
+            // Ignore an unsolicited answer.
             return Ok(());
         };
         if asked.id.is_some() {
@@ -42,7 +42,7 @@ impl Stream {
             return Err(too_many());
         }
         let certified = terms.is_some() && self.peer.is_certified(&self.shared, &asked.from)?;
-        // Where we have opened the stream they have chosen its id, and may show a key that was made for another stream.
+        // If we opened the stream, the peer chose its id and could replay a key that was generated for another stream.
         let takes_key =
             |terms: &Terms| self.login.is_some() && terms.proof != ServerProof::Certificate;
         let allowed = terms.filter(|terms| certified || takes_key(terms));
@@ -53,10 +53,10 @@ impl Stream {
         Ok(())
     }
 
-    /// §2.2.1: tells them what came of their key.
+    /// §2.2.1: sends the result of a key check to the remote server.
     ///
     /// # Errors
-    /// Who lies about the only domain that it has named is let go.
+    /// Closes the stream if the key for its only domain is invalid.
     pub(super) fn on_checked(
         &mut self,
         Checked { answer, found }: Checked,
@@ -64,21 +64,22 @@ impl Stream {
         self.channel.writer.send(written(&answer).as_bytes());
         let (theirs, ours) = (answer.to, answer.from);
         match found {
-            Ok(how) => self.believe(Proof { theirs, ours, how }),
+            Ok(how) => self.accept_proof(Proof { theirs, ours, how }),
             Err(why) => tracing::info!(
                 domain = theirs,
                 "rejected dialback from a remote server: {why}"
             ),
         }
-        let is_lie = matches!(answer.says, Says::Invalid);
-        match is_lie && !self.is_proven() && self.checks.is_empty() {
-            true => Err(StreamEnd::Closed),
-            false => Ok(()),
+        let is_invalid = matches!(answer.says, Says::Invalid);
+        if is_invalid && !self.is_proven() && self.checks.is_empty() {
+            Err(StreamEnd::Closed)
+        } else {
+            Ok(())
         }
     }
 }
 
-/// As it is sent.
+/// Serialises a dialback element.
 pub fn written(dialback: &Dialback) -> String {
     let mut text = String::new();
     dialback.write(&mut text);
@@ -91,7 +92,7 @@ impl Shared {
         jid.is_ok_and(|jid| is_served(&self.config.borrow(), &jid))
     }
 
-    /// §2.3: whether a key that somebody was shown is one of ours. Any member can say so: the secret is the database's.
+    /// §2.3: verifies that we generated a key. Any member can do so, because the secret is in the database.
     fn verify(&self, asked: &Dialback, key: &str) -> Dialback {
         if !self.is_ours(&asked.to) {
             return asked.answer(Says::Error(StanzaError::new(StanzaCondition::ItemNotFound)));
@@ -99,14 +100,15 @@ impl Shared {
         let id = asked.id.as_deref().unwrap_or_default();
         let made = |secret: [u8; _]| dialback::key(&secret, &asked.from, &asked.to, id);
         let own = self.secrets.both().map(made);
-        asked.answer(match own.iter().any(|own| dialback::is_same(own, key)) {
-            true => Says::Valid,
-            false => Says::Invalid,
+        asked.answer(if own.iter().any(|own| dialback::is_same(own, key)) {
+            Says::Valid
+        } else {
+            Says::Invalid
         })
     }
 
-    /// §2.2: whether whoever opened the stream `id` speaks for the domain it names. `terms`: none where it may not.
-    /// `certified`: the certificate of the stream says so already (XEP-0344).
+    /// §2.2: checks that the initiator of stream `id` is authoritative for the domain that it claims. `terms` is `None` if the
+    /// rules forbid it. `certified` means that the stream's certificate already covers the domain (XEP-0344).
     async fn check(
         &self,
         asked: Dialback,
@@ -147,7 +149,7 @@ impl Shared {
             to: asked.from.clone(),
             says: asked.says.clone(),
         };
-        match outgoing::ask_about(self, &question, &terms).await {
+        match outgoing::verify_key(self, &question, &terms).await {
             Ok(Some(How::Certificate)) => valid(How::Dialback),
             Ok(Some(_)) => valid(How::Unproven),
             Ok(None) => checked(
@@ -155,9 +157,10 @@ impl Shared {
                 "the domain's server did not confirm the dialback key",
             ),
             Err(failure) => {
-                let condition = match failure.is_final() {
-                    true => StanzaCondition::RemoteServerNotFound,
-                    false => StanzaCondition::RemoteServerTimeout,
+                let condition = if failure.is_final() {
+                    StanzaCondition::RemoteServerNotFound
+                } else {
+                    StanzaCondition::RemoteServerTimeout
                 };
                 let says = Says::Error(StanzaError::new(condition).text(failure.text.clone()));
                 checked(says, &failure.text)

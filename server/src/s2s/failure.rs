@@ -8,35 +8,35 @@ use super::resolve::{NOT_PUBLIC, NotFound};
 /// Precedes a reason that the remote server gave, in the text of a failure.
 pub const REMOTE_ERROR: &str = "the remote server reported an error";
 
-/// Where the way ends.
+/// The step at which reaching a remote server failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
     /// A rule of ours forbids it.
     Rule,
-    /// The DNS says that there is nothing.
+    /// DNS reports that the domain has no server.
     NoDomain,
-    /// The DNS does not answer, or leads nowhere.
+    /// The DNS lookup failed, or gave no usable server.
     Dns,
-    /// Nobody takes the connection.
+    /// The TCP connection failed.
     Connection,
-    /// There is no TLS with them.
+    /// TLS is not offered, or its handshake failed.
     Tls,
-    /// Their certificate proves nothing.
+    /// The remote certificate is not valid for the domain.
     Certificate,
-    /// They do not believe that we are who we say.
+    /// The remote server rejected our authentication.
     NotBelieved,
-    /// They take too long.
+    /// The attempt timed out.
     Silence,
-    /// They have ended the stream with an error.
+    /// The remote server closed the stream with an error.
     Refusal,
     /// The stream has ended otherwise.
     Stream,
-    /// They have no way to us.
+    /// The remote server cannot connect back to this one.
     WayBack,
 }
 
 impl Cause {
-    /// In the metrics.
+    /// The metric label.
     pub fn as_str(self) -> &'static str {
         match self {
             Cause::Rule => "rule",
@@ -84,12 +84,12 @@ impl Cause {
     }
 }
 
-/// Why nothing can be sent there, as its senders are told.
+/// Why a remote domain is unreachable, as reported to senders.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
-    /// Where the way ends.
+    /// The step that failed.
     pub cause: Cause,
-    /// The same for people.
+    /// A human-readable description.
     pub text: String,
 }
 
@@ -114,12 +114,12 @@ impl Failure {
         }
     }
 
-    /// Whether trying again is of no use.
+    /// Whether the failure is permanent, so that a retry is pointless.
     pub fn is_final(&self) -> bool {
         matches!(self.cause, Cause::Rule | Cause::NoDomain)
     }
 
-    /// What the sender of a stanza is told.
+    /// The error for the sender of a stanza.
     pub fn to_error(&self) -> StanzaError {
         let error = match self.cause {
             Cause::Rule => StanzaError::new(StanzaCondition::NotAllowed),
@@ -129,7 +129,7 @@ impl Failure {
         error.text(self.text.clone())
     }
 
-    /// What a look for a server or its address has come to; `otherwise`: where that is not final.
+    /// Converts a failed lookup or connection. `otherwise` is the cause if the failure is temporary.
     pub fn not_found(error: &NotFound, otherwise: Cause) -> Failure {
         match error {
             NotFound::Nothing(_) => Failure::new(Cause::NoDomain, error),

@@ -10,9 +10,9 @@ use super::verification::Proof;
 /// The part of a stream's state that is shared with other tasks.
 #[derive(Default)]
 pub struct StreamHandle {
-    /// Who may send to us by it.
+    /// The authenticated domain pairs that may send to us on this stream.
     pub proven: Mutex<Vec<Proof>>,
-    /// It has something to do.
+    /// Wakes the stream's task.
     pub news: Notify,
     is_doubted: AtomicBool,
     is_to_end: AtomicBool,
@@ -20,34 +20,34 @@ pub struct StreamHandle {
 }
 
 impl StreamHandle {
-    /// Has it find out whether the other server is still there: that has opened another stream.
+    /// Requests a liveness check, because the remote server has opened another stream.
     pub fn doubt(&self) {
         self.is_doubted.store(true, Ordering::Relaxed);
         self.news.notify_one();
     }
 
-    /// Whether it was told that since it has looked last.
+    /// Returns and clears the request for a liveness check.
     pub fn take_doubt(&self) -> bool {
         self.is_doubted.swap(false, Ordering::Relaxed)
     }
 
-    /// Has it end cleanly.
+    /// Asks the stream to close cleanly.
     pub fn end(&self) {
         self.is_to_end.store(true, Ordering::Relaxed);
         self.news.notify_one();
     }
 
-    /// Whether it was told that.
+    /// Whether the stream was asked to close.
     pub fn is_to_end(&self) -> bool {
         self.is_to_end.load(Ordering::Relaxed)
     }
 
-    /// It has ended, and all that it brought is handled.
+    /// Records that the stream has ended and all its stanzas are handled.
     pub fn set_over(&self) {
         self.is_over.store(true, Ordering::Relaxed);
     }
 
-    /// Whether that is so.
+    /// Whether the stream has ended and all its stanzas are handled.
     pub fn is_over(&self) -> bool {
         self.is_over.load(Ordering::Relaxed)
     }

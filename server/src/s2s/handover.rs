@@ -17,31 +17,31 @@ use crate::cluster::peers::messages;
 use crate::stream::limits_before_login;
 use crate::tls::{PeerChain, ServerTls};
 
-/// What is known of a connection behind TLS.
+/// The state of a connection after its TLS handshake.
 #[derive(Serialize, Deserialize)]
 pub struct Secured {
-    /// Where it is from.
+    /// The remote address.
     pub address: SocketAddr,
     chain: Vec<Vec<u8>>,
     version: u16,
-    /// What has come by it since.
+    /// The bytes received since the handshake.
     read: Vec<u8>,
 }
 
-/// A stream whose domain is not served here now. Nothing was answered.
+/// A stream whose domain has its home on another member. Its header has not been answered.
 pub struct Onward {
-    /// That domain.
+    /// The remote domain.
     pub domain: String,
-    /// For [`Federation::accept_handed`](super::Federation::accept_handed) at its home.
+    /// The encoded state for [`Federation::accept_handed`](super::Federation::accept_handed) at the domain's home.
     pub said: Vec<u8>,
-    /// The rest, both ways.
+    /// The decrypted connection.
     pub connection: Secure,
-    /// Its place at the listener, where that is here.
+    /// The listener's permit, if this member accepted the connection.
     pub permit: Option<ConnectionPermit>,
 }
 
 impl Secured {
-    /// Right behind its handshake.
+    /// Captures the state immediately after the handshake.
     pub fn new<T>(address: SocketAddr, tls: &ServerTls<T>) -> Secured {
         Secured {
             address,
@@ -51,10 +51,10 @@ impl Secured {
         }
     }
 
-    /// Its channel and who is there, where it is served here. One that names no domain is served anywhere.
+    /// Returns the channel and the peer if this member serves the stream. Any member serves one that names no domain.
     ///
     /// # Errors
-    /// It is not.
+    /// The stream must be forwarded to its domain's home.
     pub(super) async fn place(
         mut self,
         shared: &Shared,

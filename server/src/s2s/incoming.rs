@@ -29,28 +29,28 @@ use crate::destination::is_served;
 use crate::random;
 use crate::stream::{Bytes, limits_before_login};
 
-/// A new stream follows a login within this time.
-const AFTER_LOGIN: Duration = Duration::from_secs(10);
-/// Tries to log in on one stream.
+/// The timeout for the stream restart after authentication.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(10);
+/// The limit on failed authentication attempts per stream.
 const FAILURES_MAX: u32 = 5;
 
 /// A connection that another server has made.
 pub struct Accepted {
-    /// Nothing was read from it.
+    /// The socket, from which nothing has been read.
     pub socket: Box<dyn Bytes>,
-    /// Where from.
+    /// The remote address.
     pub peer: SocketAddr,
-    /// Its place at the listener, where that is here.
+    /// The listener's permit, if this member accepted the connection.
     pub permit: Option<ConnectionPermit>,
-    /// How TLS begins.
+    /// STARTTLS or direct TLS.
     pub mode: TlsMode,
 }
 
-/// How far they have come to show who they are.
+/// The authentication state of an incoming stream.
 pub struct Login {
-    /// By then somebody has to be proven.
+    /// The deadline for authenticating the first domain.
     pub until: Instant,
-    /// Whom the current stream says to be from, and whom it is to.
+    /// The `from` domain of the current stream header.
     claimed: Option<String>,
     to: Option<String>,
     failures: u32,
@@ -64,7 +64,7 @@ pub async fn serve(shared: Arc<Shared>, accepted: Accepted) -> Option<Onward> {
     Some(Onward { permit, ..onward })
 }
 
-/// The same for one that another member has handed on.
+/// Like [`serve`], for a connection that another member has forwarded.
 pub async fn serve_handed(
     shared: Arc<Shared>,
     secured: Secured,
@@ -74,7 +74,7 @@ pub async fn serve_handed(
     serve_once(&shared, peer, Box::pin(ready(Ok((secured, connection))))).await
 }
 
-/// The same once it is secured.
+/// Waits for TLS, and then serves the stream or returns it for forwarding.
 async fn serve_once(
     shared: &Arc<Shared>,
     peer: SocketAddr,
@@ -82,7 +82,7 @@ async fn serve_once(
 ) -> Option<Onward> {
     let seconds = shared.config.borrow().federation.attempt_seconds;
     let until = Instant::now() + Duration::from_secs(seconds.into());
-    // Boxed: an idle stream has no room for what its beginning has needed.
+    // Boxed, so that an idle stream does not keep the memory that negotiation needs.
     let beginning = Box::pin(async {
         let (secured, connection) = secured.await?;
         match secured.place(shared, connection).await {
@@ -102,7 +102,7 @@ async fn serve_once(
     None
 }
 
-/// Up to the features behind TLS.
+/// Answers the first header after the TLS handshake, and sends the features.
 async fn begin(
     shared: &Arc<Shared>,
     channel: Channel<Secure>,
@@ -127,7 +127,7 @@ async fn begin(
     Ok(stream)
 }
 
-/// TLS, from the first byte or after it was asked for.
+/// Negotiates direct TLS or STARTTLS.
 async fn secure(
     shared: &Shared,
     (mut socket, address): (Box<dyn Bytes>, SocketAddr),
@@ -156,7 +156,7 @@ async fn secure(
     Ok((Secured::new(address, &tls), Box::new(tls.stream)))
 }
 
-/// RFC 6120 §5: a stream in the clear, which offers nothing else. The host that it is to.
+/// RFC 6120 §5: runs the unencrypted stream, which offers only STARTTLS. Returns the host that it addresses.
 async fn starttls(
     config: &Config,
     channel: &mut Channel<Box<dyn Bytes>>,
@@ -185,7 +185,7 @@ fn new_id() -> String {
     random::token::<16>(&SystemRandom::new())
 }
 
-/// Reads their header and sends ours. Which domain of ours it is to; some only say so with what follows.
+/// Reads the peer's header and sends ours. Also returns the addressed local domain, which some servers name only later.
 async fn answer_header<T: AsyncRead + AsyncWrite + Unpin>(
     config: &Config,
     channel: &mut Channel<T>,
@@ -216,7 +216,7 @@ fn features<T: AsyncRead + AsyncWrite + Unpin>(
 }
 
 impl Stream {
-    /// A header, and what is offered by what is known of them.
+    /// Answers a stream header with the features that fit the peer's authentication state.
     async fn answer(&mut self) -> Result<(), StreamEnd> {
         self.id = new_id();
         let config = self.shared.config.borrow().clone();
@@ -241,7 +241,7 @@ impl Stream {
         self.channel.writer.flush().await
     }
 
-    /// Whether it came here for this domain, whose slot has gone while it showed who it is.
+    /// Whether the stream was opened for this domain, and the domain's slot moved away during authentication.
     pub(super) fn has_lost_its_home(&self, theirs: &str) -> bool {
         let claimed = self
             .login
@@ -258,18 +258,18 @@ impl Stream {
             return Ok(());
         };
         self.send(&Element::new("success", ns::SASL));
-        self.believe(proof);
+        self.accept_proof(proof);
         self.channel.restart();
-        // They begin a new stream at once, or have no business here.
-        let anew = async {
+        // The peer must restart the stream promptly.
+        let restart = async {
             self.channel.writer.flush().await?;
             self.answer().await
         };
-        let begun = timeout(AFTER_LOGIN, anew).await;
+        let begun = timeout(RESTART_TIMEOUT, restart).await;
         begun.unwrap_or_else(|_| Err(StreamCondition::ConnectionTimeout.into()))
     }
 
-    /// Whom a login shows to speak to whom, if anybody.
+    /// The domain pair that an `<auth/>` authenticates, if any.
     fn proof_by(&mut self, auth: &Element) -> Result<Option<Proof>, StreamEnd> {
         let is_first = !self.is_proven();
         let login = self.login.as_mut();
@@ -296,9 +296,10 @@ impl Stream {
             }
         }
         login.failures += 1;
-        match login.failures < FAILURES_MAX {
-            true => Ok(None),
-            false => Err(too_many()),
+        if login.failures < FAILURES_MAX {
+            Ok(None)
+        } else {
+            Err(too_many())
         }
     }
 }

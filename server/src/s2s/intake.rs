@@ -14,25 +14,25 @@ use crate::access::{Class, Meter, Verdict};
 use crate::metrics::Metrics;
 use crate::sessions::federation::InboundRoute;
 
-/// Nothing more is read while so much of what was read is not handled.
+/// Reading pauses while this many bytes are unhandled.
 const UNHANDLED_BYTES: usize = 1024 * 1024;
 /// Senders whose stanzas are handled at once.
 const LANES_MAX: usize = 256;
-/// What was read is handled though the stream has ended, within this time.
-const LAST_STANZAS: Duration = Duration::from_secs(5);
+/// The timeout for handling the remaining stanzas after a stream has ended.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The unhandled stanzas of one stream and its rate limit, which together decide whether more may be read.
 pub struct Intake {
-    /// What is under way.
+    /// The stanzas that are waiting or being handled.
     pub lanes: Lanes,
     arrivals: Arc<dyn InboundRoute>,
-    /// None until it is known who sends.
+    /// `None` until the peer is authenticated.
     meter: Option<Meter>,
     paused_until: Option<Instant>,
 }
 
 impl Intake {
-    /// Nothing has come.
+    /// Creates an empty intake that passes stanzas to `arrivals`.
     pub fn new(arrivals: Arc<dyn InboundRoute>) -> Intake {
         let route = arrivals.clone();
         let handle = move |stanza: Stanza| -> BoxFuture<'static, ()> {
@@ -47,7 +47,7 @@ impl Intake {
         }
     }
 
-    /// What comes counts against this traffic class from now on.
+    /// Sets the traffic class that limits incoming data.
     pub fn set_class(&mut self, class: Arc<Class>) {
         match &mut self.meter {
             Some(meter) => meter.set_class(class),
@@ -63,7 +63,7 @@ impl Intake {
             && self.lanes.busy() < LANES_MAX
     }
 
-    /// Until when nothing is read, because more has come than the traffic class allows.
+    /// The end of the current pause in reading, if the traffic class was exceeded.
     pub fn paused_until(&self) -> Option<Instant> {
         self.paused_until
     }
@@ -90,14 +90,14 @@ impl Intake {
         Ok(())
     }
 
-    /// What is under way when the stream ends is not left half done.
+    /// Finishes the remaining stanzas when the stream ends, within a timeout.
     pub async fn handle_all(&mut self) {
         let all = async {
             while self.lanes.busy() > 0 {
                 self.lanes.next().await;
             }
         };
-        let _ = timeout(LAST_STANZAS, all).await;
+        let _ = timeout(DRAIN_TIMEOUT, all).await;
     }
 
     /// Answers the stanzas that [`Intake::handle_all`] had no time to begin with an error.

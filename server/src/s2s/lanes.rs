@@ -35,7 +35,7 @@ pub struct Lanes {
     /// Stanzas that have not begun, each with the number of lanes in which it is not the first.
     waiting: HashMap<u64, (Stanza, Keys, u8), RandomState>,
     under_way: FuturesUnordered<BoxFuture<'static, Handled>>,
-    /// Handled, though something before them is not.
+    /// The numbers of stanzas that were handled before an earlier one.
     ahead: BTreeSet<u64>,
     /// All up to this number are handled.
     handled: u64,
@@ -45,7 +45,7 @@ pub struct Lanes {
 }
 
 impl Lanes {
-    /// Nothing has come; `handle` handles what does.
+    /// Creates empty lanes that pass each stanza to `handle`.
     pub fn new(handle: Box<Handle>) -> Lanes {
         Lanes {
             handle,
@@ -99,7 +99,7 @@ impl Lanes {
         behind
     }
 
-    /// A stanza that is handled as it comes.
+    /// Counts a stanza that needs no more handling.
     pub fn skip(&mut self) {
         self.last += 1;
         self.done(self.last);
@@ -112,7 +112,7 @@ impl Lanes {
         self.under_way.push(Box::pin(task));
     }
 
-    /// Goes on until one more is handled; never done where nothing is under way.
+    /// Waits until one more stanza is handled. Never completes if none is in progress.
     pub async fn next(&mut self) {
         let Some((keys, number, cost)) = self.under_way.next().await else {
             return std::future::pending().await;
@@ -171,17 +171,17 @@ impl Lanes {
         self.handled
     }
 
-    /// How many have come.
+    /// The number of stanzas received.
     pub fn last(&self) -> u64 {
         self.last
     }
 
-    /// How many are under way at once.
+    /// The number of stanzas in progress.
     pub fn busy(&self) -> usize {
         self.under_way.len()
     }
 
-    /// What is under way or waits, in bytes.
+    /// The size of the stanzas that are in progress or waiting.
     pub fn bytes(&self) -> usize {
         self.bytes
     }

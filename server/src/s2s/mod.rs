@@ -62,34 +62,34 @@ use crate::tls::TlsContext;
 pub use handover::Onward;
 pub use incoming::Accepted;
 
-/// What federation is built over.
+/// The dependencies of [`Federation`].
 pub struct FederationParts {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: ConfigWatch,
     /// Certificates.
     pub tls: Arc<TlsContext>,
     /// The outbox.
     pub storage: Arc<dyn Storage>,
-    /// Takes what comes.
+    /// Routes incoming stanzas.
     pub arrivals: Arc<dyn InboundRoute>,
     /// Traffic classes.
     pub policy: Arc<Policy>,
     /// Counters.
     pub metrics: Arc<Metrics>,
-    /// What rules go by.
+    /// The ban lists that federation rules refer to.
     pub ban_lists: Arc<BanLists>,
-    /// Who waits for answers.
+    /// The server's own requests that await an answer.
     pub answers: Arc<Answers>,
-    /// The way to any domain, whichever member is its home.
+    /// Routes stanzas to any remote domain, whichever member is its home.
     pub way: Arc<dyn OutboundRoute>,
-    /// Which member that is.
+    /// Locates a domain's home.
     pub peers: Peers,
 }
 
-/// Pairs that something waits for, or that were used lately.
+/// The limit on domain pairs that have queued stanzas or were used recently.
 const PAIRS_MAX: usize = 50_000;
 
-/// By their domain; few of ours speak to the same.
+/// The pairs by remote domain. Each list is short, because few local domains talk to the same one.
 #[derive(Default)]
 struct Pairs {
     by_domain: HashMap<String, Vec<Arc<Pair>>, RandomState>,
@@ -105,7 +105,7 @@ impl Pairs {
         self.to(to).iter().find(|pair| pair.from == from)
     }
 
-    /// This one, and no later one of its domains.
+    /// Removes this very pair, but not a newer one for the same domains.
     fn remove(&mut self, pair: &Pair) {
         let Some(to_it) = self.by_domain.get_mut(&pair.to) else {
             return;
@@ -132,7 +132,7 @@ struct Shared {
     metrics: Arc<Metrics>,
     finder: Finder,
     pairs: Mutex<Pairs>,
-    /// Those by which somebody may send to us.
+    /// The streams on which a remote domain is authenticated.
     streams: Mutex<HashMap<usize, Arc<StreamHandle>, RandomState>>,
     cleared: Cleared,
     /// Bytes that wait for all other servers together.
@@ -149,10 +149,10 @@ struct Shared {
 pub struct Federation(Arc<Shared>);
 
 impl Federation {
-    /// Nobody is connected yet.
+    /// Starts the service, without any connections.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the dialback secret cannot be loaded.
     pub async fn start(parts: FederationParts) -> Result<Federation, eider_storage::Error> {
         let secrets = Secrets::open(&*parts.storage).await?;
         let name_server = parts.config.borrow().federation.name_server();
@@ -177,7 +177,7 @@ impl Federation {
             tasks: TaskTracker::new(),
         });
         status::show_in_metrics(&shared);
-        shared.tasks.spawn(shared.clone().look_after());
+        shared.tasks.spawn(shared.clone().maintain());
         Ok(Federation(shared))
     }
 
@@ -187,13 +187,13 @@ impl Federation {
         self.0.tasks.track_future(serving).await
     }
 
-    /// The same for one of which [`Onward::said`] was said, here or at another member.
+    /// Serves a forwarded connection. `said` is the [`Onward::said`] from this or another member.
     pub async fn accept_handed(&self, said: &[u8], connection: Box<dyn Bytes>) -> Option<Onward> {
         let serving = incoming::serve_handed(self.0.clone(), messages::decode(said)?, connection);
         self.0.tasks.track_future(serving).await
     }
 
-    /// Ends all streams; what others have by then is not sent again.
+    /// Closes all streams, and removes confirmed messages from the outbox so that they are not sent again.
     pub async fn close(&self) {
         self.0.stop.cancel();
         self.0.tasks.close();
@@ -223,8 +223,8 @@ impl OutboundRoute for Federation {
 }
 
 impl Shared {
-    /// What goes on beside all streams.
-    async fn look_after(self: Arc<Self>) {
+    /// Clears the outbox and refreshes the dialback secret until shutdown.
+    async fn maintain(self: Arc<Self>) {
         let storage = &*self.storage;
         let secrets = (self.secrets).follow(storage, || self.peers.serves(Slot::KEEPER));
         let all = async { tokio::join!(self.cleared.run(storage), secrets) };
@@ -247,7 +247,7 @@ impl Shared {
         Ok(())
     }
 
-    /// Gives the pair of two domains something to do, under the lock by which idle ones are forgotten.
+    /// Calls `ask` with the pair of two domains, creating it if needed, under the lock that guards the removal of idle pairs.
     fn pair(
         self: &Arc<Self>,
         from: &str,
@@ -258,7 +258,7 @@ impl Shared {
         if let Some(pair) = pairs.find(from, to) {
             return ask(pair);
         }
-        // Whoever has a domain has any number below it.
+        // The owner of a domain can create any number of subdomains.
         if pairs.count >= PAIRS_MAX {
             self.metrics.refused("federation.pairs");
             return Err(Refused::Full);
@@ -274,18 +274,18 @@ impl Shared {
         ask(&pair)
     }
 
-    /// Whether this server is the home of a domain of theirs.
+    /// Whether this member is the home of a remote domain.
     fn serves(&self, domain: &str) -> bool {
         self.peers.serves(self.peers.slot_of_domain(domain))
     }
 
-    /// Somebody may send to us by this stream.
+    /// Registers a stream on which a remote domain is authenticated.
     fn enter(&self, stream: &Arc<StreamHandle>) {
         let key = Arc::as_ptr(stream).addr();
         self.streams.lock().insert(key, stream.clone());
     }
 
-    /// The streams that send for these pairs, and those by which some domains may send to us.
+    /// The streams that send for these pairs, and those on which a matching remote domain is authenticated.
     fn streams_with(
         &self,
         pairs: &[Arc<Pair>],
@@ -299,14 +299,14 @@ impl Shared {
         streams
     }
 
-    /// A server that speaks to us is back: what waits for it need not wait longer.
+    /// Retries at once, because a server that has connected to us is reachable again.
     fn retry(&self, theirs: &str, ours: &str) {
         if let Some(pair) = self.pairs.lock().find(ours, theirs) {
             pair.retry();
         }
     }
 
-    /// A pair that has nothing to do is no more. False where it has.
+    /// Removes an idle pair. Returns false if it is still in use.
     fn forget(&self, pair: &Pair) -> bool {
         let mut pairs = self.pairs.lock();
         if pair.has_stream() || !pair.queue.close_if_idle() {

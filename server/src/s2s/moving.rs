@@ -14,26 +14,26 @@ use super::{Federation, Shared, outbox};
 use crate::cluster::slots::Slots;
 use crate::tasks::until;
 
-/// How long new stanzas wait for the outbox to be read: until then only messages that it keeps are taken.
-const READ: Duration = Duration::from_millis(500);
-/// An attempt that has lasted so long keeps its slot here no more.
-const ATTEMPT: Duration = Duration::from_secs(5);
-/// How long what no outbox keeps is given to get out. Who writes to these domains waits meanwhile.
-const SENT: Duration = Duration::from_millis(500);
+/// How long new stanzas wait for the outbox to be read. Until it is, the queue accepts only stored messages.
+const OUTBOX_READ_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long a connection attempt can delay the move of its slot.
+const CONNECT_GRACE: Duration = Duration::from_secs(5);
+/// The timeout for sending stanzas that are not in the outbox. Senders to these domains wait meanwhile.
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long other servers are given to end their streams.
-const ENDED: Duration = Duration::from_millis(300);
+const PEER_CLOSE_TIMEOUT: Duration = Duration::from_millis(300);
 
 impl Federation {
     /// Sends what the outbox has for the domains of these slots, before anything new.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn take_up(&self, slots: &Slots) -> Result<(), eider_storage::Error> {
         let (shared, mut taken) = (&self.0, Vec::new());
         let config = shared.config.borrow().clone();
         for (from, to) in shared.storage.outbox_pairs().await? {
             let is_server = config.federation.enabled && config.component(&to).is_none();
-            // Its slot was about to go, and has stayed.
+            // The pair still exists if a move of its slot was cancelled.
             let is_known = shared.pairs.lock().find(&from, &to).is_some();
             if is_server && !is_known && shared.is_in(slots, &to) {
                 let _ = shared.pair(&from, &to, |pair| {
@@ -45,48 +45,48 @@ impl Federation {
         }
         let bound = Bound::of(&config.federation);
         let is_read = |pair: &Arc<Pair>| pair.queue.stored_from(bound).is_none();
-        until(READ, || taken.iter().all(is_read)).await;
+        until(OUTBOX_READ_TIMEOUT, || taken.iter().all(is_read)).await;
         Ok(())
     }
 
-    /// Slots in which something that the outbox lacks waits for a stream that is being opened.
+    /// The slots in which a stanza that is not in the outbox waits for a stream to open.
     pub fn connecting(&self) -> Slots {
         let (pairs, now) = (self.0.pairs.lock().all(), Instant::now());
         let connects = |pair: &&Arc<Pair>| {
             let since = pair.connects_since();
-            since.is_some_and(|since| now < since + ATTEMPT) && pair.queue.is_urgent()
+            since.is_some_and(|since| now < since + CONNECT_GRACE) && pair.queue.is_urgent()
         };
         let slot = |pair: &Arc<Pair>| self.0.peers.slot_of_domain(&pair.to);
         pairs.iter().filter(connects).map(slot).collect()
     }
 
-    /// Ends all with the domains of these slots, which take nothing any more. Their next home sends what is left in the
-    /// outbox; whatever else is left goes back to its senders.
+    /// Closes the queues and streams for the domains of these slots, which accept no more stanzas. Their next home sends the
+    /// messages left in the outbox. Other remaining stanzas are returned to their senders.
     pub async fn give_away(&self, slots: &Slots) {
         let shared = &self.0;
         let mut pairs = shared.pairs.lock().all();
         pairs.retain(|pair| shared.is_in(slots, &pair.to));
         pairs.iter().for_each(|pair| pair.queue.part());
-        until(SENT, || pairs.iter().all(|pair| pair.is_at_rest())).await;
+        until(DRAIN_TIMEOUT, || pairs.iter().all(|pair| pair.is_at_rest())).await;
         for pair in &pairs {
             pair.over.cancel();
             shared.pairs.lock().remove(pair);
         }
         let streams = shared.streams_with(&pairs, |domain| shared.is_in(slots, domain));
         streams.iter().for_each(|stream| stream.end());
-        // By then each has had all confirmed, or has said that some may come again.
+        // By then, each stream has had everything confirmed, or has signalled that stanzas may be resent.
         until(2 * CLOSE_TIMEOUT, || {
             !pairs.iter().any(|pair| pair.has_stream())
         })
         .await;
         let is_over = |stream: &Arc<StreamHandle>| stream.is_over();
-        until(ENDED, || streams.iter().all(is_over)).await;
+        until(PEER_CLOSE_TIMEOUT, || streams.iter().all(is_over)).await;
         let left = pairs
             .iter()
             .flat_map(|pair| pair.queue.give_up(|_, _| true));
         let left = left.filter(|one| one.outbound.kept.is_none()).collect();
         shared.tasks.spawn(shared.clone().give_back(left));
-        // The next home would send it again.
+        // Otherwise the next home would resend confirmed messages.
         while !shared.cleared.write(&*shared.storage).await {
             sleep(outbox::RETRY).await;
         }

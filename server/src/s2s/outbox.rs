@@ -18,27 +18,27 @@ use crate::sessions::federation::{InboundRoute, Outbound};
 
 /// After this time an outbox that could not be read is tried again.
 pub const RETRY: Duration = Duration::from_secs(2);
-/// What is confirmed within this time leaves the outbox by one commit.
-const GATHER: Duration = Duration::from_millis(500);
-/// Numbers in one such commit.
+/// Messages that are confirmed within this time are deleted from the outbox in one commit.
+const BATCH_DELAY: Duration = Duration::from_millis(500);
+/// The most messages deleted in one commit.
 const CLEARED_MAX: usize = 10_000;
-/// Messages that are given back at once, and so share commits.
-const AT_ONCE: usize = 64;
-/// Read at once.
+/// The number of messages that are bounced concurrently, so that they share commits.
+const CONCURRENT_BOUNCES: usize = 64;
+/// The limits of one read.
 const PAGE_MESSAGES: u32 = 500;
 const PAGE_BYTES: u64 = 1024 * 1024;
 
-/// A page of what waits.
+/// A page of outbox messages.
 pub struct Page {
     /// The messages.
     pub found: Vec<Waiting>,
-    /// The number to go on at.
+    /// The sequence number at which the next page starts.
     pub next: i64,
-    /// Whether that was all.
+    /// Whether the end of the outbox was reached.
     pub complete: bool,
 }
 
-/// What waits from this number on, from one of our domains to one that is elsewhere; `None` where that cannot be read now.
+/// Reads a domain pair's messages, starting at sequence number `from`. `None` if the database fails.
 pub async fn read(
     storage: &dyn Storage,
     cleared: &Cleared,
@@ -70,7 +70,7 @@ pub async fn read(
     Some(page)
 }
 
-/// Tells the senders of stanzas that nobody gets them.
+/// Returns undeliverable stanzas to their senders with an error.
 pub async fn give_back(
     arrivals: &dyn InboundRoute,
     cleared: &Cleared,
@@ -79,16 +79,18 @@ pub async fn give_back(
 ) {
     let one = |waiting: Waiting| async move {
         let number = waiting.outbound.kept;
-        let is_told = arrivals.returned(waiting.outbound, error.clone()).await;
-        // Only now: the next start takes up what is left.
-        if let Some(number) = number.filter(|_| is_told) {
+        let is_notified = arrivals.returned(waiting.outbound, error.clone()).await;
+        // Delete only after the sender is notified, so that a restart retries the rest.
+        if let Some(number) = number.filter(|_| is_notified) {
             cleared.add(number);
         }
     };
-    iter(given_up).for_each_concurrent(AT_ONCE, one).await;
+    iter(given_up)
+        .for_each_concurrent(CONCURRENT_BOUNCES, one)
+        .await;
 }
 
-/// Numbers that the outbox may forget, whoever they were for: a commit for each domain would crowd out those of messages.
+/// Sequence numbers to delete from the outbox. All domains share a batch: a commit for each would crowd out message commits.
 #[derive(Default)]
 pub struct Cleared {
     numbers: Mutex<Vec<i64>>,
@@ -97,7 +99,7 @@ pub struct Cleared {
 }
 
 impl Cleared {
-    /// A message is confirmed, or was given back.
+    /// Schedules the deletion of a confirmed or bounced message.
     pub fn add(&self, number: i64) {
         let mut numbers = self.numbers.lock();
         if numbers.is_empty() {
@@ -106,19 +108,19 @@ impl Cleared {
         numbers.push(number);
     }
 
-    /// Has the outbox forget them, as they come.
+    /// Deletes the scheduled messages in batches, forever.
     pub async fn run(&self, storage: &dyn Storage) {
         loop {
             self.news.notified().await;
             while !self.numbers.lock().is_empty() {
-                sleep(GATHER).await;
+                sleep(BATCH_DELAY).await;
                 self.write(storage).await;
             }
         }
     }
 
-    /// The same for those there are. They stay until it is done: whoever is cut off in this leaves them to the next.
-    /// False where some are left.
+    /// Deletes the messages scheduled so far. Returns false if some remain. Cancel-safe: the numbers stay listed until their
+    /// deletion is committed.
     pub async fn write(&self, storage: &dyn Storage) -> bool {
         let _alone = self.writes.lock().await;
         let numbers = self.numbers.lock().clone();
@@ -134,7 +136,7 @@ impl Cleared {
     }
 }
 
-/// A message of the outbox waits since it was written there.
+/// Converts an outbox row to a queue entry, whose age counts from when the row was stored.
 fn waiting(kept: OutboxKept) -> Option<Waiting> {
     let stanza = Stanza::parse_stored(kept.bytes).ok()?;
     let age = u64::try_from(clock::timestamp().0 - kept.at.0).unwrap_or_default();

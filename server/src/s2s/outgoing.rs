@@ -22,16 +22,16 @@ use crate::clock;
 use crate::config::{Config, Direction, ServerProof};
 use crate::stream::{Bytes, limits_after_login};
 
-/// A connection with another server, behind TLS. That, or its socket, may be at another member.
+/// A TLS connection with a remote server. The TLS session or its socket may be on another member.
 pub type Secure = Box<dyn Bytes>;
 
-/// A stream behind TLS on which the other server has said what it offers.
+/// An encrypted stream whose features have been received.
 struct Offered {
     channel: Channel<Secure>,
     peer: Peer,
-    /// Who it is.
+    /// How the remote server was authenticated.
     proof: Proof,
-    /// The id of the stream, which they have given.
+    /// The stream id that the remote server assigned.
     id: String,
     features: Element,
 }
@@ -40,21 +40,21 @@ struct Offered {
 pub struct Opened {
     offered: Offered,
     is_both_ways: bool,
-    /// How they know us: `external` or `dialback`.
+    /// How this server authenticated: `external` or `dialback`.
     pub known_by: &'static str,
 }
 
 impl Opened {
-    /// Its bytes, for who says one thing and leaves.
+    /// The raw channel, for a caller that sends one stanza and closes it.
     pub fn into_channel(self) -> Channel<Secure> {
         self.offered.channel
     }
 }
 
-/// Opens a stream from one of our domains to one of theirs, which sends what waits for that pair once it is served.
+/// Opens a stream from a local to a remote domain. It sends that pair's queue once it is served.
 ///
 /// # Errors
-/// Why there is none, of the server that was tried last.
+/// The failure of the last server that was tried.
 pub async fn open(shared: &Arc<Shared>, from: &str, to: &str) -> Result<Stream, Failure> {
     let opened = connect(shared, (from, to), true).await?;
     let Offered {
@@ -68,7 +68,7 @@ pub async fn open(shared: &Arc<Shared>, from: &str, to: &str) -> Result<Stream, 
     (stream.id, stream.is_both_ways) = (id, opened.is_both_ways);
     stream.count("outgoing", proof.how);
     if opened.is_both_ways {
-        stream.believe(proof.clone());
+        stream.accept_proof(proof.clone());
     }
     stream.sends_by.push(proof);
     if features.has("sm", ns::SM) {
@@ -97,15 +97,15 @@ pub async fn connect(
         let offered = secure(shared, config, terms, (from, to), &target).await?;
         log_in(shared, offered, both_ways).await
     };
-    at_any(shared, config, to, one).await
+    try_servers(shared, config, to, one).await
 }
 
-/// XEP-0220 §2.2.2: asks the server of a domain whether it has made a key for a stream that was opened to us. If it has: how it
-/// is known itself.
+/// XEP-0220 §2.2.2: asks a domain's server whether it generated the key for an incoming stream. If it did, returns how that
+/// server itself was authenticated.
 ///
 /// # Errors
-/// Why it could not be asked.
-pub async fn ask_about(
+/// If the server cannot be queried.
+pub async fn verify_key(
     shared: &Shared,
     asked: &Dialback,
     terms: &Terms,
@@ -126,11 +126,11 @@ pub async fn ask_about(
             Says::Error(error) => Err(Failure::new(Cause::Stream, refusal(&error))),
         }
     };
-    at_any(shared, config, to, one).await
+    try_servers(shared, config, to, one).await
 }
 
-/// Tries the servers of a domain in their order, each for the time of an attempt.
-async fn at_any<T, F: Future<Output = Result<T, Failure>>>(
+/// Tries the servers of a domain in order, each for `federation.attempt_seconds`.
+async fn try_servers<T, F: Future<Output = Result<T, Failure>>>(
     shared: &Shared,
     config: &Config,
     domain: &str,
@@ -147,7 +147,7 @@ async fn at_any<T, F: Future<Output = Result<T, Failure>>>(
             Ok(Err(failure)) => failure,
             Err(_) => Failure::new(Cause::Silence, format!("no answer within {seconds} s")),
         };
-        // One that is no more does not speak for those that are only away.
+        // A permanent failure of one server must not hide a temporary failure of another.
         if !failure.is_final() || last.as_ref().is_none_or(Failure::is_final) {
             last = Some(Failure::new(
                 failure.cause,
@@ -158,7 +158,7 @@ async fn at_any<T, F: Future<Output = Result<T, Failure>>>(
     Err(last.unwrap_or_else(|| Failure::new(Cause::Dns, format!("no server found for {domain}"))))
 }
 
-/// Connects, and has TLS with whoever speaks for the domain by the terms that hold for it.
+/// Connects, negotiates TLS, and checks the certificate as `terms` require.
 async fn secure(
     shared: &Shared,
     config: &Config,
@@ -206,7 +206,7 @@ async fn secure(
     })
 }
 
-/// Shows who we are, by our certificate or by dialback on the same stream (XEP-0178 §4).
+/// Authenticates this server, by certificate or else by dialback on the same stream (XEP-0178 §4).
 async fn log_in(shared: &Shared, mut offered: Offered, both_ways: bool) -> Result<Opened, Failure> {
     let (channel, proof) = (&mut offered.channel, &offered.proof);
     let is_both_ways = both_ways
@@ -274,7 +274,7 @@ fn refusal(error: &StanzaError) -> String {
     format!("{REMOTE_ERROR}: {}, {text}", error.condition.as_str())
 }
 
-/// Waits for the answer to this very question; others are nobody's.
+/// Sends a dialback request and waits for its answer, ignoring other elements.
 async fn ask(channel: &mut Channel<Secure>, asked: &Dialback) -> Result<Says, StreamEnd> {
     channel.writer.send(written(asked).as_bytes());
     channel.writer.flush().await?;

@@ -21,44 +21,44 @@ use crate::sessions::mailbox::Refused;
 /// A pair without a stream and without work is forgotten after this time.
 const LINGER: Duration = Duration::from_secs(60);
 
-/// What a stream was good for.
+/// Whether a stream made progress before it ended.
 pub enum Outcome {
     /// Something was confirmed, or nothing had to be.
     Good,
-    /// What was sent was not confirmed.
+    /// None of the sent stanzas was confirmed.
     Nothing(Failure),
 }
 
 #[derive(Default)]
 struct State {
-    /// Streams that can send for it, each with how the other server knows us there. The first one does.
+    /// The streams that can send for this pair, each with how this server authenticated on it. Only the first one sends.
     streams: Vec<(Arc<StreamHandle>, &'static str)>,
-    /// Of the last one that ended, until the task has looked.
+    /// The outcome of the last stream that ended, until the pair's task takes it.
     outcome: Option<Outcome>,
     /// Why the last attempt failed.
     failure: Option<String>,
-    /// Whether senders are being told of what the outbox still has.
+    /// Whether messages that are still in the outbox are being returned to their senders.
     gives_back: bool,
 }
 
 /// The queue, the streams and the last failure for one pair of a local and a remote domain.
 pub struct Pair {
-    /// Ours.
+    /// The local domain.
     pub from: String,
-    /// Theirs.
+    /// The remote domain.
     pub to: String,
-    /// What waits.
+    /// The unsent and unconfirmed stanzas.
     pub queue: Queue,
-    /// The server stops, or the domain goes to another home.
+    /// Cancelled when the server stops, or the domain moves to another home.
     pub over: CancellationToken,
     state: Mutex<State>,
-    /// Its task has something to do.
+    /// Wakes the pair's task.
     news: Notify,
     retry: Notify,
 }
 
 impl Pair {
-    /// Nothing waits.
+    /// Creates a pair with an empty queue.
     pub fn new(from: &str, to: &str, shared: &Shared) -> Pair {
         Pair {
             from: from.to_owned(),
@@ -71,10 +71,10 @@ impl Pair {
         }
     }
 
-    /// Takes a stanza.
+    /// Queues a stanza.
     ///
     /// # Errors
-    /// The queue's.
+    /// If the queue is full or closed.
     pub fn push(&self, outbound: Outbound, bound: Bound) -> Result<(), Refused> {
         self.queue.push(outbound, bound)?;
         if !self.wake_stream() || self.queue.has_stored() {
@@ -83,15 +83,15 @@ impl Pair {
         Ok(())
     }
 
-    /// False where there is none.
+    /// Wakes the sending stream. Returns false if there is none.
     fn wake_stream(&self) -> bool {
         let state = self.state.lock();
         let first = state.streams.first();
         first.map(|(stream, _)| stream.news.notify_one()).is_some()
     }
 
-    /// A stream can send for it. Where one does already, that goes on, or nothing would keep the order; but it is often dead
-    /// and does not know it.
+    /// Adds a stream that can send for this pair. An existing stream keeps sending, to preserve the order. It gets a liveness
+    /// check, because its connection has often failed unnoticed.
     pub fn offer(&self, stream: &Arc<StreamHandle>, proof: &'static str) {
         let mut state = self.state.lock();
         state.streams.iter().for_each(|(other, _)| other.doubt());
@@ -112,7 +112,7 @@ impl Pair {
         taken
     }
 
-    /// A stream has ended, and put back what it had. The newest of the others goes on.
+    /// Removes a stream that has ended and requeued its unconfirmed stanzas. The newest other stream takes over.
     pub fn leave(&self, stream: &Arc<StreamHandle>, outcome: Option<Outcome>) {
         let mut state = self.state.lock();
         let is_it = |(one, _): &(Arc<StreamHandle>, _)| Arc::ptr_eq(one, stream);
@@ -138,21 +138,21 @@ impl Pair {
         state.streams.iter().map(|(one, _)| one.clone()).collect()
     }
 
-    /// How the other server knows us while there is a stream, and why the last attempt failed.
+    /// How this server authenticated on the current stream, and why the last attempt failed.
     pub fn about(&self) -> (Option<&'static str>, Option<String>) {
         let state = self.state.lock();
         let proof = state.streams.first().map(|(_, proof)| *proof);
         (proof, state.failure.clone())
     }
 
-    /// Since when something has waited for an attempt that follows no failed one.
+    /// Since when the oldest stanza has waited for a connection. `None` if there is a stream, or the last attempt failed.
     pub fn connects_since(&self) -> Option<Instant> {
         let state = self.state.lock();
         let is_first = state.streams.is_empty() && state.failure.is_none();
         self.queue.depth().1.filter(|_| is_first)
     }
 
-    /// Whether to wait for it would gain nothing: all is confirmed, or the other server is away.
+    /// Whether waiting is pointless, because everything is confirmed or the remote server is unreachable.
     pub fn is_at_rest(&self) -> bool {
         let state = self.state.lock();
         let is_away = state.streams.is_empty() && state.failure.is_some();
@@ -164,17 +164,17 @@ impl Pair {
         self.retry.notify_waiters();
     }
 
-    /// There may be something in the outbox from an earlier run.
+    /// Schedules a read of the outbox, which may hold messages from an earlier run.
     pub fn take_up(&self) {
         self.queue.read_outbox();
         self.news.notify_one();
     }
 
-    /// Sees to it that what waits is sent or returned, for as long as something does and the server runs.
+    /// The pair's task: has queued stanzas sent or bounced, until the pair is idle or cancelled.
     pub async fn run(self: Arc<Pair>, shared: Arc<Shared>) {
         let (mut failures, mut breaks) = (0, 0);
         while !self.over.is_cancelled() {
-            // Boxed, as what follows: most pairs only wait, and have no room for these.
+            // The large futures are boxed, because most pairs are idle and should not reserve memory for them.
             Box::pin(self.read_outbox(&shared)).await;
             let outcome = self.state.lock().outcome.take();
             let failure = match outcome {
@@ -214,9 +214,9 @@ impl Pair {
         }
     }
 
-    /// One attempt; why it failed.
+    /// Makes one connection attempt. Returns its failure, if any.
     async fn open(&self, shared: &Arc<Shared>) -> Option<Failure> {
-        // They may come by a stream of their own meanwhile. Ours is not given up for that: they could do the same.
+        // The peer may open its own stream meanwhile. Our attempt continues, or both sides might abandon theirs.
         let meanwhile = async {
             loop {
                 self.news.notified().await;
@@ -234,7 +234,7 @@ impl Pair {
         None
     }
 
-    /// Messages that did not fit into memory, or that an earlier run has left. False where they could not be read.
+    /// Loads messages that did not fit into memory, or that an earlier run has left. Returns false if the read fails.
     async fn read_outbox(&self, shared: &Shared) -> bool {
         let bound = Bound::of(&shared.config.borrow().federation);
         let pair = (self.from.as_str(), self.to.as_str());
@@ -251,8 +251,8 @@ impl Pair {
         true
     }
 
-    /// Who waits for one attempt has had it; messages are tried for their time. `gives_up_first`: the first is what streams
-    /// end at.
+    /// Bounces stanzas after a failed attempt. Outbox messages stay until they expire, unless the failure is permanent.
+    /// `gives_up_first` also bounces the first stanza, because it keeps breaking streams.
     async fn give_up(&self, shared: &Shared, failure: &Failure, mut gives_up_first: bool) {
         let (from, to) = (&self.from, &self.to);
         tracing::info!(from, to, "cannot reach a remote server: {}", failure.text);
@@ -279,8 +279,8 @@ impl Pair {
         }
     }
 
-    /// Pauses grow and are random, so that servers that come back are not run over. Somebody who looks at a screen does not
-    /// wait for a long one.
+    /// Backs off with jitter, so that a recovering server is not flooded. The pause is shortened if a user is waiting for an
+    /// answer.
     async fn pause(&self, shared: &Shared, failures: u32) {
         let settings = shared.config.borrow().clone();
         let settings = &settings.federation;

@@ -21,19 +21,19 @@ pub const BREAKS_MAX: u32 = 3;
 /// Stanzas that are sent one at a time after such an end, to find the cause among them.
 pub const SUSPECTS: usize = 200;
 
-/// How much may wait.
+/// The queue limits.
 #[derive(Debug, Clone, Copy)]
 pub struct Bound {
-    /// Of one pair.
+    /// Stanzas per pair.
     pub stanzas: usize,
-    /// Of one pair.
+    /// Bytes per pair.
     pub bytes: usize,
-    /// Of all pairs together.
+    /// Bytes for all pairs together.
     pub all_bytes: usize,
 }
 
 impl Bound {
-    /// As it is configured.
+    /// The configured limits.
     pub fn of(settings: &Federation) -> Bound {
         let bytes = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
         Bound {
@@ -66,16 +66,16 @@ fn cost(stanza: &Stanza) -> usize {
 #[derive(Default)]
 struct Inner {
     waiting: VecDeque<Waiting>,
-    /// Of what waits, and of what the other server has not confirmed.
+    /// The size of the unsent and unconfirmed stanzas.
     bytes: usize,
     stanzas: usize,
-    /// From this number on messages lie in the outbox alone.
+    /// Messages from this sequence number on are only in the outbox.
     stored_from: Option<i64>,
-    /// The last one that was left there.
+    /// The last sequence number that was left in the outbox.
     stored_last: i64,
-    /// Up to this number the outbox was read: what comes later with a lower one was among that.
+    /// The outbox was read up to this number. A message that is pushed with a number up to it has already been loaded.
     read_up_to: i64,
-    /// So many go one at a time.
+    /// The number of stanzas that must still be sent one at a time.
     singly: usize,
     closed: bool,
 }
@@ -89,7 +89,7 @@ pub struct Queue {
 }
 
 impl Queue {
-    /// An empty one, whose bytes count among those of all.
+    /// Creates an empty queue whose size is counted in `all_bytes`.
     pub fn new(all_bytes: Arc<AtomicUsize>) -> Queue {
         Queue {
             inner: Mutex::default(),
@@ -98,10 +98,10 @@ impl Queue {
         }
     }
 
-    /// Takes a stanza. A message that the outbox keeps is left there where there is no room for it.
+    /// Queues a stanza. A stored message stays only in the outbox if the queue is full.
     ///
     /// # Errors
-    /// [`Refused::Full`], and [`Refused::Closed`] where nobody empties it any more.
+    /// [`Refused::Full`], or [`Refused::Closed`] if the queue has no consumer any more.
     pub fn push(&self, outbound: Outbound, bound: Bound) -> Result<(), Refused> {
         let mut inner = self.inner.lock();
         if inner.closed {
@@ -118,7 +118,7 @@ impl Queue {
                 inner.stored_from.get_or_insert(number);
                 inner.stored_last = number;
             }
-            // It would overtake what its sender has said before.
+            // It would overtake its sender's earlier messages.
             None if is_full || inner.stored_from.is_some() => return Err(Refused::Full),
             _ => {
                 self.count(&mut inner, 1, cost);
@@ -146,19 +146,19 @@ impl Queue {
         self.room.notify_waiters();
     }
 
-    /// There may be something in the outbox from an earlier run.
+    /// Schedules a read of the outbox, which may hold messages from an earlier run.
     pub fn read_outbox(&self) {
         self.inner.lock().stored_from = Some(1);
     }
 
-    /// From which number on the outbox is to be read now, because there is room.
+    /// The sequence number from which to read the outbox, if it has more messages and the queue has room.
     pub fn stored_from(&self, bound: Bound) -> Option<i64> {
         let inner = self.inner.lock();
         let has_room = inner.stanzas <= bound.stanzas / 2 && inner.bytes <= bound.bytes / 2;
         inner.stored_from.filter(|_| has_room)
     }
 
-    /// What was read from the outbox below the number `next`; `complete`: there was no more then.
+    /// Appends the messages read from the outbox below the number `next`. `complete` means that the read found no more.
     pub fn refill(&self, read: Vec<Waiting>, next: i64, complete: bool) {
         let mut inner = self.inner.lock();
         if inner.closed {
@@ -172,7 +172,7 @@ impl Queue {
         inner.waiting.extend(read);
     }
 
-    /// The next one, which counts until [`Queue::done`].
+    /// Takes the next stanza. It counts against the limits until [`Queue::done`].
     pub fn take(&self) -> Option<Waiting> {
         let mut inner = self.inner.lock();
         if inner.singly > 0 && inner.stanzas > inner.waiting.len() {
@@ -191,7 +191,7 @@ impl Queue {
         inner.waiting.front().is_some_and(|next| next.breaks > 0)
     }
 
-    /// Of the next so many that wait, each is confirmed before another is taken.
+    /// Requires each of the next `stanzas` queued stanzas to be confirmed before another is taken.
     pub fn send_singly(&self, stanzas: usize) {
         let mut inner = self.inner.lock();
         inner.singly = stanzas.min(inner.waiting.len());
@@ -202,7 +202,7 @@ impl Queue {
         self.uncount(&mut self.inner.lock(), 1, waiting.bytes());
     }
 
-    /// Stanzas that were taken and not confirmed stand before all others again.
+    /// Returns unconfirmed stanzas to the front of the queue.
     pub fn put_back(&self, unconfirmed: impl DoubleEndedIterator<Item = Waiting>) {
         let mut inner = self.inner.lock();
         for waiting in unconfirmed.rev() {
@@ -210,7 +210,7 @@ impl Queue {
         }
     }
 
-    /// Takes out those for which `over` holds; it is told which is the first.
+    /// Removes and returns the stanzas that match `over`, whose second argument is true for the first stanza.
     pub fn give_up(&self, over: impl Fn(&Waiting, bool) -> bool) -> Vec<Waiting> {
         let mut inner = self.inner.lock();
         let all = std::mem::take(&mut inner.waiting).into_iter().enumerate();
@@ -234,13 +234,13 @@ impl Queue {
         self.inner.lock().stored_from.is_some()
     }
 
-    /// Whether something waits for one attempt only: somebody looks at a screen.
+    /// Whether a queued stanza gets only one attempt, which suggests that a user is waiting for it.
     pub fn is_urgent(&self) -> bool {
         let inner = self.inner.lock();
         inner.waiting.iter().any(|one| one.outbound.kept.is_none())
     }
 
-    /// Done once half of it is free.
+    /// Waits until the queue is at most half full, or closed.
     pub async fn half_empty(&self, bound: Bound) {
         loop {
             let room = self.room.notified();
@@ -255,7 +255,7 @@ impl Queue {
         }
     }
 
-    /// Takes nothing more, unless something waits.
+    /// Closes the queue if it is empty, and returns whether it was.
     pub fn close_if_idle(&self) -> bool {
         let mut inner = self.inner.lock();
         let is_idle = inner.stanzas == 0 && inner.stored_from.is_none();
@@ -263,7 +263,7 @@ impl Queue {
         is_idle
     }
 
-    /// Takes nothing more, and leaves to the outbox what that has and nothing else waits behind.
+    /// Closes the queue, and leaves stored messages to the outbox unless an unstored stanza is queued behind them.
     pub fn part(&self) {
         let mut inner = self.inner.lock();
         (inner.closed, inner.stored_from) = (true, None);

@@ -22,9 +22,9 @@ use crate::networks::is_allowed;
 use crate::random::chance;
 use crate::tls::ascii;
 
-/// Where a system says whom to ask.
-const SYSTEM: &str = "/etc/resolv.conf";
-/// The services of one list, and whether TLS comes first.
+/// The system's resolver configuration.
+const RESOLV_CONF: &str = "/etc/resolv.conf";
+/// The SRV services, whose records are merged, and whether each uses direct TLS.
 const SERVICES: [(&str, bool); 2] = [("_xmpps-server._tcp", true), ("_xmpp-server._tcp", false)];
 /// Port of a domain without records.
 const PORT: u16 = 5269;
@@ -34,10 +34,10 @@ const MAX_TARGETS: usize = 16;
 const MAX_ADDRESSES: usize = 8;
 /// RFC 8305 §3: how long the addresses of one family wait for those of the other.
 const OTHER_FAMILY: Duration = Duration::from_millis(50);
-/// RFC 8305 §5: how long an address has before the next one is tried beside it.
+/// RFC 8305 §5: the delay before the next address is tried in parallel.
 const NEXT_ADDRESS: Duration = Duration::from_millis(250);
-/// How long a server may take to accept; others of the list wait for that.
-const ACCEPT: Duration = Duration::from_secs(10);
+/// The TCP connect timeout for one server. The domain's other servers are tried only afterwards.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Follows the address in the error for a server in a private network.
 pub const NOT_PUBLIC: &str = "is not a public address, and is not in federation.networks";
 
@@ -50,7 +50,7 @@ pub struct Target {
     pub port: u16,
     /// Whether TLS begins with the first byte.
     pub direct: bool,
-    /// Whether the operator has named it: then it may be in any network.
+    /// Whether the operator configured the address, which may then be in any network.
     is_named: bool,
 }
 
@@ -60,13 +60,13 @@ impl fmt::Display for Target {
     }
 }
 
-/// Why there is no way to a server; the text is for people.
+/// Why a server cannot be reached, with a human-readable text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotFound {
-    /// The DNS says clearly that there is nothing: to try again is of no use.
+    /// DNS reports that no server exists, so a retry is pointless.
     #[error("{0}")]
     Nothing(String),
-    /// All else.
+    /// Any other failure, which may be temporary.
     #[error("{0}")]
     Unknown(String),
 }
@@ -74,9 +74,9 @@ pub enum NotFound {
 /// Finds the servers of domains.
 #[derive(Default)]
 pub struct Finder {
-    /// Asked instead of the system's.
+    /// A name server to use instead of the system's.
     server: Option<SocketAddr>,
-    /// What is asked, and how old the system's settings were that it was made by.
+    /// The resolver, and the modification time of the system configuration from which it was built.
     dns: Mutex<Option<(Option<SystemTime>, Arc<Dns>)>>,
 }
 
@@ -95,9 +95,9 @@ impl Finder {
         }
     }
 
-    /// A machine may get other name servers while this runs, or its first ones.
+    /// The resolver. It is rebuilt when the system's name servers change, or are first configured.
     fn dns(&self) -> Result<Arc<Dns>, NotFound> {
-        let written = std::fs::metadata(SYSTEM).and_then(|file| file.modified());
+        let written = std::fs::metadata(RESOLV_CONF).and_then(|file| file.modified());
         let written = written.ok().filter(|_| self.server.is_none());
         let mut known = self.dns.lock();
         if let Some((then, dns)) = &*known
@@ -105,7 +105,7 @@ impl Finder {
         {
             return Ok(dns.clone());
         }
-        let dns = Dns::new(self.server).map_err(|reason| unasked(SYSTEM, &reason))?;
+        let dns = Dns::new(self.server).map_err(|reason| lookup_failed(RESOLV_CONF, &reason))?;
         let dns = Arc::new(dns);
         *known = Some((written, dns.clone()));
         Ok(dns)
@@ -133,7 +133,7 @@ impl Finder {
         if address_of(&own.host).is_some() {
             return Ok(vec![own]);
         }
-        // A name that no DNS can have is asked for by nobody.
+        // Do not look up a name that is invalid in DNS.
         let name = Name::from_ascii(format!("{}.{}.", SERVICES[0].0, own.host));
         name.map_err(|error| {
             NotFound::Nothing(format!("{domain} is not a valid domain: {error}"))
@@ -151,7 +151,7 @@ impl Finder {
         let failed = [&direct, &starttls]
             .into_iter()
             .find_map(|one| one.as_ref().err());
-        let failed = failed.map(|reason| unasked(domain, reason));
+        let failed = failed.map(|reason| lookup_failed(domain, reason));
         let all = [direct, starttls].into_iter().flatten().flatten();
         let all: Vec<_> = all.collect();
         let has_records = !all.is_empty();
@@ -189,14 +189,15 @@ impl Finder {
             Ok(connected) => return Ok(connected),
             Err(failure) => failure,
         };
-        // The family that this machine has may be the one whose answer came late.
-        let mut late = addresses(&dns, &target.host, ACCEPT)
+        // The only address family that works on this machine may be the one whose answer came late.
+        let mut late = addresses(&dns, &target.host, CONNECT_TIMEOUT)
             .await
             .unwrap_or_default();
         late.retain(|ip| !first.contains(ip));
-        match late.is_empty() {
-            true => Err(failure),
-            false => self.connect_to(config, target, late).await,
+        if late.is_empty() {
+            Err(failure)
+        } else {
+            self.connect_to(config, target, late).await
         }
     }
 
@@ -212,22 +213,22 @@ impl Finder {
         if let (true, Some(first)) = (allowed.is_empty(), found.first()) {
             return Err(NotFound::Unknown(format!("{first} {NOT_PUBLIC}")));
         }
-        let connected = timeout(ACCEPT, race(in_turns(allowed, target.port))).await;
+        let connected = timeout(CONNECT_TIMEOUT, race(in_turns(allowed, target.port))).await;
         let connected = connected.unwrap_or_else(|_| Err("no answer".to_owned()));
         connected.map_err(NotFound::Unknown)
     }
 }
 
-fn unasked(name: &str, reason: &str) -> NotFound {
+fn lookup_failed(name: &str, reason: &str) -> NotFound {
     NotFound::Unknown(format!("the DNS lookup failed for {name}: {reason}"))
 }
 
-/// The address that a host is written as, if it is one.
+/// Parses a host that is an IP literal.
 fn address_of(host: &str) -> Option<IpAddr> {
     host.trim_matches(['[', ']']).parse().ok()
 }
 
-/// One SRV record, and whether TLS comes first.
+/// The SRV records of an answer, each with whether it uses direct TLS.
 fn services(found: Vec<RData>, direct: bool) -> Vec<(SRV, bool)> {
     let found = found.into_iter().filter_map(|data| match data {
         RData::SRV(srv) => Some((srv, direct)),
@@ -236,14 +237,13 @@ fn services(found: Vec<RData>, direct: bool) -> Vec<(SRV, bool)> {
     found.collect()
 }
 
-/// RFC 2782: by priority, and within one at random, by weight. `random` gives numbers from 0 up to 1. Records of both
-/// services are one list; a target `.` is none.
+/// RFC 2782: orders the records of both services by priority, and then randomly by weight. The target `.` is skipped. `random`
+/// returns numbers from 0 up to 1.
 fn in_order(found: Vec<(SRV, bool)>, mut random: impl FnMut() -> f64) -> Vec<Target> {
     let real = found.into_iter().filter(|(srv, _)| !srv.target.is_root());
     let mut places: Vec<_> = real
         .map(|(srv, direct)| {
-            // Who draws the shortest wait is next: that is a choice by weight, made for all at once. Without a weight
-            // there is a very small chance.
+            // Sorting by an exponentially distributed wait is a weighted shuffle. Weight 0 keeps a very small chance.
             let weight = f64::from(srv.weight).max(0.01);
             let wait = -(1.0 - random()).ln() / weight;
             (srv.priority, wait, srv, direct)
@@ -266,16 +266,17 @@ fn in_order(found: Vec<(SRV, bool)>, mut random: impl FnMut() -> f64) -> Vec<Tar
     targets
 }
 
-/// The addresses of a name. Once there is one, those of the other family are waited for so long.
+/// Resolves a name. Once one address family has a result, the other is awaited for at most `time_limit`.
 async fn addresses(dns: &Dns, name: &str, time_limit: Duration) -> Result<Vec<IpAddr>, NotFound> {
     let full = format!("{name}.");
     let asked = [RecordType::AAAA, RecordType::A].map(|kind| dns.lookup(&full, kind));
     let mut asked: FuturesUnordered<_> = asked.into_iter().collect();
     let (mut found, mut failed) = (Vec::new(), None);
     loop {
-        let answer = match found.is_empty() {
-            true => asked.next().await,
-            false => timeout(time_limit, asked.next()).await.ok().flatten(),
+        let answer = if found.is_empty() {
+            asked.next().await
+        } else {
+            timeout(time_limit, asked.next()).await.ok().flatten()
         };
         match answer {
             Some(Ok(data)) => found.extend(data.into_iter().filter_map(|data| match data {
@@ -289,12 +290,12 @@ async fn addresses(dns: &Dns, name: &str, time_limit: Duration) -> Result<Vec<Ip
     }
     match (found.is_empty(), failed) {
         (false, _) => Ok(found),
-        (true, Some(reason)) => Err(unasked(name, &reason)),
+        (true, Some(reason)) => Err(lookup_failed(name, &reason)),
         (true, None) => Err(NotFound::Nothing(format!("{name} has no address in DNS"))),
     }
 }
 
-/// IPv6 first, then one of each family after the other.
+/// Interleaves the address families, starting with IPv6.
 fn in_turns(found: Vec<IpAddr>, port: u16) -> Vec<SocketAddr> {
     let (six, four): (Vec<_>, Vec<_>) = found.into_iter().partition(IpAddr::is_ipv6);
     let ranked = |all: Vec<IpAddr>| all.into_iter().enumerate();
@@ -306,7 +307,7 @@ fn in_turns(found: Vec<IpAddr>, port: u16) -> Vec<SocketAddr> {
     all.collect()
 }
 
-/// The connection that stands first; each address begins a moment after the one before it, or once that has failed.
+/// Returns the first connection to succeed. Each attempt starts shortly after the previous one, or when that fails.
 async fn race(addresses: Vec<SocketAddr>) -> Result<TcpStream, String> {
     let mut left = addresses.into_iter();
     let mut trying = FuturesUnordered::new();
@@ -330,7 +331,7 @@ async fn race(addresses: Vec<SocketAddr>) -> Result<TcpStream, String> {
 
 async fn connect_at(address: SocketAddr) -> std::io::Result<TcpStream> {
     let socket = TcpStream::connect(address).await?;
-    // Else a stanza waits until the one before it is acknowledged, which the other side puts off for 40 ms.
+    // Otherwise a stanza waits for the TCP ACK of the previous one, which the peer delays by 40 ms.
     socket.set_nodelay(true)?;
     Ok(socket)
 }

@@ -7,10 +7,10 @@ use crate::config::{
     Config, Direction, FederationRule, SERVERS, ServerProof, TlsVersion, is_within,
 };
 
-/// What holds for a stream between a domain here and one elsewhere.
+/// The requirements for a stream between a local and a remote domain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Terms {
-    /// How the other server has to show who it is.
+    /// How the remote server must authenticate.
     pub proof: ServerProof,
     /// The oldest version of TLS.
     pub min_version: TlsVersion,
@@ -18,8 +18,8 @@ pub struct Terms {
     pub class: String,
 }
 
-/// The terms of a stream; `None` where there may be none. It is there as soon as one account may use it: what each may do,
-/// [`lets`] says.
+/// The requirements for a stream, or `None` if it is forbidden. A stream is allowed if any account may use it; [`lets`] decides
+/// for each account.
 pub fn terms(config: &Config, ours: &str, theirs: &str, way: Direction) -> Option<Terms> {
     if !config.federation.enabled {
         return None;
@@ -48,7 +48,7 @@ pub fn terms(config: &Config, ours: &str, theirs: &str, way: Direction) -> Optio
     })
 }
 
-/// Whether somebody here, by the bare JID, may send to somebody elsewhere or get what comes from there.
+/// Whether the local bare JID `ours` may exchange stanzas with `theirs` in this direction.
 pub fn lets(config: &Config, lists: &BanLists, ours: &str, theirs: &Jid, way: Direction) -> bool {
     let domain = ours.rsplit('@').next().unwrap_or(ours);
     let mut fitting = fitting(config, domain, theirs.domain(), way);
@@ -66,7 +66,7 @@ fn is_on(config: &Config, lists: &BanLists, list: &str, theirs: &Jid) -> bool {
     list.is_some_and(|list| lists.has(&list, &theirs.bare()))
 }
 
-/// The rules that fit but for their accounts, and who is on their lists.
+/// The rules that match, ignoring their `accounts` and `ban_lists`.
 fn fitting<'a>(
     config: &'a Config,
     ours: &str,
@@ -102,7 +102,7 @@ mod tests {
         from_text(Path::new("eider.toml"), &format!("{hosts}{rules}")).expect("valid")
     }
 
-    /// By no list.
+    /// Evaluates the rules without ban lists.
     fn lets(config: &Config, ours: &str, theirs: &str, way: Direction) -> bool {
         let theirs = Jid::parse(theirs).expect("a JID");
         super::lets(config, &BanLists::default(), ours, &theirs, way)
@@ -184,7 +184,7 @@ mod tests {
             );
         }
         assert!(may("b@x.example", way) && may("b@good.spam.example", way));
-        // Others there may have something to say.
+        // Ban lists filter senders, and do not forbid the stream.
         assert!(terms(&config, "a.example", "spam.example", way).is_some());
     }
 

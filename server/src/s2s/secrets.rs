@@ -9,12 +9,12 @@ use parking_lot::Mutex;
 
 use crate::clock;
 
-/// Where they are kept.
+/// The database entry with the secrets.
 const NAME: &str = "dialback_secrets";
 const SECRET_BYTES: usize = 32;
-/// How long one is used.
+/// How long a secret is used.
 const LIFE_SECONDS: u64 = 86_400;
-/// Between two looks at them.
+/// How often the secrets are read again.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(600);
 
 type Secret = [u8; SECRET_BYTES];
@@ -22,7 +22,7 @@ type Secret = [u8; SECRET_BYTES];
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct StoredSecret {
     since: Timestamp,
-    /// That of today, and the one before: a key made just before the change is asked about after it.
+    /// The current and the previous secret. A key generated just before a rotation is verified after it.
     secrets: [Secret; 2],
 }
 
@@ -34,16 +34,17 @@ impl StoredSecret {
         StoredSecret { since, secrets }
     }
 
-    /// The one to make keys from first. A new one is that only once every member has looked.
+    /// Both secrets, starting with the one for new keys. A new secret is used only once every member has read it.
     fn in_order(&self, now: Timestamp) -> [Secret; 2] {
         let [new, old] = self.secrets;
-        match self.since <= now.minus_seconds(2 * REFRESH_INTERVAL.as_secs()) {
-            true => [new, old],
-            false => [old, new],
+        if self.since <= now.minus_seconds(2 * REFRESH_INTERVAL.as_secs()) {
+            [new, old]
+        } else {
+            [old, new]
         }
     }
 
-    /// What follows it, where its time is over.
+    /// The rotated secrets, if rotation is due.
     fn next(&self, now: Timestamp) -> Option<StoredSecret> {
         (self.since <= now.minus_seconds(LIFE_SECONDS)).then(|| {
             let mut next = StoredSecret::fresh(now);
@@ -70,30 +71,30 @@ impl StoredSecret {
 pub struct Secrets(Mutex<StoredSecret>);
 
 impl Secrets {
-    /// Those of the database; the first start makes them.
+    /// Loads the secrets from the database, generating them at the first start.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn open(storage: &dyn Storage) -> Result<Secrets, Error> {
         Ok(Secrets(Mutex::new(read(storage).await?)))
     }
 
-    /// What keys are made from now, and what else they may have been made from.
+    /// The secret for new keys, and the other one that is accepted in verification.
     pub fn both(&self) -> [Secret; 2] {
         self.0.lock().in_order(clock::timestamp())
     }
 
-    /// Reads them now and then, and changes them when that is due, while this server `is_keeper`.
+    /// Reads the secrets periodically. The keeper also rotates them when that is due.
     pub async fn follow(&self, storage: &dyn Storage, is_keeper: impl Fn() -> bool) {
         loop {
-            if let Err(error) = self.look(storage, is_keeper()).await {
+            if let Err(error) = self.refresh(storage, is_keeper()).await {
                 tracing::warn!(%error, "cannot refresh the dialback secret, will retry");
             }
             tokio::time::sleep(REFRESH_INTERVAL).await;
         }
     }
 
-    async fn look(&self, storage: &dyn Storage, changes: bool) -> Result<(), Error> {
+    async fn refresh(&self, storage: &dyn Storage, changes: bool) -> Result<(), Error> {
         let mut kept = read(storage).await?;
         if let Some(next) = kept.next(clock::timestamp()).filter(|_| changes) {
             storage.meta_set(NAME, &next.to_bytes()).await?;

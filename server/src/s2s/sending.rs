@@ -23,28 +23,28 @@ use crate::sessions::answers::Expected;
 
 /// Pairs of domains that one stream sends for; further ones open their own.
 const PAIRS_MAX: usize = 16;
-/// Between an answer and the next question: each costs both servers about as much as a message.
+/// The pause between an acknowledgement and the next request. Each costs both servers about as much as a message.
 const ASK_PAUSE: Duration = Duration::from_millis(100);
-/// The same where the other server has not handled all yet.
+/// The pause if the remote server has not handled all stanzas yet.
 const ASK_AGAIN: Duration = Duration::from_secs(1);
-/// After so many stanzas nobody waits for these.
+/// After this many stanzas, an acknowledgement is requested without a pause.
 const ASK_STANZAS: u64 = 200;
 
 /// Whether the other server acknowledges (XEP-0198).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Acknowledges {
     No,
-    /// It has not said yet.
+    /// `<enable/>` has not been answered yet.
     Asked,
-    /// What follows so many stanzas.
+    /// Enabled after this many stanzas had been sent.
     From(u64),
 }
 
-/// What the other server was asked.
+/// A pending request for an acknowledgement.
 struct AckRequest {
     /// How many stanzas had been sent.
     sent: u64,
-    /// The ping that asks a server which acknowledges nothing.
+    /// The ping that replaces `<r/>` for a server without XEP-0198.
     ping: Option<Expected>,
 }
 
@@ -52,7 +52,7 @@ struct AckRequest {
 pub struct Sending {
     shared: Arc<Shared>,
     handle: Arc<StreamHandle>,
-    /// Whose stanzas it sends, once it is the turn of this stream.
+    /// The pairs for which this stream can send.
     pairs: Vec<Arc<Pair>>,
     acknowledges: Acknowledges,
     /// Sent and not confirmed, in order, each with its place in `pairs`.
@@ -60,14 +60,14 @@ pub struct Sending {
     /// How many stanzas were sent by this stream.
     sent: u64,
     asked: Option<AckRequest>,
-    /// They are asked again at this time, or once so many were sent.
+    /// The next acknowledgement is requested at this time, or when `sent` reaches this count.
     ask_at: (Instant, u64),
-    /// Since when they owe an answer that brings us further.
+    /// Since when an answer that makes progress has been outstanding.
     waits_since: Option<Instant>,
 }
 
 impl Sending {
-    /// It sends for nobody yet.
+    /// Starts without any pairs.
     pub fn new(shared: Arc<Shared>, handle: Arc<StreamHandle>) -> Sending {
         Sending {
             shared,
@@ -82,7 +82,7 @@ impl Sending {
         }
     }
 
-    /// Sends for these two domains too, where theirs has its home here. `proof`: how the other server knows us.
+    /// Adds a domain pair, if this member is the remote domain's home. `proof` is how this server authenticated.
     pub fn carry(&mut self, (ours, theirs): (&str, &str), proof: &'static str) {
         let is_known = |pair: &Arc<Pair>| pair.from == ours && pair.to == theirs;
         if self.pairs.len() >= PAIRS_MAX || self.pairs.iter().any(is_known) {
@@ -94,10 +94,10 @@ impl Sending {
             self.pairs.push(pair.clone());
             Ok(())
         };
-        // Where there are too many pairs, nothing waits for this one.
+        // If the limit on pairs is reached, this pair has no queue and so nothing to send.
         let _ = match shared.peers.stay(shared.peers.slot_of_domain(theirs)) {
             Some(_stay) => shared.pair(ours, theirs, offer),
-            // Its slot is about to be opened, or has sent its last.
+            // The slot is about to open or is being released, so use only an existing pair.
             None => shared
                 .pairs
                 .lock()
@@ -106,33 +106,34 @@ impl Sending {
         };
     }
 
-    /// Whom it sends for.
+    /// The pairs for which this stream can send.
     pub fn pairs(&self) -> &[Arc<Pair>] {
         &self.pairs
     }
 
-    /// XEP-0198 §3: asks them to acknowledge. Nothing is sent until they have said whether they do.
+    /// XEP-0198 §3: sends `<enable/>`. No stanza is sent until it is answered.
     pub fn enable(&mut self, writer: &mut Writer<Secure>) {
         writer.send(Element::new("enable", ns::SM).to_xml().as_bytes());
         self.acknowledges = Acknowledges::Asked;
         self.waits_since = Some(Instant::now());
     }
 
-    /// Whether their answer to that is still to come.
+    /// Whether `<enable/>` is still unanswered.
     pub fn is_enabling(&self) -> bool {
         self.acknowledges == Acknowledges::Asked
     }
 
-    /// From now on they acknowledge; or they never will.
+    /// Records whether the remote server acknowledges stanzas from now on.
     pub fn set_acknowledges(&mut self, acknowledges: bool) {
-        self.acknowledges = match acknowledges {
-            true => Acknowledges::From(self.sent),
-            false => Acknowledges::No,
+        self.acknowledges = if acknowledges {
+            Acknowledges::From(self.sent)
+        } else {
+            Acknowledges::No
         };
         (self.asked, self.waits_since) = (None, None);
     }
 
-    /// Gives the writer what waits, and asks what they have of it. Whether there was anything.
+    /// Moves queued stanzas to the writer, and requests an acknowledgement if one is due. Returns whether any were moved.
     pub fn fill(&mut self, writer: &mut Writer<Secure>, now: Instant) -> bool {
         if self.is_enabling() {
             return false;
@@ -157,13 +158,13 @@ impl Sending {
         self.sent > before
     }
 
-    /// XEP-0198 §4; who does not know that answers a ping, which says as much: all before it was read.
+    /// XEP-0198 §4: requests an acknowledgement. Without XEP-0198, the answer to a ping shows that earlier stanzas were read.
     fn ask(&mut self, writer: &mut Writer<Secure>, now: Instant) {
         let mut ping = None;
         if self.acknowledges == Acknowledges::No {
             let mut unconfirmed = self.unconfirmed.iter().rev();
             let Some((at, _)) = unconfirmed.find(|(_, one)| one.outbound.kept.is_some()) else {
-                // Nothing among it is missed if it is lost.
+                // None of these stanzas is in the outbox, so their loss is tolerable.
                 return self.confirm(self.sent);
             };
             let (pair, expected) = (&self.pairs[*at], self.shared.answers.expect());
@@ -179,18 +180,19 @@ impl Sending {
 
     /// RFC 6120 §4.6.1: finds out whether the other server is still there. A connection that is gone shows when something is
     /// written.
-    pub fn show_life(&mut self, writer: &mut Writer<Secure>, now: Instant) {
+    pub fn check_liveness(&mut self, writer: &mut Writer<Secure>, now: Instant) {
         let answers = matches!(self.acknowledges, Acknowledges::From(_));
-        match answers && self.asked.is_none() && !self.pairs.is_empty() {
-            true => self.ask(writer, now),
-            false => writer.send(b" "),
+        if answers && self.asked.is_none() && !self.pairs.is_empty() {
+            self.ask(writer, now);
+        } else {
+            writer.send(b" ");
         }
     }
 
-    /// XEP-0198 §4: their `<a/>`.
+    /// XEP-0198 §4: handles `<a/>`.
     ///
     /// # Errors
-    /// It cannot be true.
+    /// If the count is malformed or too high.
     pub fn on_acknowledged(&mut self, element: &Element, now: Instant) -> Result<(), StreamEnd> {
         let Acknowledges::From(from) = self.acknowledges else {
             return Ok(());
@@ -198,7 +200,7 @@ impl Sending {
         let handled = element.attr("h").and_then(|h| h.parse::<u32>().ok());
         let handled = handled.ok_or(StreamCondition::BadFormat)?;
         let before = self.confirmed().max(from);
-        // The counter has 32 bits and goes round.
+        // The 32-bit counter wraps around.
         let up_to = before + u64::from(handled.wrapping_sub((before - from) as u32));
         if up_to > self.sent {
             let text = "more stanzas were acknowledged than were sent";
@@ -211,10 +213,10 @@ impl Sending {
         Ok(())
     }
 
-    /// Done once a ping is answered: the other server has what stood before it.
+    /// Waits for the answer to the ping, and confirms the stanzas that were sent before it.
     pub async fn answered(&mut self) {
         match self.asked.as_mut().and_then(|asked| asked.ping.as_mut()) {
-            // Whoever would tell is gone: as if it were.
+            // A closed channel counts as an answer.
             Some(ping) => drop((&mut ping.answer).await),
             None => std::future::pending().await,
         }
@@ -232,7 +234,7 @@ impl Sending {
         self.sent - self.unconfirmed.len() as u64
     }
 
-    /// The other server has the first so many stanzas of this stream.
+    /// Confirms the first `up_to` stanzas of this stream.
     fn confirm(&mut self, up_to: u64) {
         if self.confirmed() < up_to || self.unconfirmed.is_empty() {
             self.waits_since = None;
@@ -248,7 +250,7 @@ impl Sending {
         }
     }
 
-    /// Gives up on an answer that has had its time.
+    /// Checks whether the pending answer has timed out.
     ///
     /// # Errors
     /// The stream counts as broken.
@@ -267,13 +269,13 @@ impl Sending {
             let text = "timed out waiting for an acknowledgement";
             return Err(StreamError::with_text(StreamCondition::ConnectionTimeout, text).into());
         }
-        // Some answer no ping: then it counts that all was written, and that the stream lives.
+        // Some servers ignore pings. Then it must suffice that everything was written and the stream is still open.
         self.confirm_asked();
         self.waits_since = None;
         Ok(())
     }
 
-    /// When there is something to do though nothing happens.
+    /// The next deadline.
     pub fn wake_at(&self, time_limit: Duration) -> Option<Instant> {
         let asks = self.asked.is_none() && !self.unconfirmed.is_empty();
         let gives_up = self.waits_since.map(|since| since + time_limit);
@@ -281,18 +283,17 @@ impl Sending {
         gives_up.into_iter().chain(asks).min()
     }
 
-    /// Whether they have all that was sent.
+    /// Whether all sent stanzas are confirmed.
     pub fn is_settled(&self) -> bool {
         self.unconfirmed.is_empty()
     }
 
-    /// Lets go of the room that a busy time has needed.
+    /// Frees the memory left over from a burst.
     pub fn shrink(&mut self) {
         self.unconfirmed.shrink_to_fit();
     }
 
-    /// The stream has ended: what is not confirmed waits again. `why` is what those are told for whom it was opened, where it
-    /// was good for nothing.
+    /// Requeues the unconfirmed stanzas when the stream ends. `why` is reported to its pairs if the stream made no progress.
     pub fn leave(&mut self, why: Option<Failure>) {
         let is_good = self.confirmed() > 0 || (self.is_settled() && !self.is_enabling());
         for (at, waiting) in self.unconfirmed.drain(..).rev() {
@@ -310,7 +311,7 @@ impl Sending {
 }
 
 impl Drop for Sending {
-    /// However its task ends.
+    /// Requeues the stanzas even if the task is cancelled or panics.
     fn drop(&mut self) {
         self.leave(None);
     }

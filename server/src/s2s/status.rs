@@ -16,16 +16,16 @@ use super::{Federation, PAIRS_MAX, Shared};
 pub use crate::cluster::peers::payload::PairInfo;
 use crate::config::Direction;
 
-/// One step on the way to another server.
+/// One step of a connection test.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Step {
     /// What was tried.
     pub what: String,
-    /// What came of it.
+    /// The result, as text.
     pub found: String,
-    /// Whether that is as it should be.
+    /// Whether the step succeeded.
     pub ok: bool,
-    /// What to do where it is not.
+    /// Advice for the operator if it failed.
     pub remedy: Option<String>,
 }
 
@@ -43,7 +43,7 @@ impl Step {
     }
 }
 
-/// Has the metrics show what waits.
+/// Registers the queue metrics.
 pub(super) fn show_in_metrics(shared: &Arc<Shared>) {
     // Weak: metrics outlive a home.
     let weak = Arc::downgrade(shared);
@@ -94,14 +94,14 @@ impl Federation {
         all.into_iter().map(named).collect()
     }
 
-    /// Has what waits for a domain tried at once. How many pairs that concerns.
+    /// Retries delivery to a domain at once. Returns the number of affected pairs.
     pub fn retry(&self, domain: &str) -> usize {
         let pairs = self.0.pairs.lock();
         pairs.to(domain).iter().for_each(|pair| pair.retry());
         pairs.to(domain).len()
     }
 
-    /// Ends all streams with a domain; what waits goes by new ones. How many they were.
+    /// Closes all streams with a domain, and returns their number. Queued stanzas are sent on new streams.
     pub fn end(&self, domain: &str) -> usize {
         let pairs = self.0.pairs.lock().to(domain).to_vec();
         let streams = self.0.streams_with(&pairs, |theirs| theirs == domain);
@@ -109,14 +109,14 @@ impl Federation {
         streams.len()
     }
 
-    /// Walks the way to another server, from the DNS to an answer that comes back.
+    /// Tests the connection to a remote server, from the DNS lookup to the answer to a ping.
     pub async fn test(&self, from: &str, to: &str) -> Vec<Step> {
-        self.0.walk(from, to).await
+        self.0.test_connection(from, to).await
     }
 }
 
 impl Shared {
-    async fn walk(&self, from: &str, to: &str) -> Vec<Step> {
+    async fn test_connection(&self, from: &str, to: &str) -> Vec<Step> {
         let config = self.config.borrow().clone();
         if rules::terms(&config, from, to, Direction::Outgoing).is_none() {
             let forbidden: Result<(), _> = Err(Failure::new(Cause::Rule, "a rule forbids it"));
@@ -146,7 +146,7 @@ impl Shared {
         steps
     }
 
-    /// The answer comes by a stream that they open to us.
+    /// Sends a ping. The answer arrives on a stream that the remote server opens.
     async fn answer_to_ping(&self, opened: Opened, from: &str, to: &str) -> Result<(), Failure> {
         let mut expected = self.answers.expect();
         let mut writer = opened.into_channel().writer;

@@ -35,18 +35,18 @@ use crate::metrics::Counted;
 use crate::sessions::federation::{Outbound, StreamNews};
 use crate::stream::limits_after_login;
 
-/// Keys that are looked at at once on one stream; a further one waits.
+/// The limit on concurrent dialback checks per stream. Additional keys wait.
 const CHECKS_MAX: usize = 16;
-/// Before a stream ends, the other server may say for so long what it has; and as long take to end its own.
+/// How long a closing stream waits for the last acknowledgements, and then again for the peer's closing tag.
 pub(super) const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
-/// Who has opened a stream has so long to switch acknowledgements on before anything goes back by it.
+/// How long the initiator has to enable acknowledgements before stanzas are sent back on its stream.
 const HEAD_START: Duration = Duration::from_millis(500);
 
-/// Why it ends.
+/// Why the stream's loop ended.
 enum Over {
-    /// The other server, or the connection.
+    /// The peer closed the stream or caused an error, or the connection failed.
     Ended(StreamEnd),
-    /// We leave it, and say why where it is not just unused.
+    /// This server closes the stream, with an error condition unless it is a normal close.
     Left(Option<StreamCondition>),
 }
 
@@ -55,30 +55,30 @@ pub struct Stream {
     pub(super) shared: Arc<Shared>,
     pub(super) channel: Channel<Secure>,
     pub(super) peer: Peer,
-    /// The id of the current stream, by which keys are made.
+    /// The id of the current stream, from which dialback keys are derived.
     pub(super) id: String,
-    /// Only where they have opened it.
+    /// Set only on incoming streams.
     pub(super) login: Option<Login>,
     pub(super) is_both_ways: bool,
     pub(super) checks: FuturesUnordered<BoxFuture<'static, Checked>>,
     pub(super) sending: Sending,
     pub(super) handle: Arc<StreamHandle>,
-    /// How they have shown who they are, for what we send.
+    /// How the remote server authenticated each domain that we send to.
     pub(super) sends_by: Vec<Proof>,
     config: Arc<Config>,
     intake: Intake,
     /// How many stanzas had come when acknowledgements were switched on (XEP-0198).
     counted_from: Option<u64>,
-    /// `h` at which they are owed an answer, because they have asked before all was handled.
+    /// The handled count at which another `<a/>` is due, because `<r/>` arrived before all stanzas were handled.
     acknowledge_at: Option<u64>,
-    /// Nothing is sent before.
+    /// No stanza is sent before this time.
     sends_from: Option<Instant>,
-    /// Then it ends, so that the next one goes to the home of its domain.
+    /// When to close the stream, so that the next one goes to its domain's home.
     ends_at: Option<Instant>,
     last_used: Instant,
-    /// When all was written for the last time, or there began to be something.
+    /// When the write buffer was last flushed, or stopped being empty.
     last_written: Instant,
-    /// Until when it waits for what they have, once it is to end, and why it is.
+    /// While closing: the deadline for the last acknowledgements, and the error condition to send.
     leaving: Option<(Instant, Option<StreamCondition>)>,
     counted: Option<Counted>,
 }
@@ -88,7 +88,7 @@ fn seconds(seconds: u32) -> Duration {
 }
 
 impl Stream {
-    /// Nobody is proven yet.
+    /// Creates a stream on which no domain is authenticated yet.
     pub(super) fn new(shared: &Arc<Shared>, channel: Channel<Secure>, peer: Peer) -> Stream {
         let handle = Arc::<StreamHandle>::default();
         let now = Instant::now();
@@ -116,13 +116,13 @@ impl Stream {
         }
     }
 
-    /// Whether anybody may send to us by it.
+    /// Whether any remote domain is authenticated to send on this stream.
     pub(super) fn is_proven(&self) -> bool {
         !self.handle.proven.lock().is_empty()
     }
 
-    /// A domain of theirs speaks to one of ours from now on, if the rules let it; and is answered here where it wants that.
-    pub(super) fn believe(&mut self, proof: Proof) {
+    /// Accepts stanzas for an authenticated domain pair if the rules allow it. A bidirectional stream also sends for the pair.
+    pub(super) fn accept_proof(&mut self, proof: Proof) {
         let Some(terms) = self.peer.allowed(&self.shared, &proof, Direction::Incoming) else {
             return;
         };
@@ -154,7 +154,7 @@ impl Stream {
         self.count("incoming", proof.how);
         self.shared.retry(theirs, ours);
         if self.has_lost_its_home(theirs) {
-            // Not at once: that would count as a failed attempt there.
+            // The remote server would count an immediate close as a failed attempt.
             self.ends_at = Some(Instant::now() + CLOSE_TIMEOUT);
         }
         let may = self.peer.allowed(&self.shared, &proof, Direction::Outgoing);
@@ -167,14 +167,14 @@ impl Stream {
         }
     }
 
-    /// Has the metrics show it, by its first proof.
+    /// Counts the stream in the metrics, under its first authentication method.
     pub(super) fn count(&mut self, direction: &'static str, how: How) {
         let metrics = &self.shared.metrics;
         let counted = || Counted::new(&metrics.server_streams(direction, how.as_str()));
         self.counted.get_or_insert_with(counted);
     }
 
-    /// Uses it to its end.
+    /// Runs the stream until it ends.
     pub async fn serve(mut self: Box<Self>) {
         let over = self.run().await.unwrap_or_else(Over::Ended);
         Box::pin(self.end(over)).await;
@@ -191,7 +191,7 @@ impl Stream {
                 return Ok(over);
             }
             let wake_at = self.wake_at();
-            // One that rings too early costs less than to set it for each stanza.
+            // An early wake-up is cheaper than resetting the timer for each stanza.
             if timer.is_elapsed() || wake_at < timer.deadline() {
                 timer.as_mut().reset(wake_at);
             }
@@ -220,14 +220,14 @@ impl Stream {
     }
 
     fn reads(&mut self, now: Instant) -> bool {
-        // Who takes no answers asks nothing more.
+        // Stop reading from a peer that does not read our answers.
         let unwritten_max = self.config.limits.stanza_bytes as usize + 4 * WRITE_HIGH_BYTES;
         self.intake.has_room(now)
             && self.checks.len() < CHECKS_MAX
             && self.channel.writer.waiting() < unwritten_max
     }
 
-    /// Does what is due; why the stream is over, if it is.
+    /// Sends queued stanzas and checks the deadlines. Returns the reason if the stream must end.
     fn turn(&mut self, now: Instant) -> Result<Option<Over>, StreamEnd> {
         if !Arc::ptr_eq(&self.config, &self.shared.config.borrow()) && !self.reconfigure() {
             return Ok(Some(Over::Left(Some(StreamCondition::PolicyViolation))));
@@ -249,7 +249,7 @@ impl Stream {
         }
         let is_silent = self.last_written + seconds(settings.ping_seconds) <= now;
         if (self.handle.take_doubt() || is_silent) && writer.waiting() == 0 {
-            self.sending.show_life(writer, now);
+            self.sending.check_liveness(writer, now);
             self.sending.shrink();
         }
         if was_written && writer.waiting() > 0 {
@@ -270,7 +270,7 @@ impl Stream {
         Ok(self.leaving.filter(is_over).map(|(_, why)| Over::Left(why)))
     }
 
-    /// When there is something to do though nothing happens.
+    /// The next deadline.
     fn wake_at(&self) -> Instant {
         let settings = &self.config.federation;
         let time_limit = seconds(settings.answer_seconds);
@@ -291,7 +291,7 @@ impl Stream {
         others.into_iter().flatten().fold(writes_at, Instant::min)
     }
 
-    /// A reload holds for open streams too. False where this one may not be any more.
+    /// Applies a reloaded configuration. Returns false if it forbids this stream.
     fn reconfigure(&mut self) -> bool {
         self.config = self.shared.config.borrow().clone();
         let allowed = |proof, way| self.peer.allowed(&self.shared, proof, way);
@@ -308,7 +308,7 @@ impl Stream {
         ours.all(|one| allowed(one, Direction::Outgoing).is_some())
     }
 
-    /// Takes what has come, and all that was read with it.
+    /// Handles a received element, and the others that are already buffered.
     async fn on_read(&mut self, first: Relayed) -> Result<(), StreamEnd> {
         let now = Instant::now();
         let mut next = Some(first);
@@ -333,7 +333,7 @@ impl Stream {
     /// RFC 6120 §8.1: both addresses are there, the sender's domain is proven, and the other is ours.
     fn on_stanza(&mut self, stanza: Stanza, now: Instant) -> Result<(), StreamEnd> {
         if self.login.is_none() && !self.is_both_ways {
-            // Some write errors back here all the same: nobody has proven who says so.
+            // Some servers send errors back on a one-way stream. Ignore them, because their sender is not authenticated.
             self.intake.lanes.skip();
             return Ok(());
         }
@@ -371,9 +371,10 @@ impl Stream {
         if its.clone().next().is_none() {
             return Err(StreamCondition::InvalidFrom);
         }
-        match its.any(|one| one.ours == to.domain()) {
-            true => Ok(()),
-            false => Err(StreamCondition::HostUnknown),
+        if its.any(|one| one.ours == to.domain()) {
+            Ok(())
+        } else {
+            Err(StreamCondition::HostUnknown)
         }
     }
 
@@ -434,7 +435,7 @@ impl Stream {
             }
             (ns::SM, "a") => self.sending.on_acknowledged(element, now)?,
             _ if is_theirs => return Err(StreamCondition::UnsupportedStanzaType.into()),
-            // Some say their features again.
+            // Some servers repeat their features.
             _ => {}
         }
         Ok(())
@@ -457,10 +458,10 @@ impl Stream {
     }
 
     fn acknowledge(&mut self) {
-        // Even a zero would confirm what stood before `<enable/>`.
+        // Even `h='0'` would confirm the stanzas that preceded `<enable/>`.
         let handled = self.intake.lanes.handled();
         if let Some(handled) = self.counted_from.and_then(|from| handled.checked_sub(from)) {
-            // The counter has 32 bits and goes round.
+            // The 32-bit counter wraps around.
             let handled = handled as u32;
             self.send(&Element::new("a", ns::SM).with_attr("h", handled.to_string()));
         }
@@ -470,7 +471,7 @@ impl Stream {
         self.channel.writer.send(element.to_xml().as_bytes());
     }
 
-    /// Ends it, and says who may have missed something, or send something again.
+    /// Closes the stream, and reports the domains that may have missed stanzas or may resend some.
     async fn end(&mut self, over: Over) {
         let was_settled = self.sending.is_settled();
         let mut domains: Vec<String> = self.sending.pairs().iter().map(|p| p.to.clone()).collect();
@@ -485,7 +486,7 @@ impl Stream {
         self.intake.handle_all().await;
         self.acknowledge();
         let acknowledged = self.intake.lanes.handled();
-        // Some end a stream as cleanly when they stop as when nobody uses it; ejabberd says the latter by an error.
+        // Some servers close a stream in the same way at shutdown as when it is idle. ejabberd sends an error if it is idle.
         let is_unused =
             self.last_used.elapsed() >= seconds(self.config.federation.idle_seconds) / 10 * 9;
         let is_gap = !was_settled
@@ -496,7 +497,7 @@ impl Stream {
             };
         let (cleared, storage) = (&self.shared.cleared, &*self.shared.storage);
         let is_clean = match over {
-            // A clean end says that nothing is sent again, by whoever reads the outbox next.
+            // A clean close promises that nothing is resent, even by the next reader of the outbox.
             Over::Left(None)
                 if !(was_settled && (domains.is_empty() || cleared.write(storage).await)) =>
             {
@@ -511,15 +512,16 @@ impl Stream {
                 matches!(end, StreamEnd::Closed)
             }
         };
-        let news = match is_clean && was_settled && acknowledged == self.intake.lanes.last() {
-            true => StreamNews::Closed,
-            false => StreamNews::Broke,
+        let news = if is_clean && was_settled && acknowledged == self.intake.lanes.last() {
+            StreamNews::Closed
+        } else {
+            StreamNews::Broke
         };
         // With XEP-0198, the remote server knows which stanzas were not handled.
         if self.counted_from.is_none() {
             self.intake.abandon_waiting();
         }
-        // Until then it counts as a stream: the next one may bring again what is not stored yet.
+        // The stream counts as open until then, because the next one may repeat stanzas that are not stored yet.
         let handled = self.intake.lanes.end();
         self.shared.stop.run_until_cancelled(handled).await;
         for proof in std::mem::take(&mut *self.handle.proven.lock()) {
@@ -535,7 +537,7 @@ impl Stream {
         }
     }
 
-    /// RFC 6120 §4.4: what they send until they have read our end is still taken. Whether they ended theirs.
+    /// RFC 6120 §4.4: sends the closing tag, and still accepts stanzas in flight. Returns whether the peer closed its stream too.
     async fn leave(&mut self, why: Option<StreamCondition>) -> bool {
         self.channel.writer.end(why.map(StreamError::new).as_ref());
         let rest = async {
@@ -561,7 +563,7 @@ impl Stream {
 }
 
 impl Drop for Stream {
-    /// However its task ends.
+    /// Unregisters the stream even if its task is cancelled or panics.
     fn drop(&mut self) {
         self.shared
             .streams
@@ -576,7 +578,7 @@ impl Drop for Stream {
     }
 }
 
-/// Never done where no key is being looked at.
+/// Waits for the next dialback result. Never completes if no check is running.
 async fn next_checked(checks: &mut FuturesUnordered<BoxFuture<'static, Checked>>) -> Checked {
     match checks.next().await {
         Some(checked) => checked,

@@ -13,22 +13,22 @@ use crate::clock;
 use crate::config::{Direction, ServerProof, TlsVersion};
 use crate::tls::PeerChain;
 
-/// Domains that one stream may speak for, or ask to.
+/// The most domains that one stream may authenticate, or try to.
 pub const DOMAINS_MAX: usize = 1_000;
 
-/// How a server has shown who it is.
+/// How a remote server has authenticated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum How {
     /// By the certificate of the stream.
     Certificate,
     /// By a key that a server with a certificate for the domain has confirmed.
     Dialback,
-    /// By a key, or by an address, and nothing else.
+    /// Only by a dialback key or an address, without a valid certificate.
     Unproven,
 }
 
 impl How {
-    /// In the log, the metrics and what commands print.
+    /// The name in logs, metrics and command output.
     pub fn as_str(self) -> &'static str {
         match self {
             How::Certificate => "certificate",
@@ -46,7 +46,7 @@ impl How {
     }
 }
 
-/// A domain of theirs is believed, for one of ours.
+/// Records that a remote domain is authenticated for a local one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Proof {
     pub theirs: String,
@@ -54,11 +54,11 @@ pub struct Proof {
     pub how: How,
 }
 
-/// What TLS says of the other end.
+/// The remote server's certificate chain and TLS version.
 pub struct Peer {
     shown: PeerChain,
     version: ProtocolVersion,
-    /// Whether the certificate speaks for a domain, as far as that was asked.
+    /// Caches whether the certificate is valid for a domain.
     certified: HashMap<String, bool>,
 }
 
@@ -71,10 +71,10 @@ impl Peer {
         }
     }
 
-    /// Whether the certificate speaks for a domain.
+    /// Whether the certificate is valid for a domain.
     ///
     /// # Errors
-    /// To find out costs much: who asks for ever more is let go.
+    /// Closes the stream after too many domains, because the check is expensive.
     pub fn is_certified(&mut self, shared: &Shared, domain: &str) -> Result<bool, StreamEnd> {
         if let Some(known) = self.certified.get(domain) {
             return Ok(*known);
@@ -91,7 +91,7 @@ impl Peer {
         Ok(proven.is_ok())
     }
 
-    /// What a stream for these two domains has to fulfil; `None` where there may be none, or TLS is too old.
+    /// The requirements for a stream between these domains. `None` if it is forbidden, or its TLS version is too old.
     pub fn terms(
         &self,
         shared: &Shared,
@@ -105,8 +105,8 @@ impl Peer {
         Some(terms).filter(|_| !is_old)
     }
 
-    /// The terms under which stanzas may go that way by such a proof, as the rules are now. Ours go to who has the certificate:
-    /// a key does not show that nobody reads along.
+    /// The terms if the current rules allow stanzas in this direction with this proof. Dialback counts as unproven for outgoing
+    /// stanzas, because a key does not rule out an eavesdropper.
     pub fn allowed(&self, shared: &Shared, proof: &Proof, way: Direction) -> Option<Terms> {
         let terms = self.terms(shared, (&proof.theirs, &proof.ours), way)?;
         let how = match (way, proof.how) {
@@ -119,7 +119,7 @@ impl Peer {
     }
 }
 
-/// The end of who asks on and on.
+/// The stream error for too many domains or authentication attempts.
 pub fn too_many() -> StreamEnd {
     let text = "too many domains or authentication attempts on one stream";
     StreamError::with_text(StreamCondition::PolicyViolation, text).into()
