@@ -23,30 +23,30 @@ use crate::config::ConfigWatch;
 use crate::tasks::to_its_end;
 use crate::uploads::store::{self, BlobStore, Bucket, Files, Folder, Part, Way, direct_uploads};
 
-/// A client that sends nothing for so long is given up.
-const SILENCE: Duration = Duration::from_secs(60);
-/// On the whole it has to be as fast as a telephone of twenty years ago.
+/// An upload is aborted if the client sends nothing for this long.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The minimum average speed of an upload.
 const BYTES_PER_SECOND: u64 = 4 * 1024;
 const UNKNOWN_TYPE: &str = "application/octet-stream";
-/// A page made of a file does nothing and stands in no other; a picture, sound or film may show itself.
+/// A file that is opened as a page cannot run scripts or be framed. Images, audio and video are still displayed.
 const POLICY: &str = "default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'; \
      frame-ancestors 'none'; sandbox";
-/// Whatever is at an address stays the same; who removes a file waits a day for the last copy.
+/// The content at a URL never changes. A deleted file can stay in caches for a day.
 const CACHING: &str = "private, max-age=86400, immutable";
-/// A browser need not ask again where a file is while the address that it was told is good for some minutes more.
+/// A cached redirect expires this long before its signed URL does.
 const REDIRECT_MARGIN: Duration = Duration::from_secs(300);
 
-/// What files are served from.
+/// The state of the HTTP handlers.
 pub struct Served {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: ConfigWatch,
-    /// Whose they are.
+    /// The database, with each file's owner and metadata.
     pub storage: Arc<dyn Storage>,
-    /// Their bytes.
+    /// The file contents.
     pub files: Arc<Files>,
 }
 
-/// Files under their addresses.
+/// The routes for uploads and downloads.
 pub fn routes(served: Served) -> Router {
     Router::new()
         .route(
@@ -57,11 +57,11 @@ pub fn routes(served: Served) -> Router {
         .with_state(Arc::new(served))
 }
 
-/// What a client is told in place of what it wanted.
+/// The status and text of an error response.
 type Refusal = (StatusCode, &'static str);
 
 const ABSENT: Refusal = (StatusCode::NOT_FOUND, "There is no such file.\n");
-const NOT_NOW: Refusal = (
+const UNAVAILABLE: Refusal = (
     StatusCode::SERVICE_UNAVAILABLE,
     "Files are temporarily unavailable. Try again later.\n",
 );
@@ -76,17 +76,17 @@ const SHORT: Refusal = (
 
 impl Served {
     fn store(&self) -> Result<&dyn BlobStore, Refusal> {
-        self.files.store().ok_or(NOT_NOW)
+        self.files.store().ok_or(UNAVAILABLE)
     }
 
-    /// The row of an address, while its host is served and its time is not over.
+    /// The database row of an upload, unless it has expired or its host is no longer served.
     async fn find(&self, id: &str) -> Result<Upload, Refusal> {
         if !store::is_id(id) {
             return Err(ABSENT);
         }
         let found = self.storage.upload_get(id).await.map_err(|error| {
             tracing::warn!(%error, "cannot look up an uploaded file in the database");
-            NOT_NOW
+            UNAVAILABLE
         })?;
         let now = clock::timestamp();
         let config = self.config.borrow();
@@ -96,11 +96,11 @@ impl Served {
     }
 }
 
-/// A file that may come, and where it goes.
+/// An admitted upload, and the temporary file that receives it.
 struct Arrival {
     id: String,
     size: u64,
-    /// What its client says it is.
+    /// The content type that the client sent.
     content_type: Option<String>,
     incoming: Part,
 }
@@ -119,7 +119,7 @@ async fn upload(
     let Err(refusal) = received else {
         return StatusCode::CREATED.into_response();
     };
-    // Many clients listen only once they have sent everything. Who waits to be told to send has not begun.
+    // Many clients read the response only after sending the whole body. A client with `Expect` has not started sending.
     if !head.headers.contains_key(header::EXPECT) {
         let bytes_max = served.config.borrow().uploads.file_max_bytes;
         discard(&mut body, bytes_max).await;
@@ -127,7 +127,7 @@ async fn upload(
     refusal.into_response()
 }
 
-/// Whether a file may come here.
+/// Checks a PUT request against its upload slot, and creates the temporary file.
 async fn admit(served: &Served, id: String, headers: &HeaderMap) -> Result<Arrival, Refusal> {
     let upload = served.find(&id).await?;
     if upload.stored_at.is_some() {
@@ -168,11 +168,11 @@ async fn admit(served: &Served, id: String, headers: &HeaderMap) -> Result<Arriv
         id,
         size: upload.size,
         content_type: content_type.map(str::to_owned),
-        incoming: incoming.map_err(|error| not_written(&error))?,
+        incoming: incoming.map_err(|error| write_failed(&error))?,
     })
 }
 
-/// The type that a client has sent, unless it is the one that says nothing.
+/// The content type that the client sent, unless it is the generic `octet-stream`.
 fn content_type(headers: &HeaderMap) -> Option<&str> {
     let sent = headers.get(header::CONTENT_TYPE)?.to_str().ok()?;
     store::is_telling(sent).then_some(sent)
@@ -184,45 +184,45 @@ fn essence(content_type: &str) -> String {
     content_type[..end].trim().to_ascii_lowercase()
 }
 
-fn not_written(error: &io::Error) -> Refusal {
+fn write_failed(error: &io::Error) -> Refusal {
     tracing::error!(%error, "cannot write an uploaded file");
     match error.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => (
             StatusCode::INSUFFICIENT_STORAGE,
             "The server does not have enough storage space for the file.\n",
         ),
-        _ => NOT_NOW,
+        _ => UNAVAILABLE,
     }
 }
 
-/// Takes a file to the store. Nothing is left of one that does not come whole.
+/// Writes the request body to the store. An incomplete upload leaves nothing behind.
 async fn receive(
     served: &Arc<Served>,
     mut arrival: Arrival,
     body: &mut BodyDataStream,
 ) -> Result<(), Refusal> {
-    let patience = Duration::from_secs(arrival.size / BYTES_PER_SECOND) + SILENCE;
-    let deadline = Instant::now() + patience;
+    let time_limit = Duration::from_secs(arrival.size / BYTES_PER_SECOND) + IDLE_TIMEOUT;
+    let deadline = Instant::now() + time_limit;
     let mut missing = arrival.size;
     while missing > 0 {
-        let silence = Instant::now() + SILENCE;
-        let next = timeout_at(deadline.min(silence), body.next()).await;
+        let idle_deadline = Instant::now() + IDLE_TIMEOUT;
+        let next = timeout_at(deadline.min(idle_deadline), body.next()).await;
         let chunk = next.map_err(|_| (StatusCode::REQUEST_TIMEOUT, "The upload timed out.\n"))?;
         let Some(Ok(chunk)) = chunk else {
             return Err(SHORT);
         };
         let written = arrival.incoming.write(&chunk).await;
-        written.map_err(|error| not_written(&error))?;
+        written.map_err(|error| write_failed(&error))?;
         missing = missing.saturating_sub(chunk.len() as u64);
     }
-    // Also where the client does not wait for the answer: else its row would say that there is a file.
+    // Finish even if the client disconnects, or the row could refer to a missing file.
     to_its_end(keep(served.clone(), arrival)).await
 }
 
-/// Has the database say that a file is there, and then shows it: whoever sends another one to the same address comes too late.
+/// Records the file in the database before publishing it, so that a second upload to the same URL is refused.
 async fn keep(served: Arc<Served>, mut arrival: Arrival) -> Result<(), Refusal> {
     let synced = arrival.incoming.sync().await;
-    synced.map_err(|error| not_written(&error))?;
+    synced.map_err(|error| write_failed(&error))?;
     let (id, content_type) = (arrival.id.as_str(), arrival.content_type.as_deref());
     let quota = served.config.borrow().uploads.quota_bytes;
     let storage = &served.storage;
@@ -232,18 +232,18 @@ async fn keep(served: Arc<Served>, mut arrival: Arrival) -> Result<(), Refusal> 
         Ok(false) => return Err(TAKEN),
         Err(error) => {
             tracing::warn!(%error, "cannot record an uploaded file in the database");
-            return Err(NOT_NOW);
+            return Err(UNAVAILABLE);
         }
     }
     let kept = arrival.incoming.keep().await;
-    kept.map_err(|error| not_written(&error))
+    kept.map_err(|error| write_failed(&error))
 }
 
-/// Reads on, as far as a file may be long.
+/// Reads and discards the body, up to the maximum file size.
 async fn discard(body: &mut BodyDataStream, bytes_max: u64) {
     let mut read = 0;
     while read < bytes_max
-        && let Ok(Some(Ok(chunk))) = timeout(SILENCE, body.next()).await
+        && let Ok(Some(Ok(chunk))) = timeout(IDLE_TIMEOUT, body.next()).await
     {
         read += chunk.len() as u64;
     }
@@ -256,9 +256,10 @@ async fn download(
     headers: HeaderMap,
 ) -> Response {
     // Another server may have used the same prefix.
-    let id = match store::is_id(&id) {
-        true => id,
-        false => store::imported_id(&format!("{}/{id}/{name}", store::PATH)),
+    let id = if store::is_id(&id) {
+        id
+    } else {
+        store::imported_id(&format!("{}/{id}/{name}", store::PATH))
     };
     match found(&served, &id, &method, &headers).await {
         Ok(response) => response,
@@ -304,7 +305,7 @@ async fn found(
     let mut upload = served.find(id).await?;
     let store = served.store()?;
     if upload.stored_at.is_none() && matches!(store.way(), Way::Straight(_)) {
-        // Also where whoever asks goes: a long file takes its time, and the next one finds it.
+        // Finish even if the client disconnects: copying a large file is slow, and the next request will find it.
         to_its_end(take_up(served.clone(), id.to_owned())).await?;
         upload = served.find(id).await?;
     }
@@ -313,18 +314,18 @@ async fn found(
     }
     match store.way() {
         Way::Through(folder) => read(folder, &upload, headers).await,
-        // An address is signed for one method.
+        // A signed URL is valid for only one method.
         Way::Straight(_) if *method == Method::HEAD => {
             let length = [(header::CONTENT_LENGTH, upload.size)];
             let mut response = length.into_response();
             describe(&upload, None, response.headers_mut());
             Ok(response)
         }
-        Way::Straight(bucket) => send_there(bucket, &upload).await,
+        Way::Straight(bucket) => redirect_to_bucket(bucket, &upload).await,
     }
 }
 
-/// Has the database know a file that its client has put into the bucket.
+/// Records a file that its client has uploaded to the bucket.
 async fn take_up(served: Arc<Served>, id: String) -> Result<(), Refusal> {
     let Way::Straight(bucket) = served.store()?.way() else {
         return Ok(());
@@ -333,17 +334,17 @@ async fn take_up(served: Arc<Served>, id: String) -> Result<(), Refusal> {
     let taken = direct_uploads::take_up(bucket, &*served.storage, &id, quota).await;
     taken.map_err(|error| {
         tracing::error!(%error, id, "cannot finalise a file that was uploaded to the bucket");
-        NOT_NOW
+        UNAVAILABLE
     })
 }
 
-/// The address in a message stays for years; the one that the bucket takes is good for minutes.
-async fn send_there(bucket: &Bucket, upload: &Upload) -> Result<Response, Refusal> {
+/// Redirects to the bucket. The URL in a message must work for years, but a signed one lasts only minutes.
+async fn redirect_to_bucket(bucket: &Bucket, upload: &Upload) -> Result<Response, Refusal> {
     let (kind, shown) = (file_type(upload), disposition(upload));
     let address = bucket.address_to_get(&upload.id, kind, &shown, CACHING);
     let (address, lifetime) = address.await.map_err(|error| {
         tracing::error!(%error, "cannot sign a download URL");
-        NOT_NOW
+        UNAVAILABLE
     })?;
     let cached = lifetime.saturating_sub(REDIRECT_MARGIN).as_secs();
     let about = [
@@ -353,7 +354,7 @@ async fn send_there(bucket: &Bucket, upload: &Upload) -> Result<Response, Refusa
     Ok((StatusCode::FOUND, about).into_response())
 }
 
-/// What a request wants of a file that this server has.
+/// Serves a file from the directory, honouring ranges and conditional requests.
 async fn read(folder: &Folder, upload: &Upload, headers: &HeaderMap) -> Result<Response, Refusal> {
     let id = upload.id.as_str();
     let tag = tag(upload);
@@ -372,7 +373,7 @@ async fn read(folder: &Folder, upload: &Upload, headers: &HeaderMap) -> Result<R
             let length = range.end - range.start;
             let content = folder.read(id, range).await.map_err(|error| {
                 tracing::error!(%error, id, "cannot read an uploaded file");
-                NOT_NOW
+                UNAVAILABLE
             })?;
             let body = Body::from_stream(content.ok_or(ABSENT)?);
             ([(header::CONTENT_LENGTH, length)], body).into_response()
@@ -391,8 +392,8 @@ async fn read(folder: &Folder, upload: &Upload, headers: &HeaderMap) -> Result<R
     Ok(response)
 }
 
-/// The part that a range names, `Some(None)` for all: where there are several or it is none, the whole file is an answer
-/// too (RFC 9110 §14.2). `None`: the file has nothing of it.
+/// Parses a `Range` header. `None` if the range is unsatisfiable. `Some(None)` means the whole file, which is a valid answer to
+/// multiple or malformed ranges (RFC 9110 §14.2).
 fn part(range: &str, size: u64) -> Option<Option<Range<u64>>> {
     let parsed = || {
         let (first, last) = range.strip_prefix("bytes=")?.split_once('-')?;
@@ -412,7 +413,7 @@ fn part(range: &str, size: u64) -> Option<Option<Range<u64>>> {
     }
 }
 
-/// Whatever is at an address stays the same.
+/// The ETag. The id suffices, because a file never changes.
 fn tag(upload: &Upload) -> String {
     format!("\"{}\"", upload.id)
 }
@@ -427,17 +428,18 @@ fn file_type(upload: &Upload) -> &str {
         .unwrap_or(UNKNOWN_TYPE)
 }
 
-/// Whether a file shows itself in place, and what it is called where it is kept.
+/// The `Content-Disposition`: whether the file is displayed inline, and the name to save it under.
 fn disposition(upload: &Upload) -> String {
-    let shown = match shows_itself(upload) {
-        true => "inline",
-        false => "attachment",
+    let shown = if is_inline(upload) {
+        "inline"
+    } else {
+        "attachment"
     };
     let name = store::percent_encoded(&upload.name);
     format!("{shown}; filename*=UTF-8''{name}")
 }
 
-/// What a browser has to know, above all what it must not make of the file.
+/// Adds the content, caching and security headers of a download.
 fn describe(upload: &Upload, part: Option<&str>, headers: &mut HeaderMap) {
     let kind = HeaderValue::from_str(file_type(upload));
     let kind = kind.unwrap_or(HeaderValue::from_static(UNKNOWN_TYPE));
@@ -461,8 +463,8 @@ fn describe(upload: &Upload, part: Option<&str>, headers: &mut HeaderMap) {
     }
 }
 
-/// Pictures, sounds and films; but not those that are documents with scripts in them.
-fn shows_itself(upload: &Upload) -> bool {
+/// Whether the file is an image, audio or video. XML formats are excluded, because they can contain scripts.
+fn is_inline(upload: &Upload) -> bool {
     let file_type = essence(file_type(upload));
     let kind = file_type.split_once('/').map(|(kind, _)| kind);
     matches!(kind, Some("image" | "audio" | "video")) && !file_type.contains("xml")

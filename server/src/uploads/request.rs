@@ -38,12 +38,12 @@ pub const SPEC: Spec = Spec {
     switch: Some(Feature::Uploads),
 };
 
-/// File systems take no longer names, nor should those who get the file have to.
+/// The longest name that recipients' file systems accept.
 const NAME_BYTES_MAX: usize = 255;
 /// A longer text after the last dot is not treated as an extension.
 const EXTENSION_BYTES_MAX: usize = 16;
 
-/// What the component says of itself (§3).
+/// The service discovery information of the upload service (§3).
 pub fn info(config: &Config, host: &Host) -> Info {
     let max = config.uploads.file_max_bytes.to_string();
     let max = Field::new("max-file-size", FieldKind::TextSingle).value(max);
@@ -58,7 +58,7 @@ pub fn info(config: &Config, host: &Host) -> Info {
     }
 }
 
-/// Addresses for files, where there is a place for them.
+/// The route for slot requests. `files` is `None` if no store is configured.
 pub fn routes(
     storage: &Arc<dyn Storage>,
     files: Option<&Arc<Files>>,
@@ -97,7 +97,7 @@ async fn answer(
         ));
     }
     let asked = SlotRequest::parse(&request.payload).map_err(|error| bad(error.to_string()))?;
-    let files = files.ok_or_else(not_now)?;
+    let files = files.ok_or_else(unavailable)?;
     let size = asked.size;
     let (put, get) = give(storage, files, (config, host), account, asked).await?;
     let counters = metrics.host(&host.name);
@@ -106,15 +106,15 @@ async fn answer(
     Ok(Some(slot(&put, &get)))
 }
 
-fn not_now() -> StanzaError {
+fn unavailable() -> StanzaError {
     let error = StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait);
     error.text("Uploads are temporarily unavailable. Try again later")
 }
 
-/// Gives an account two addresses for a file: to put it to, and to get it from.
+/// Reserves an upload slot for an account, and returns its PUT and GET URLs.
 ///
 /// # Errors
-/// What the account is told.
+/// The error for the client.
 pub async fn give(
     storage: &dyn Storage,
     files: &Files,
@@ -123,7 +123,7 @@ pub async fn give(
     asked: SlotRequest,
 ) -> Result<(String, String), StanzaError> {
     check(config, &asked)?;
-    let store = files.store().ok_or_else(not_now)?;
+    let store = files.store().ok_or_else(unavailable)?;
     let now = clock::timestamp();
     let upload = Upload {
         id: store::new_id(),
@@ -150,14 +150,14 @@ pub async fn give(
             let signed = bucket.address_to_put(&upload.id, upload.size).await;
             signed.map_err(|error| {
                 tracing::error!(%error, "cannot sign an upload URL");
-                not_now()
+                unavailable()
             })?
         }
     };
     Ok((put, get))
 }
 
-/// What no quota is asked for.
+/// Checks the size limit, which does not depend on a quota.
 fn check(config: &Config, asked: &SlotRequest) -> Result<(), StanzaError> {
     let max = config.uploads.file_max_bytes;
     if asked.size > max {
@@ -187,7 +187,7 @@ pub fn file_name(asked: &str) -> String {
     name
 }
 
-/// When a file that is asked for now goes.
+/// The expiry time of a file whose slot is requested now.
 pub fn end(config: &Config, purpose: Purpose, now: Timestamp) -> Timestamp {
     let uploads = &config.uploads;
     let days = match purpose {

@@ -28,18 +28,18 @@ use crate::clock;
 use crate::config::{self, Addressing, Secret};
 use crate::errors::causes;
 
-/// For so long an address to get a file from is good. Players come back to it for the next part of a film.
+/// How long a download URL is valid. Media players reuse it to fetch the next part of a video.
 const DOWNLOAD_URL_LIFETIME: Duration = Duration::from_secs(15 * 60);
 /// How long the bucket may take to answer.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
-/// It copies at this speed at least.
+/// The minimum speed of a copy within the bucket, for its timeout.
 const COPIED_BYTES_PER_SECOND: u64 = 8 << 20;
-/// The same if the bytes have to pass through this server.
+/// The minimum speed if the bytes pass through this server.
 const RELAYED_BYTES_PER_SECOND: u64 = 1 << 20;
-/// Files are put below this and get their own names once the database knows them.
+/// The key prefix to which clients upload. Finalising a file moves it to its final key.
 const ARRIVALS: &str = "arrivals/";
-/// Files that are taken up at the same time, at least.
-const TURNS: usize = 64;
+/// The number of locks over which the files being finalised are spread.
+const LOCKS: usize = 64;
 
 /// Files are named as in a [`Folder`](super::Folder), whose content can thus be copied here.
 pub struct Bucket {
@@ -49,8 +49,8 @@ pub struct Bucket {
     place: String,
     /// When the credentials that were fetched last expire.
     expiry: Expiry,
-    /// Whoever takes up a file waits for who does that already.
-    turns: [Mutex<()>; TURNS],
+    /// Prevents two tasks from finalising the same file at once.
+    locks: [Mutex<()>; LOCKS],
 }
 
 type Expiry = Arc<parking_lot::Mutex<Option<SystemTime>>>;
@@ -79,11 +79,11 @@ struct Page {
     next: Option<String>,
 }
 
-/// A file that a client has put into the bucket and that nobody sees yet.
+/// A file that a client has uploaded to the bucket, and that is not finalised yet.
 pub struct Arrival {
-    /// Its length.
+    /// The size in bytes.
     pub size: u64,
-    /// What its client says it is.
+    /// The content type that the client sent.
     pub content_type: Option<String>,
 }
 
@@ -95,12 +95,11 @@ impl Bucket {
             key.unwrap_or_default().trim().to_owned()
         };
         let (access, secret) = (key(&settings.access_key), key(&settings.secret_key));
-        match access.is_empty() {
-            true => Bucket::with_credentials(name, settings, OwnKeys),
-            false => {
-                let keys = Credentials::new(access, secret, None, None, "eider");
-                Bucket::with_credentials(name, settings, keys)
-            }
+        if access.is_empty() {
+            Bucket::with_credentials(name, settings, OwnKeys)
+        } else {
+            let keys = Credentials::new(access, secret, None, None, "eider");
+            Bucket::with_credentials(name, settings, keys)
         }
     }
 
@@ -118,13 +117,13 @@ impl Bucket {
         let config = Config::builder()
             .behavior_version(BehaviorVersion::latest())
             .region(Region::new(settings.region.clone()))
-            // An address is good for no longer than the keys that have signed it, and those of a machine change.
+            // A URL expires with the credentials that signed it, and instance credentials are rotated.
             .identity_cache(
                 IdentityCache::lazy()
                     .buffer_time(DOWNLOAD_URL_LIFETIME)
                     .build(),
             )
-            // Else addresses to put a file to would be signed with the checksum of an empty one.
+            // Otherwise upload URLs would be signed with the checksum of an empty file.
             .request_checksum_calculation(RequestChecksumCalculation::WhenRequired)
             .response_checksum_validation(ResponseChecksumValidation::WhenRequired)
             .retry_config(RetryConfig::standard())
@@ -141,7 +140,7 @@ impl Bucket {
             prefix: settings.prefix.clone(),
             place: format!("the bucket {name}/{} at {at}", settings.prefix),
             expiry,
-            turns: [const { Mutex::const_new(()) }; TURNS],
+            locks: [const { Mutex::const_new(()) }; LOCKS],
         }
     }
 
@@ -153,17 +152,17 @@ impl Bucket {
         format!("{}{ARRIVALS}{id}", self.prefix)
     }
 
-    /// Held by who takes up this file.
+    /// Takes the lock for finalising this file.
     pub async fn turn(&self, id: &str) -> MutexGuard<'_, ()> {
         let sum: usize = id.bytes().map(usize::from).sum();
-        self.turns[sum % TURNS].lock().await
+        self.locks[sum % LOCKS].lock().await
     }
 
-    /// The address to put a file of so many bytes to. It needs no header that clients do not send by themselves, and their type
-    /// is not signed, for some send none.
+    /// A signed URL for uploading a file of `size` bytes. It requires no extra headers. The content type is not signed, because
+    /// some clients send none.
     ///
     /// # Errors
-    /// Where nothing can be signed.
+    /// If signing fails.
     pub async fn address_to_put(&self, id: &str, size: u64) -> io::Result<String> {
         let signed = self.sign(Duration::from_secs(UPLOAD_SLOT_SECONDS), |valid| {
             let put = self.client.put_object().bucket(&self.name);
@@ -185,7 +184,7 @@ impl Bucket {
     {
         let valid = |lifetime| PresigningConfig::expires_in(lifetime).map_err(io::Error::other);
         // Signing is what fetches new credentials, so their expiry is known only afterwards.
-        let mut signed = presign(valid(wanted)?).await.map_err(said)?;
+        let mut signed = presign(valid(wanted)?).await.map_err(io_error)?;
         let expiry = *self.expiry.lock();
         let left = expiry.map(|at| at.duration_since(clock::now()).unwrap_or_default());
         let lifetime = left.map_or(wanted, |left| left.min(wanted));
@@ -195,15 +194,15 @@ impl Bucket {
             ));
         }
         if lifetime < wanted {
-            signed = presign(valid(lifetime)?).await.map_err(said)?;
+            signed = presign(valid(lifetime)?).await.map_err(io_error)?;
         }
         Ok((signed.uri().to_owned(), lifetime))
     }
 
-    /// The address to get a file from, which is shown as these headers say, and for how long that address is valid.
+    /// A signed download URL whose response has these headers, and the URL's lifetime.
     ///
     /// # Errors
-    /// Where nothing can be signed.
+    /// If signing fails.
     pub async fn address_to_get(
         &self,
         id: &str,
@@ -222,10 +221,10 @@ impl Bucket {
     /// The bytes of a file, or `None` if there is none.
     ///
     /// # Errors
-    /// The bucket's.
+    /// If the request to the bucket fails.
     pub async fn read(&self, id: &str) -> io::Result<Option<Content>> {
         let get = self.client.get_object().bucket(&self.name);
-        let found = if_there(answered(REQUEST_TIMEOUT, get.key(self.key(id)).send()).await)?;
+        let found = if_there(with_timeout(REQUEST_TIMEOUT, get.key(self.key(id)).send()).await)?;
         let Some(file) = found else {
             return Ok(None);
         };
@@ -239,13 +238,13 @@ impl Bucket {
         Ok(Some(chunks.boxed()))
     }
 
-    /// A file that has been put to its address and not been taken up.
+    /// Looks up a file that has been uploaded but not finalised.
     ///
     /// # Errors
-    /// The bucket's.
+    /// If the request to the bucket fails.
     pub async fn arrival(&self, id: &str) -> io::Result<Option<Arrival>> {
         let head = self.client.head_object().bucket(&self.name);
-        let head = answered(REQUEST_TIMEOUT, head.key(self.arrival_key(id)).send());
+        let head = with_timeout(REQUEST_TIMEOUT, head.key(self.arrival_key(id)).send());
         let found = if_there(head.await)?;
         Ok(found.map(|about| Arrival {
             size: about.content_length.unwrap_or_default().unsigned_abs(),
@@ -253,10 +252,10 @@ impl Bucket {
         }))
     }
 
-    /// Ids of files that have been put to their addresses, a thousand at most.
+    /// The ids of up to 1,000 files that have been uploaded but not finalised.
     ///
     /// # Errors
-    /// The bucket's.
+    /// If the request to the bucket fails.
     pub async fn arrivals(&self) -> io::Result<Vec<String>> {
         let below = format!("{}{ARRIVALS}", self.prefix);
         let found = self.page(&below, None).await?.objects;
@@ -265,17 +264,17 @@ impl Bucket {
         Ok(ids.filter(|id| is_id(id)).map(str::to_owned).collect())
     }
 
-    /// Gives a file that has been put to its address its own name too.
+    /// Copies an uploaded file to its final key.
     ///
     /// # Errors
-    /// The bucket's.
+    /// If the request to the bucket fails.
     pub async fn keep(&self, id: &str, size: u64) -> io::Result<()> {
         let from = format!("{}/{}", self.name, self.arrival_key(id));
         let from: Vec<_> = from.split('/').map(percent_encoded).collect();
         let copy = self.client.copy_object().bucket(&self.name);
         let copy = copy.key(self.key(id)).copy_source(from.join("/"));
         let time_limit = REQUEST_TIMEOUT + Duration::from_secs(size / COPIED_BYTES_PER_SECOND);
-        match answered(time_limit, copy.send()).await {
+        match with_timeout(time_limit, copy.send()).await {
             Err(error)
                 if matches!(
                     error.kind(),
@@ -292,7 +291,7 @@ impl Bucket {
     /// Stores a file of this machine, which has `size` bytes.
     ///
     /// # Errors
-    /// The disk's or the bucket's.
+    /// If disk I/O or the request to the bucket fails.
     pub async fn put_file(&self, id: &str, path: &std::path::Path, size: u64) -> io::Result<()> {
         let body = ByteStream::from_path(path)
             .await
@@ -300,13 +299,13 @@ impl Bucket {
         let put = self.client.put_object().bucket(&self.name);
         let put = put.key(self.key(id)).content_length(length(size));
         let timeout = REQUEST_TIMEOUT + Duration::from_secs(size / RELAYED_BYTES_PER_SECOND);
-        answered(timeout, put.body(body).send()).await.map(drop)
+        with_timeout(timeout, put.body(body).send()).await.map(drop)
     }
 
     /// Copies an arrival by streaming it down and up again.
     async fn relay(&self, id: &str, size: u64) -> io::Result<()> {
         let get = self.client.get_object().bucket(&self.name);
-        let file = answered(REQUEST_TIMEOUT, get.key(self.arrival_key(id)).send()).await?;
+        let file = with_timeout(REQUEST_TIMEOUT, get.key(self.arrival_key(id)).send()).await?;
         if file.content_length != Some(length(size)) {
             return Err(io::Error::other(
                 "the file was replaced by one of a different size",
@@ -315,7 +314,7 @@ impl Bucket {
         let put = self.client.put_object().bucket(&self.name);
         let put = put.key(self.key(id)).content_length(length(size));
         let timeout = REQUEST_TIMEOUT + Duration::from_secs(size / RELAYED_BYTES_PER_SECOND);
-        answered(timeout, put.body(file.body).send())
+        with_timeout(timeout, put.body(file.body).send())
             .await
             .map(drop)
     }
@@ -326,12 +325,14 @@ impl Bucket {
     /// If the bucket does not report its versioning state, for example to a key without that permission.
     pub async fn keeps_deleted_files(&self) -> io::Result<bool> {
         let versioning = self.client.get_bucket_versioning().bucket(&self.name);
-        let status = answered(REQUEST_TIMEOUT, versioning.send()).await?.status;
+        let status = with_timeout(REQUEST_TIMEOUT, versioning.send())
+            .await?
+            .status;
         if status != Some(BucketVersioningStatus::Enabled) {
             return Ok(false);
         }
         let lifecycle = self.client.get_bucket_lifecycle_configuration();
-        let lifecycle = answered(REQUEST_TIMEOUT, lifecycle.bucket(&self.name).send()).await;
+        let lifecycle = with_timeout(REQUEST_TIMEOUT, lifecycle.bucket(&self.name).send()).await;
         let rules = lifecycle
             .ok()
             .and_then(|found| found.rules)
@@ -342,24 +343,24 @@ impl Bucket {
         Ok(!enabled.any(|rule| rule.noncurrent_version_expiration.is_some()))
     }
 
-    /// Removes a file from where it was put.
+    /// Deletes a file from the key to which the client uploaded it.
     ///
     /// # Errors
-    /// The bucket's.
+    /// If the request to the bucket fails.
     pub async fn dismiss(&self, id: &str) -> io::Result<()> {
         self.delete(self.arrival_key(id)).await
     }
 
     async fn delete(&self, key: String) -> io::Result<()> {
         let delete = self.client.delete_object().bucket(&self.name).key(key);
-        if_there(answered(REQUEST_TIMEOUT, delete.send()).await).map(drop)
+        if_there(with_timeout(REQUEST_TIMEOUT, delete.send()).await).map(drop)
     }
 
-    /// Some of what begins so, and where the next ones begin.
+    /// Lists one page of the objects with a prefix. `next` is the continuation token.
     async fn page(&self, beginning: &str, next: Option<String>) -> io::Result<Page> {
         let list = self.client.list_objects_v2().bucket(&self.name);
         let list = list.prefix(beginning).set_continuation_token(next);
-        let page = answered(REQUEST_TIMEOUT, list.send()).await?;
+        let page = with_timeout(REQUEST_TIMEOUT, list.send()).await?;
         let next = page
             .next_continuation_token
             .filter(|token| !token.is_empty());
@@ -385,13 +386,13 @@ impl BlobStore for Bucket {
     async fn mark(&self, name: &str) -> io::Result<()> {
         let put = self.client.put_object().bucket(&self.name);
         let put = put.key(self.key(name)).send();
-        answered(REQUEST_TIMEOUT, put).await.map(drop)
+        with_timeout(REQUEST_TIMEOUT, put).await.map(drop)
     }
 
     async fn has(&self, id: &str) -> io::Result<bool> {
-        // Unlike a question about it, a refused file comes with the reason.
+        // Unlike a HEAD request, a refused GET reports the reason.
         let get = self.client.get_object().bucket(&self.name);
-        let found = answered(REQUEST_TIMEOUT, get.key(self.key(id)).send()).await;
+        let found = with_timeout(REQUEST_TIMEOUT, get.key(self.key(id)).send()).await;
         if_there(found).map(|file| file.is_some())
     }
 
@@ -422,13 +423,13 @@ impl BlobStore for Bucket {
     }
 }
 
-/// Bytes as headers count them.
+/// A size as the SDK's content length.
 fn length(size: u64) -> i64 {
     i64::try_from(size).unwrap_or(i64::MAX)
 }
 
-/// What the bucket says to a request, in time.
-async fn answered<T, E>(
+/// Awaits a request to the bucket, with a timeout.
+async fn with_timeout<T, E>(
     time_limit: Duration,
     request: impl Future<Output = Result<T, SdkError<E>>>,
 ) -> io::Result<T>
@@ -436,7 +437,7 @@ where
     E: ProvideErrorMetadata + StdError + 'static,
 {
     match tokio::time::timeout(time_limit, request).await {
-        Ok(answer) => answer.map_err(said),
+        Ok(answer) => answer.map_err(io_error),
         Err(_) => {
             let what = format!(
                 "the bucket did not answer within {} s",
@@ -447,8 +448,8 @@ where
     }
 }
 
-/// An error in a line: what the bucket says, or why it says nothing.
-fn said<E>(error: SdkError<E>) -> io::Error
+/// Converts an SDK error to one line: the bucket's error, or the reason why it did not answer.
+fn io_error<E>(error: SdkError<E>) -> io::Error
 where
     E: ProvideErrorMetadata + StdError + 'static,
 {

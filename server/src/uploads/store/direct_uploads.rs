@@ -6,15 +6,14 @@ use eider_storage::Storage;
 use super::{BlobStore as _, Bucket, Error, is_telling};
 use crate::clock;
 
-/// Takes up a file that lies where its client was to put it, if there is one: at the first download, or when maintenance finds
-/// it.
+/// Finalises a file if its client has uploaded it. Called at the first download, or when maintenance finds the file.
 ///
-/// A copy gets the file's own name, and only then its row says that it is there: whoever reads the row finds the file, one that
-/// is put to the same address later changes nothing, and whoever dies between two steps leaves them to the next look. What has
-/// no row any more goes, however late it comes.
+/// The file is copied to its final key before its row is marked as stored. A reader of the row therefore finds the file, a later
+/// upload to the same URL changes nothing, and the next call completes the work after a crash. A file without a row is deleted,
+/// however late it arrives.
 ///
 /// # Errors
-/// The bucket's or the database's.
+/// If the bucket or the database fails.
 pub async fn take_up(
     bucket: &Bucket,
     storage: &dyn Storage,
@@ -30,19 +29,19 @@ pub async fn take_up(
             let Some(arrival) = bucket.arrival(id).await.map_err(unusable)? else {
                 return Ok(());
             };
-            // Not every bucket looks at the length that was signed.
+            // Not every store enforces the signed length.
             if arrival.size == upload.size {
                 let kept = bucket.keep(id, arrival.size).await;
                 kept.map_err(unusable)?;
                 let kind = arrival.content_type.filter(|kind| is_telling(kind));
                 let kind = kind.as_deref();
                 if !storage.upload_store(id, kind, bytes_max, now).await? {
-                    // Another member was faster, or the account has gone: the next look knows.
+                    // Another member was faster, or the account was deleted. The next call handles either case.
                     return Ok(());
                 }
             }
         }
-        // A copy may be there where the row went meanwhile.
+        // A copy may exist if the row was deleted meanwhile.
         _ => bucket.remove(id).await.map_err(unusable)?,
     }
     bucket.dismiss(id).await.map_err(unusable)

@@ -20,20 +20,20 @@ use super::{BlobStore, MARKER, Way, if_there, is_id, new_id};
 /// A file's bytes, in order.
 pub type Content = BoxStream<'static, io::Result<Bytes>>;
 
-/// Read at once: what a slow reader holds.
+/// The size of one read, and so the memory that a slow download holds.
 const CHUNK_BYTES: u64 = 64 * 1024;
-/// What gathers of a file that comes faster than it is written.
-const GATHERED_BYTES: usize = 256 * 1024;
-/// What a file is called behind its id while it is being written.
+/// The most bytes that are buffered while an upload arrives faster than it is written.
+const BUFFER_BYTES: usize = 256 * 1024;
+/// The extension of a file that is still being written.
 const PART: &str = "part";
 
-/// Files are spread over folders by the first two characters of their ids.
+/// A directory of uploads. Files are spread over subdirectories by the first two characters of their ids.
 pub struct Folder {
     path: PathBuf,
 }
 
 impl Folder {
-    /// Files in this folder, which is made with the first.
+    /// Uses this directory, which is created with the first file.
     pub fn new(path: PathBuf) -> Folder {
         Folder { path }
     }
@@ -47,13 +47,13 @@ impl Folder {
         Path::new(&name[..2]).join(name)
     }
 
-    /// Begins a file.
+    /// Creates the temporary file for an upload.
     ///
     /// # Errors
-    /// The disk's.
+    /// If disk I/O fails.
     pub async fn begin(&self, id: &str) -> io::Result<Part> {
         let target = self.file(id);
-        // Who sends a file twice at once writes two.
+        // Concurrent uploads of the same file get separate temporary files.
         let part = target.with_extension(format!("{}.{PART}", new_id()));
         let (folder, path) = (self.path.join(&id[..2]), part.clone());
         let file = blocking(move || {
@@ -62,17 +62,17 @@ impl Folder {
         });
         Ok(Part {
             file: Arc::new(file.await?),
-            gathered: Vec::new(),
+            buffer: Vec::new(),
             writing: None,
             path: Some(part),
             target,
         })
     }
 
-    /// Bytes of a file, `None` where there is none.
+    /// A range of a file's bytes, or `None` if the file does not exist.
     ///
     /// # Errors
-    /// The disk's.
+    /// If disk I/O fails.
     pub async fn read(&self, id: &str, range: Range<u64>) -> io::Result<Option<Content>> {
         let path = self.file(id);
         let Some(file) = if_there(blocking(move || File::open(path)).await)? else {
@@ -116,7 +116,7 @@ impl Folder {
     /// Calls `visit` with each complete file. A file that is deleted meanwhile is skipped.
     ///
     /// # Errors
-    /// The disk's, or the first of `visit`.
+    /// If disk I/O or `visit` fails.
     pub fn for_each(&self, mut visit: impl FnMut(&str, File) -> io::Result<()>) -> io::Result<()> {
         let lots = (0..=u8::MAX).map(|lot| format!("{lot:02x}"));
         for lot in lots.chain([MARKER[..2].to_owned()]) {
@@ -139,7 +139,7 @@ impl Folder {
     /// Creates or replaces a file with what `fill` writes. It is durable only after [`Folder::sync`].
     ///
     /// # Errors
-    /// The disk's, or that of `fill`.
+    /// If disk I/O or `fill` fails.
     pub fn put(
         &self,
         name: &str,
@@ -156,7 +156,7 @@ impl Folder {
     /// Makes all files durable.
     ///
     /// # Errors
-    /// The disk's.
+    /// If disk I/O fails.
     pub fn sync(&self) -> io::Result<()> {
         match if_there(File::open(&self.path))? {
             Some(directory) => Ok(rustix::fs::syncfs(directory)?),
@@ -165,14 +165,14 @@ impl Folder {
     }
 }
 
-/// Runs what may wait for the disk.
+/// Runs disk I/O on a blocking thread.
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     spawn_blocking(work).await?
 }
 
-/// The next bytes of a file, as many as the system has in memory: only for the disk a thread has to wait.
+/// Reads the next chunk. A blocking thread is used only if the data is not in the page cache.
 async fn chunk(file: Arc<File>, at: u64, length: usize) -> io::Result<Bytes> {
     let mut chunk = vec![0; length];
     let into = &mut [IoSliceMut::new(&mut chunk)];
@@ -205,7 +205,7 @@ impl BlobStore for Folder {
 
     async fn has(&self, id: &str) -> io::Result<bool> {
         let path = self.file(id);
-        // Who may not read it lacks it as well.
+        // Open it, because an unreadable file is as unusable as a missing one.
         let opened = blocking(move || File::open(path)).await;
         if_there(opened).map(|file| file.is_some())
     }
@@ -222,7 +222,7 @@ impl BlobStore for Folder {
             for entry in if_there(std::fs::read_dir(folder))?.into_iter().flatten() {
                 let entry = entry?;
                 let name = entry.file_name().to_string_lossy().into_owned();
-                // One that is gone meanwhile is not there.
+                // Skip a file that was deleted meanwhile.
                 if name.starts_with(&beginning)
                     && let Some(about) = if_there(entry.metadata())?
                 {
@@ -235,40 +235,41 @@ impl BlobStore for Folder {
     }
 }
 
-/// A file that is being written, under a name that nobody asks for. Nothing of it is left if it is dropped.
+/// A file that is being written under a temporary name. Dropping it deletes the file.
 pub struct Part {
     file: Arc<File>,
-    /// What has come while the last bytes were being written.
-    gathered: Vec<u8>,
+    /// The bytes that arrived during the current write.
+    buffer: Vec<u8>,
     writing: Option<JoinHandle<io::Result<()>>>,
-    /// `None` once it has its own name.
+    /// The temporary path, or `None` after the rename.
     path: Option<PathBuf>,
     target: PathBuf,
 }
 
 impl Part {
-    /// Appends.
+    /// Appends bytes to the file.
     ///
     /// # Errors
-    /// The disk's.
+    /// If disk I/O fails.
     pub async fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.gathered.extend_from_slice(bytes);
+        self.buffer.extend_from_slice(bytes);
         let is_written = self.writing.as_ref().is_none_or(JoinHandle::is_finished);
-        match is_written || self.gathered.len() >= GATHERED_BYTES {
-            true => self.write_on().await,
-            false => Ok(()),
+        if is_written || self.buffer.len() >= BUFFER_BYTES {
+            self.start_write().await
+        } else {
+            Ok(())
         }
     }
 
-    /// Begins to write what has gathered.
-    async fn write_on(&mut self) -> io::Result<()> {
+    /// Starts writing the buffer.
+    async fn start_write(&mut self) -> io::Result<()> {
         self.written().await?;
-        let (file, bytes) = (self.file.clone(), std::mem::take(&mut self.gathered));
+        let (file, bytes) = (self.file.clone(), std::mem::take(&mut self.buffer));
         self.writing = Some(spawn_blocking(move || (&*file).write_all(&bytes)));
         Ok(())
     }
 
-    /// Waits for what is being written.
+    /// Waits for the current write.
     async fn written(&mut self) -> io::Result<()> {
         let Some(writing) = &mut self.writing else {
             return Ok(());
@@ -278,21 +279,21 @@ impl Part {
         written?
     }
 
-    /// Makes all that was written durable; nobody sees it yet.
+    /// Makes the content durable, still under the temporary name.
     ///
     /// # Errors
-    /// The disk's.
+    /// If disk I/O fails.
     pub async fn sync(&mut self) -> io::Result<()> {
-        self.write_on().await?;
+        self.start_write().await?;
         self.written().await?;
         let file = self.file.clone();
         blocking(move || file.sync_all()).await
     }
 
-    /// Shows the file to all. Durable on return.
+    /// Renames the file to its final name. Durable on return.
     ///
     /// # Errors
-    /// The disk's.
+    /// If disk I/O fails.
     pub async fn keep(mut self) -> io::Result<()> {
         let Some(part) = self.path.clone() else {
             return Ok(());
@@ -353,9 +354,10 @@ mod tests {
             file.sync().await.unwrap();
             assert_eq!(read(&folder, 0..1).await, None, "nobody sees a part");
             assert_eq!(names(&folder).await.len(), 1, "but maintenance does");
-            match is_kept {
-                true => file.keep().await.unwrap(),
-                false => drop(file),
+            if is_kept {
+                file.keep().await.unwrap();
+            } else {
+                drop(file);
             }
             assert_eq!(names(&folder).await.len(), usize::from(is_kept));
         }

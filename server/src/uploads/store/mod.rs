@@ -19,24 +19,24 @@ use crate::config::{Config, Host, UploadPlace};
 pub use bucket::Bucket;
 pub use directory::{Folder, Part};
 
-/// The key under which the database knows the store that has its files.
+/// The database entry with the name of the store's marker file.
 const STORE: &str = "uploads_store";
 /// The name of the empty file that identifies a store is this, followed by an id.
 const MARKER: &str = "mark-";
 
-/// Between two looks whether the store is there.
+/// How often the store is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Files by their id, of which nothing is ever seen in part.
+/// Stores files by id. A partly written file is never served.
 #[async_trait]
 pub trait BlobStore: Send + Sync {
-    /// Where it is, for people.
+    /// A human-readable location.
     fn place(&self) -> String;
 
-    /// How files come and go.
+    /// How clients transfer files.
     fn way(&self) -> Way<'_>;
 
-    /// Leaves an empty file.
+    /// Creates an empty marker file.
     async fn mark(&self, name: &str) -> io::Result<()>;
 
     /// Whether there is such a file.
@@ -45,45 +45,45 @@ pub trait BlobStore: Send + Sync {
     /// Removes a file, if it is there.
     async fn remove(&self, id: &str) -> io::Result<()>;
 
-    /// All files whose ids begin so, with when they were last written. `beginning` has two characters at least.
+    /// The files whose ids have this prefix, with their modification times. The prefix needs at least two characters.
     async fn list(&self, beginning: &str) -> io::Result<Vec<(String, SystemTime)>>;
 }
 
-/// Who carries the bytes of files between clients and a store.
+/// How files are transferred between clients and a store.
 pub enum Way<'a> {
-    /// This server does.
+    /// Through this server.
     Through(&'a Folder),
-    /// Clients reach the store themselves, by addresses that this server signs.
+    /// Directly, with URLs that this server signs.
     Straight(&'a Bucket),
 }
 
 /// Why files are not served.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Another store has them.
+    /// The database's files are in a different store.
     #[error(
         "{place} is not where this database's uploaded files are stored. All members of a cluster need the same bucket or a \
          shared directory. If the directory is on a network file system, check that it is mounted. If you moved the files, \
          copy all of them and keep their names. If they are lost, create an empty file named {mark} there"
     )]
     OtherStore {
-        /// The store that was looked at.
+        /// The store that was checked.
         place: String,
-        /// What it lacks.
+        /// The missing marker file.
         mark: String,
     },
     /// The store cannot be used.
     #[error("{0}: {1}")]
     Store(String, io::Error),
-    /// The database does not say.
+    /// The database failed.
     #[error(transparent)]
     Storage(#[from] eider_storage::Error),
 }
 
-/// Whether this is the store whose files the database knows. The first that is asked for becomes that.
+/// Checks that this store holds the database's files. The first store that is checked gets the marker file.
 ///
 /// # Errors
-/// Why it is not, or cannot be known.
+/// If it is a different store, or the check fails.
 async fn verify(store: &dyn BlobStore, storage: &dyn Storage) -> Result<(), Error> {
     let unusable = |error| Error::Store(store.place(), error);
     let mark = match storage.meta_get(STORE).await? {
@@ -99,21 +99,22 @@ async fn verify(store: &dyn BlobStore, storage: &dyn Storage) -> Result<(), Erro
         }
     };
     let mark = String::from_utf8_lossy(&mark).into_owned();
-    match store.has(&mark).await.map_err(unusable)? {
-        true => Ok(()),
-        false => Err(Error::OtherStore {
+    if store.has(&mark).await.map_err(unusable)? {
+        Ok(())
+    } else {
+        Err(Error::OtherStore {
             place: store.place(),
             mark: format!("{}/{mark}", &mark[..2]),
-        }),
+        })
     }
 }
 
 /// Why the store cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Trouble {
-    /// In words.
+    /// A human-readable reason.
     pub why: String,
-    /// It gives no answer, which then may be so everywhere.
+    /// The store does not respond, which may affect all members.
     pub is_away: bool,
 }
 
@@ -124,7 +125,7 @@ pub struct Files {
 }
 
 impl Files {
-    /// Files where the configuration has them, once [`Files::look`] has found them; `None` where there is no place for them.
+    /// The configured store, or `None` if there is none. It is usable once [`Files::look`] has checked it.
     pub fn of(config: &Config) -> Option<Files> {
         let store: Box<dyn BlobStore> = match config.upload_place()? {
             UploadPlace::Folder(path) => Box::new(Folder::new(path)),
@@ -140,7 +141,7 @@ impl Files {
         })
     }
 
-    /// The store, where it can be used.
+    /// The store, if it is usable.
     pub fn store(&self) -> Option<&dyn BlobStore> {
         self.trouble.borrow().is_none().then_some(&*self.store)
     }
@@ -150,10 +151,10 @@ impl Files {
         self.trouble.subscribe()
     }
 
-    /// Looks whether the store is there and the right one.
+    /// Checks that the store is reachable and belongs to this database.
     pub async fn look(&self, storage: &dyn Storage) {
         let trouble = match verify(&*self.store, storage).await {
-            // Nothing is said of the store where the database is away.
+            // A database outage says nothing about the store.
             Err(Error::Storage(error)) if error.is_transient() => return,
             found => found.err().map(|error| Trouble {
                 why: error.to_string(),
@@ -173,7 +174,7 @@ impl Files {
         });
     }
 
-    /// The same again and again, for a folder of another machine comes and goes.
+    /// Checks the store periodically, because a network file system can disappear and return.
     pub async fn watch(self: Arc<Self>, storage: Arc<dyn Storage>, stop: CancellationToken) {
         loop {
             self.look(&*storage).await;
@@ -185,7 +186,7 @@ impl Files {
     }
 }
 
-/// Where the addresses of files begin. They stand in archives for years.
+/// The path prefix of file URLs, which stay in message archives for years.
 pub const PATH: &str = "/files";
 
 /// The path of a file; it ends in the file's name, which people read.
@@ -202,7 +203,7 @@ pub fn url(config: &Config, host: &Host, upload: &Upload) -> String {
     }
 }
 
-/// A text as part of an address or a header (RFC 3986 §2.1, RFC 8187 §3.2).
+/// Percent-encodes text for a URL or a header (RFC 3986 §2.1, RFC 8187 §3.2).
 pub fn percent_encoded(text: &str) -> String {
     let mut encoded = String::with_capacity(text.len());
     for byte in text.bytes() {
@@ -216,12 +217,12 @@ pub fn percent_encoded(text: &str) -> String {
     encoded
 }
 
-/// Whether a type says anything of a file. One that nobody has named is such a stream of bytes, whoever writes it.
+/// Whether a content type is specific. Clients and stores use variants of `octet-stream` for an unknown type.
 pub fn is_telling(content_type: &str) -> bool {
     !content_type.to_ascii_lowercase().contains("/octet-stream")
 }
 
-/// `None` where there is no such file.
+/// Converts a `NotFound` error to `None`.
 fn if_there<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -231,7 +232,7 @@ fn if_there<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 
 const ID_BYTES: usize = 16;
 
-/// An id that nobody guesses, also fit for the name of a file.
+/// Generates an unguessable id that is also a valid file name.
 pub fn new_id() -> String {
     let mut random = [0; ID_BYTES];
     rand::fill(&mut random).expect("the system has randomness");
@@ -252,7 +253,7 @@ pub fn imported_id(path: &str) -> String {
     eider_xmpp::payload::vcard::hex(&hash.as_ref()[..ID_BYTES])
 }
 
-/// Whether this could be one.
+/// Whether the text has the format of an id.
 pub fn is_id(text: &str) -> bool {
     text.len() == 2 * ID_BYTES
         && text
