@@ -67,24 +67,24 @@ pub const PREFERENCES_SPEC: Spec = Spec {
     switch: Some(Feature::Archive),
 };
 
-/// Bytes of one page; of one that is cut the client asks for the rest.
+/// The size limit of a page. If a page is truncated, the client requests the rest.
 const MAX_PAGE_BYTES: usize = 256 * 1024;
 /// What a result adds to its message, in bytes.
 const WRAPPING_BYTES: usize = 512 + STANZA_OVERHEAD_BYTES;
-/// Rows counted where only their number is asked for.
+/// The most rows that are counted for a query that asks only for the count.
 const MAX_COUNTED: u32 = 100_000;
 
-/// An archive, and who asks it.
+/// The archive that a request addresses, and the requester.
 pub struct Asked<'a> {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: &'a Config,
-    /// Whose archive it is: of an account of this host, or of a room.
+    /// The host of the account or room that owns the archive.
     pub host: &'a Host,
-    /// The archive's number.
+    /// The archive's id in the database.
     pub owner: AccountId,
     /// The archive's address.
     pub archive: &'a BareJid,
-    /// Who asks, and gets the results.
+    /// The session that gets the results.
     pub by: &'a SessionHandle,
     /// Set for the archive of a room, `None` for that of an account.
     pub senders: Option<Senders>,
@@ -138,7 +138,7 @@ impl Archives {
         }
     }
 
-    /// The three payloads.
+    /// The routes for queries, metadata and preferences.
     pub fn routes(self: &Arc<Self>) -> Vec<Route> {
         ["query", "metadata", "prefs"]
             .map(|name| Route {
@@ -161,9 +161,10 @@ impl Archives {
             .account
             .ok_or_else(|| refuse(StanzaCondition::ServiceUnavailable))?;
         if request.payload.name() == "prefs" {
-            return match request.set {
-                false => self.preferences(&request).await,
-                true => self.set_preferences(&request, account).await,
+            return if request.set {
+                self.set_preferences(&request, account).await
+            } else {
+                self.preferences(&request).await
             };
         }
         let asked = Asked {
@@ -177,10 +178,10 @@ impl Archives {
         self.answer(&asked, &request.payload, request.set).await
     }
 
-    /// Queries and metadata of any archive, for who may read it.
+    /// Answers a query or a metadata request for any archive. The caller must have checked access.
     ///
     /// # Errors
-    /// What the asker is told.
+    /// The error for the requester.
     pub async fn answer(&self, asked: &Asked<'_>, payload: &Element, set: bool) -> Answer {
         match (payload.name(), set) {
             ("query", true) => self.query(asked, payload).await,
@@ -210,7 +211,7 @@ impl Archives {
     async fn query(&self, by: &Asked<'_>, payload: &Element) -> Answer {
         let mut query = Query::parse(payload).map_err(|error| query_error(&error))?;
         if by.senders == Some(Senders::Hidden) && query.with.is_some() {
-            // Else one could try who hides behind which nick.
+            // Filtering by sender would reveal the real JID behind a nickname.
             let is_all = query
                 .with
                 .as_ref()
@@ -243,7 +244,7 @@ impl Archives {
         Ok(Some(self.send(by, &query, &page, found)))
     }
 
-    /// The query as storage takes it; ids that are not in the archive are refused (§4.1.3, §4.3.2).
+    /// Converts the query to a storage filter and page. Ids that are not in the archive are refused (§4.1.3, §4.3.2).
     async fn plan(
         &self,
         by: &Asked<'_>,
@@ -437,7 +438,7 @@ impl Archives {
     }
 }
 
-/// §5.1.2: who said it in a room, for who may know.
+/// §5.1.2: the real sender of a room message, for requesters who may see it.
 fn sender(row: &ArchivedRow) -> Fragment {
     let resource = row.peer_resource.as_deref();
     let jid = resource.map_or_else(|| row.peer.clone(), |name| format!("{}/{name}", row.peer));
@@ -452,7 +453,7 @@ pub fn has_fulltext(config: &Config, host: &Host) -> bool {
     config.archive.full_text && on(Feature::FullText) && on(Feature::Archive)
 }
 
-/// What holds for the account: the host's word, its own, or the host's default.
+/// The preferences in effect: those that the host forces, else the account's own, else the host's default.
 fn effective(host: &Host, chosen: Option<ArchivePreferences>) -> Preferences {
     let plain = |default| Preferences {
         default,
@@ -479,7 +480,7 @@ fn effective(host: &Host, chosen: Option<ArchivePreferences>) -> Preferences {
     }
 }
 
-/// The rows that fit, from the side that the page was asked for; one always does.
+/// The rows that fit into the size limit, counted in the paging direction. The first always fits.
 fn fitting(rows: &[ArchivedRow], backwards: bool, most: usize) -> &[ArchivedRow] {
     let mut sum = 0usize;
     let mut fits = |row: &ArchivedRow| {

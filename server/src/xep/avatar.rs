@@ -53,7 +53,7 @@ pub const UPDATE_SPEC: Spec = Spec {
     switch: Some(Feature::Vcard),
 };
 
-/// Keeps photos of vCards and avatars of PEP alike, and says their hash in presence.
+/// Synchronises vCard photos with PEP avatars, and adds their hash to presence.
 pub struct Avatars {
     storage: Arc<dyn Storage>,
     pep: Arc<Pep>,
@@ -62,20 +62,20 @@ pub struct Avatars {
     hashes: Cache<AccountId, Option<Arc<str>>>,
 }
 
-/// What avatars are made of.
+/// The dependencies of [`Avatars`].
 pub struct AvatarParts {
     /// vCards.
     pub storage: Arc<dyn Storage>,
     /// Avatars as published.
     pub pep: Arc<Pep>,
-    /// Says the presence of an account again when its avatar has changed.
+    /// Rebroadcasts an account's presence when its avatar has changed.
     pub presence: Weak<Presence>,
     /// Accounts whose hashes are held in memory.
     pub entries: usize,
 }
 
 impl Avatars {
-    /// Slots have come here: their accounts may have other avatars by now.
+    /// Clears the cache when slots arrive, because their accounts' avatars may have changed on another member.
     pub fn forget_all(&self) {
         self.hashes.clear();
     }
@@ -85,7 +85,7 @@ impl Avatars {
         self.hashes.remove(&account);
     }
 
-    /// Over its parts.
+    /// Creates the service with an empty cache.
     pub fn new(parts: AvatarParts) -> Avatars {
         Avatars {
             storage: parts.storage,
@@ -95,7 +95,7 @@ impl Avatars {
         }
     }
 
-    /// The hash has changed: the account's presence is said again with it, after the answer.
+    /// Rebroadcasts the account's presence with the new hash, after the request is answered.
     fn announce(&self, request: &Request) {
         if let Some(presence) = self.presence.upgrade() {
             let account = request.to.clone();
@@ -104,14 +104,14 @@ impl Avatars {
         }
     }
 
-    /// What presence calls the photo: SHA-1 in lower-case hexadecimal.
+    /// The photo's hash in presence: SHA-1 in lower-case hexadecimal.
     pub fn hash(photo: &Photo) -> String {
         let hash = digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, &photo.bytes);
         vcard::hex(hash.as_ref())
     }
 
-    /// §3.2: a vCard was written: its photo becomes the account's avatar, or the avatar goes with it. The hashes are
-    /// those of the photo before and now.
+    /// §3.2: publishes the photo of a new vCard as the PEP avatar, or removes the avatar if there is no photo. The hashes are
+    /// those of the old and the new photo.
     pub async fn vcard_written(
         &self,
         request: &Request,
@@ -127,7 +127,7 @@ impl Avatars {
         let account = &request.to;
         let changes = match photo {
             Some(photo) => published(photo, hash),
-            None => taken_away(before),
+            None => removal_requests(before),
         };
         for change in changes {
             let pubsub = Element::new("pubsub", ns::PUBSUB).with_child(change);
@@ -138,8 +138,8 @@ impl Avatars {
         }
     }
 
-    /// A pubsub request was carried out: looks whether it changed the account's avatar. Whatever names its node may
-    /// have: published, retracted, purged, deleted.
+    /// Checks whether a completed pubsub request changed the account's avatar. Any change to the metadata node can: a publish,
+    /// retract, purge or delete.
     pub async fn after(&self, request: &Request) {
         let mut parts = request.payload.children();
         let concerns = parts.any(|part| part.attr("node") == Some(ns::AVATAR_METADATA));
@@ -149,7 +149,7 @@ impl Avatars {
         }
     }
 
-    /// §3.1: the account changed its avatar's metadata: the avatar becomes its vCard's photo, or the photo goes with it.
+    /// §3.1: copies a changed PEP avatar to the vCard, or removes the photo if the avatar was removed.
     async fn metadata_changed(&self, request: &Request, id: AccountId) {
         let account = &request.to;
         let Some(photo) = self.published(account).await else {
@@ -180,8 +180,7 @@ impl Avatars {
         }
     }
 
-    /// The avatar as published: `Some(None)` where it was taken away, `None` where it cannot
-    /// be read or does not match its hash.
+    /// The published avatar. `Some(None)` if it was removed, and `None` if it is unreadable or does not match its hash.
     async fn published(&self, account: &BareJid) -> Option<Option<Photo>> {
         let Some(metadata) = self.item(account, ns::AVATAR_METADATA, None).await? else {
             return Some(None);
@@ -260,7 +259,7 @@ impl Avatars {
     }
 }
 
-/// What publishes a photo as avatar (XEP-0084 §3.1 and §3.2).
+/// The requests that publish a photo as the avatar (XEP-0084 §3.1 and §3.2).
 fn published(photo: &Photo, hash: &str) -> Vec<Element> {
     let data = Element::new("data", ns::AVATAR_DATA).with_text(vcard::encode(&photo.bytes));
     let info = Element::new("info", ns::AVATAR_METADATA)
@@ -274,8 +273,8 @@ fn published(photo: &Photo, hash: &str) -> Vec<Element> {
     ]
 }
 
-/// What says that there is no avatar any more (XEP-0084 §3.5), and takes the image of this hash away.
-fn taken_away(hash: &str) -> Vec<Element> {
+/// The requests that disable the avatar (XEP-0084 §3.5) and retract the image with this hash.
+fn removal_requests(hash: &str) -> Vec<Element> {
     let item = Element::new("item", ns::PUBSUB).with_attr("id", hash);
     let retract = Element::new("retract", ns::PUBSUB)
         .with_attr("node", ns::AVATAR_DATA)

@@ -33,7 +33,7 @@ pub const SPEC: Spec = Spec {
     switch: Some(Feature::Blocking),
 };
 
-/// XEP-0377: what is said with a block, for administrators.
+/// XEP-0377: abuse reports for administrators, sent with a block request.
 pub const REPORTS_SPEC: Spec = Spec {
     number: 377,
     name: "Blocking Command Reports",
@@ -44,20 +44,20 @@ pub const REPORTS_SPEC: Spec = Spec {
     switch: Some(Feature::Blocking),
 };
 
-/// Reports that an account makes within a minute. Who is blocked beyond that is blocked without.
+/// The limit on reports per account and minute. Beyond it, the block applies but the report is discarded.
 const REPORTS_PER_MINUTE: u32 = 20;
 
-/// What changes of block lists reach.
+/// Handles block list requests.
 pub struct Blocking {
     /// The lists.
     pub storage: Arc<dyn Storage>,
-    /// The copies that every stanza is held against.
+    /// The cached lists, against which every stanza is checked.
     pub facts: Arc<AccountCache>,
-    /// Who sees whom.
+    /// Updates presence after a change.
     pub presence: Arc<Presence>,
-    /// Who is told of changes.
+    /// The sessions that are notified of changes.
     pub sessions: Arc<Sessions>,
-    /// Who has reported how many.
+    /// Counts each account's reports.
     pub reported: Mutex<PerMinute<BareJid>>,
 }
 
@@ -70,7 +70,7 @@ fn refusal(error: Error) -> StanzaError {
 }
 
 impl Blocking {
-    /// The list and both ways to change it.
+    /// The routes for reading the list, blocking and unblocking.
     pub fn routes(self: &Arc<Self>) -> Vec<Route> {
         ["blocklist", "block", "unblock"]
             .map(|name| Route {
@@ -102,7 +102,7 @@ impl Blocking {
         }
     }
 
-    /// §3.2. Who has asked is told of changes from then on.
+    /// §3.2: returns the list, and subscribes the session to its changes.
     async fn list(&self, session: &SessionHandle, account: AccountId) -> Answer {
         session.set_blocking_interest();
         let list = self.storage.blocking_list(account).await;
@@ -139,7 +139,7 @@ impl Blocking {
             }
             Change::UnblockAll => self.unblock_all(account).await,
         };
-        // Also where the outcome is not known: storage has the word.
+        // Also after an error, because the change may have been stored.
         self.invalidate(&session.bare);
         let unblocked = changed.map_err(|error| match error {
             eider_storage::Error::Conflict(_) => StanzaError::over("blocked_jids"),
@@ -172,7 +172,7 @@ impl Blocking {
         }
     }
 
-    /// XEP-0377 §6. The block holds whatever becomes of them.
+    /// XEP-0377 §6: stores the reports of a block request. The block applies even if this fails.
     async fn keep_reports(&self, request: &Request, session: &SessionHandle) {
         let (account, now) = (&session.bare, crate::clock::timestamp());
         for said in reports(&request.payload) {
@@ -208,7 +208,7 @@ impl Blocking {
         }
     }
 
-    /// Who was on the list.
+    /// Empties the list, and returns the addresses that were on it.
     async fn unblock_all(&self, account: AccountId) -> Result<Vec<Jid>, eider_storage::Error> {
         let before = self.storage.blocking_list(account).await?;
         self.storage.blocking_remove(account, None).await?;
@@ -227,7 +227,7 @@ pub(super) fn log_presence(account: &BareJid, shown: Result<(), eider_storage::E
     }
 }
 
-/// §3.3: a change as other resources hear of it.
+/// §3.3: pushes a change to a session.
 pub(super) fn push(session: &SessionHandle, change: Element) {
     let push = Element::new("iq", ns::CLIENT)
         .with_attr("type", "set")

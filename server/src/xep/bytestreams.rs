@@ -57,9 +57,10 @@ pub fn routes(proxy: &Arc<FileProxy>, accounts: &Arc<Accounts>) -> Vec<Route> {
         access: Access::Anyone,
         switch: Some(Feature::FileProxy),
         handler: handler(&parts, |(proxy, accounts), request| async move {
-            match request.set {
-                true => activate(&proxy, &accounts, &request).await,
-                false => address(&request),
+            if request.set {
+                activate(&proxy, &accounts, &request).await
+            } else {
+                address(&request)
             }
         }),
     }]

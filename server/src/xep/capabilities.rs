@@ -23,33 +23,33 @@ use crate::metrics::Metrics;
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::Delivery;
 
-/// Ids of our own questions begin so; a number follows.
+/// The prefix of our query ids. A number follows.
 const ID_PREFIX: &str = "caps-";
-/// Questions that wait for their answers; beyond, clients are not asked.
+/// The limit on pending queries. Beyond it, clients are not queried.
 const MAX_QUESTIONS: usize = 10_000;
-/// Clients that wait for the answer of another.
+/// The limit on clients that wait for another client's answer.
 const MAX_WAITING: usize = 100_000;
 /// A client that does not answer in this time is passed over.
-const ANSWER_TIME: Duration = Duration::from_secs(30);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often a query that others wait for checks whether its client can still answer.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// What a presence told about the client's interests.
+/// The change in a client's interests.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Learned {
-    /// Nothing new: as before, or the client has been asked.
+    /// The interests have not grown, or a query is pending.
     Nothing,
-    /// These nodes are newly of interest; for a client that just came online all.
+    /// The nodes that are newly of interest. For a client that just came online, these are all its nodes.
     New(Vec<String>),
 }
 
-/// What clients are asked: one of those who show the same at a time.
+/// The pending queries. Only one client is queried at a time for each hash.
 #[derive(Default)]
 struct Questions {
     last_id: u64,
     /// By id.
     asked: HashMap<u64, Question>,
-    /// By what was shown: everyone else who shows it.
+    /// The other clients that advertise a queried hash, by cache key.
     waiting: HashMap<String, Line>,
     waiting_count: usize,
 }
@@ -100,14 +100,14 @@ impl Capabilities {
                 if came_online {
                     session.set_interests(None);
                 }
-                self.wonder(session, caps);
+                self.query_or_wait(session, caps);
                 Learned::Nothing
             }
         }
     }
 
-    /// Asks the client, or has it wait for the answer of another who shows the same.
-    fn wonder(self: &Arc<Self>, session: &Arc<SessionHandle>, caps: Caps) {
+    /// Queries the client, or queues it behind another client with the same hash.
+    fn query_or_wait(self: &Arc<Self>, session: &Arc<SessionHandle>, caps: Caps) {
         let key = match caps.hash.as_deref().and_then(Hash::from_name) {
             Some(_) => key(&caps),
             None => own_key(&caps, session),
@@ -117,7 +117,7 @@ impl Capabilities {
         if let Some(line) = questions.waiting.get_mut(&key) {
             let (id, waiting) = (line.id, &mut line.sessions);
             let same = |other: &Weak<SessionHandle>| other.as_ptr() == Arc::as_ptr(session);
-            // A client that shows it again and again stands in line once.
+            // A client that repeats its presence is queued only once.
             if !full && waiting.back().is_none_or(|last| !same(last)) {
                 waiting.push_back(Arc::downgrade(session));
                 questions.waiting_count += 1;
@@ -162,7 +162,7 @@ impl Capabilities {
             .push(Delivery::copy(Stanza::from_element(&iq)));
         let this = Arc::downgrade(self);
         tokio::spawn(async move {
-            let deadline = Instant::now() + ANSWER_TIME;
+            let deadline = Instant::now() + ANSWER_TIMEOUT;
             while Instant::now() < deadline {
                 tokio::time::sleep(CHECK_INTERVAL).await;
                 if !this.upgrade().is_some_and(|this| this.keeps_waiting(id)) {
@@ -203,7 +203,7 @@ impl Capabilities {
         Some(())
     }
 
-    /// The one who was asked did not tell: the next who shows the same is asked.
+    /// Queries the next client with the same hash, after one gave no usable answer.
     fn ask_another(self: &Arc<Self>, question: Question) {
         let mut questions = self.questions.lock();
         let Some(line) = questions.waiting.remove(&question.key) else {
@@ -224,8 +224,8 @@ impl Capabilities {
         }
     }
 
-    /// An iq result or error from a session of ours to its own account: what it told, about whom.
-    /// Nothing where it answers no question.
+    /// Handles an IQ result or error from a session to its own account. Returns the sessions whose interests it reveals, or
+    /// nothing if it answers no query.
     pub fn answered(
         self: &Arc<Self>,
         session: &Arc<SessionHandle>,
@@ -290,7 +290,7 @@ impl Capabilities {
     }
 }
 
-/// Who asks a client: its account, or the host that a client of another server has shown itself to.
+/// The sender of a query: the client's account, or the host to which a federated client sent its presence.
 fn asker(session: &SessionHandle) -> Jid {
     let shown_to = session.presence().and_then(|shown| shown.to().cloned());
     let host = shown_to.and_then(|to| BareJid::new(None, to.domain()).ok());
@@ -323,7 +323,7 @@ fn key(caps: &Caps) -> String {
     format!("{}\n{}", caps.hash.as_deref().unwrap_or_default(), caps.ver)
 }
 
-/// What is true of one session alone.
+/// The cache key for an answer that is trusted only for this session.
 fn own_key(caps: &Caps, session: &SessionHandle) -> String {
     format!("{}\n{}", key(caps), session.key)
 }

@@ -145,9 +145,10 @@ impl Captchas {
             .chars()
             .filter(|c| !c.is_whitespace())
             .map(|c| c.to_ascii_uppercase());
-        match typed.eq(solution.into_iter().map(|index| GLYPHS[index].0)) {
-            true => Ok(()),
-            false => Err(refuse("the answer to the CAPTCHA is wrong")),
+        if typed.eq(solution.into_iter().map(|index| GLYPHS[index].0)) {
+            Ok(())
+        } else {
+            Err(refuse("the answer to the CAPTCHA is wrong"))
         }
     }
 }

@@ -36,7 +36,7 @@ pub const SPEC: Spec = Spec {
     switch: Some(Feature::Commands),
 };
 
-/// An execution that nobody goes on with is forgotten after this time.
+/// An abandoned execution expires after this time.
 const LIFETIME: Duration = Duration::from_secs(600);
 /// Executions under way, over all requesters.
 const MAX_EXECUTIONS: usize = 10_000;
@@ -44,15 +44,15 @@ const MAX_EXECUTIONS: usize = 10_000;
 /// How a command ended.
 #[derive(Debug)]
 pub enum Outcome {
-    /// It went well; a word about it.
+    /// Success, with a note.
     Done(String),
-    /// It went well; what it found.
+    /// Success, with a result form.
     Found(Form),
-    /// The same, for a form with children that are not fields.
+    /// Success, with a form that has children other than fields.
     Extended(Element),
-    /// It failed (§3.6): why.
+    /// Failure, with the reason (§3.6).
     Failed(String),
-    /// It failed as the specification of the command says.
+    /// Failure, with the stanza error that the command's specification requires.
     Refused(StanzaError),
 }
 
@@ -61,7 +61,7 @@ pub trait Command: Send + Sync {
     /// Its node.
     fn node(&self) -> &str;
 
-    /// What people read.
+    /// The display name.
     fn name(&self) -> &str;
 
     /// Whether this requester may use it.
@@ -75,7 +75,7 @@ pub trait Command: Send + Sync {
         Box::pin(async move { form })
     }
 
-    /// Does it. The form is the submitted one, or empty.
+    /// Executes the command with the submitted form, or with an empty one.
     fn run<'a>(&'a self, request: &'a Request, form: &'a Form) -> BoxFuture<'a, Outcome>;
 }
 
@@ -188,7 +188,7 @@ impl Commands {
         }
         match &asked.session_id {
             None => self.start(request, &asked, &*command).await,
-            Some(id) => self.go_on(request, &asked, &*command, id).await,
+            Some(id) => self.proceed(request, &asked, &*command, id).await,
         }
     }
 
@@ -244,7 +244,7 @@ impl Commands {
         Ok(())
     }
 
-    async fn go_on(
+    async fn proceed(
         &self,
         request: &Request,
         asked: &Asked,

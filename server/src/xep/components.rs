@@ -14,8 +14,8 @@ use crate::account::federation::RemoteDomains;
 use crate::config::{Config, Host};
 use crate::spec::{Spec, Status, Target};
 
-/// So long a client waits for what components add to a host's features.
-const NESTING: Duration = Duration::from_secs(5);
+/// The timeout for querying the features that components add to a host's.
+const DISCO_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Declares support for XEP-0114.
 pub const SPEC: Spec = Spec {
@@ -56,8 +56,8 @@ pub fn is_delegating(config: &Config, host: &Host) -> bool {
     components.any(|one| !one.delegations.is_empty() && config.trusts(one, &host.name))
 }
 
-/// XEP-0355 §7.2: what a host or an account says of itself, where components say what they do in the place of what this server
-/// does. `separator` tells them which of both is meant.
+/// XEP-0355 §7.2: the discovery information of a host or an account, in which the components' features replace the server's for
+/// delegated namespaces. `separator` tells the components which of the two is queried.
 pub async fn nested(
     remote_domains: &RemoteDomains,
     request: &Request,
@@ -74,7 +74,7 @@ pub async fn nested(
         trusted.flat_map(|one| one.delegations.iter().map(move |d| (one, d)))
     {
         let namespace = delegation.namespace.as_str();
-        // With attributes only some of it is delegated.
+        // A delegation with attributes covers only part of the namespace.
         if delegation.attributes.is_empty() {
             let rest = |feature: &str| {
                 feature
@@ -87,7 +87,7 @@ pub async fn nested(
         let node = format!("{}{separator}{namespace}", ns::DELEGATION);
         let request = move |id: &str| disco::request(id, host, &component.name, Some(&node));
         asked.push(tokio::time::timeout(
-            NESTING,
+            DISCO_TIMEOUT,
             remote_domains.ask_now(request),
         ));
     }

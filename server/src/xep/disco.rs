@@ -76,15 +76,15 @@ pub const SOFTWARE_SPEC: Spec = Spec {
 /// The `node` of our own capabilities (XEP-0115 §4): names the software.
 pub const CAPS_NODE: &str = "urn:eider";
 
-/// Answers what hosts and accounts are.
+/// Answers service discovery requests for hosts and accounts.
 pub struct Disco {
     /// Nodes of accounts.
     pub pep: Arc<Pep>,
-    /// Who may ask accounts.
+    /// Decides who may query an account.
     pub accounts: Arc<Accounts>,
     /// Commands of hosts.
     pub commands: Arc<Commands>,
-    /// Components that answer in the place of hosts.
+    /// Reaches the components to which hosts delegate.
     pub remote_domains: Arc<RemoteDomains>,
 }
 
@@ -98,7 +98,7 @@ const AFTER_UPGRADE: &[&str] = &[
     ns::PRIVACY,
 ];
 
-/// What a host says of itself.
+/// The service discovery information of a host.
 pub fn host_info(config: &Config, host: &Host, has_older_member: bool) -> Info {
     let is_new = |feature: &str| AFTER_UPGRADE.iter().any(|new| feature.starts_with(new));
     Info {
@@ -115,7 +115,7 @@ pub fn host_info(config: &Config, host: &Host, has_older_member: bool) -> Info {
 
 /// The host's capabilities, for stream features (XEP-0115 §6.3).
 pub fn host_caps(config: &Config, host: &Host, has_older_member: bool) -> Option<Element> {
-    // What components add, they say only when asked.
+    // The features that components add are known only by querying them.
     if is_delegating(config, host) {
         return None;
     }
@@ -128,7 +128,7 @@ pub fn host_caps(config: &Config, host: &Host, has_older_member: bool) -> Option
     Some(caps.to_element())
 }
 
-/// What an account says of itself (XEP-0163 §6.1).
+/// The service discovery information of an account (XEP-0163 §6.1).
 fn account_info(config: &Config, host: &Host) -> Info {
     let mut identities = vec![Identity::new("account", "registered")];
     if host.has(Feature::Pep) {
@@ -166,7 +166,7 @@ fn contacts(host: &Host) -> Option<Form> {
     (form.fields.len() > 1).then_some(form)
 }
 
-/// XEP-0232 §3: what the software is, where it may be told.
+/// XEP-0232 §3: the software's name and version, if the host discloses them.
 fn software(host: &Host) -> Option<Form> {
     let field = |var, value: &str| Field::new(var, FieldKind::TextSingle).value(value);
     let form = Form::typed(FormKind::Result, ns::SOFTWARE_INFO)
@@ -186,7 +186,7 @@ fn components(config: &Config, host: &Host) -> Vec<Item> {
             ..Item::new(jid)
         })
     };
-    // What external components are called, they say themselves.
+    // External components report their own names.
     let external = config.components_of(&host.name);
     let external = external.filter_map(|name| Jid::parse(name).ok().map(Item::new));
     served.filter_map(item).chain(external).collect()
@@ -201,12 +201,12 @@ fn service_answer(
     if request.payload.attr("node").is_some() {
         return Err(StanzaError::new(StanzaCondition::ItemNotFound));
     }
-    Ok(match is_info {
-        true if service == Component::Proxy => {
-            bytestreams::info(&request.config, request.host()).to_element()
-        }
-        true => request::info(&request.config, request.host()).to_element(),
-        false => items(None, []),
+    Ok(if !is_info {
+        items(None, [])
+    } else if service == Component::Proxy {
+        bytestreams::info(&request.config, request.host()).to_element()
+    } else {
+        request::info(&request.config, request.host()).to_element()
     })
 }
 
@@ -277,7 +277,7 @@ impl Disco {
         }
     }
 
-    /// XEP-0030 §8: what concerns an account is told to who may see its presence.
+    /// XEP-0030 §8: only those who may see an account's presence may query it.
     async fn may_ask(&self, request: &Request) -> Result<bool, StanzaError> {
         if request.is_own() {
             return Ok(true);
@@ -304,22 +304,25 @@ impl Disco {
         }
     }
 
-    /// Pubsub nodes that the asker may see, or the items of one; for the account's friends its available resources too.
+    /// The pubsub nodes that the requester may see, or the items of one. Presence subscribers also get the available resources.
     async fn account_items(&self, request: &Request) -> Answer {
         let has_pep = request.host().has(Feature::Pep);
         let may_ask = self.may_ask(request).await?;
         if let Some(node) = request.payload.attr("node") {
             let is_shown = has_pep && (may_ask || self.pep.shows(request, node).await?);
-            return match is_shown {
-                true => self.pep.disco(request).await.map(Some),
-                false if may_ask => Err(StanzaError::new(StanzaCondition::ItemNotFound)),
-                // §8: to a stranger what is hidden, what is not there and who is not there are one.
-                false => result_sets::page(items(Some(node), []), request),
+            return if is_shown {
+                self.pep.disco(request).await.map(Some)
+            } else if may_ask {
+                Err(StanzaError::new(StanzaCondition::ItemNotFound))
+            } else {
+                // §8: a stranger cannot distinguish a hidden node, a missing node and a missing account.
+                result_sets::page(items(Some(node), []), request)
             };
         }
-        let mut answer = match has_pep {
-            true => self.pep.nodes(request).await?,
-            false => items(None, []),
+        let mut answer = if has_pep {
+            self.pep.nodes(request).await?
+        } else {
+            items(None, [])
         };
         if may_ask {
             for resource in self.accounts.available(&request.to, &request.from) {

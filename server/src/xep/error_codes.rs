@@ -18,7 +18,7 @@ pub const SPEC: Spec = Spec {
     switch: None,
 };
 
-/// The same error with the number that old clients understand; `None` for what is no error, or has one.
+/// Adds the numeric code that old clients understand. `None` if the stanza is not an error, or already has a code.
 pub fn with_code(stanza: &Stanza) -> Option<Stanza> {
     if !stanza.is_error() {
         return None;

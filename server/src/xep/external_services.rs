@@ -51,9 +51,10 @@ fn check(request: &Request) -> Result<(), StanzaError> {
         let text = "Only users of this host can use its STUN and TURN servers";
         return Err(StanzaError::new(StanzaCondition::Forbidden).text(text));
     }
-    match request.set {
-        true => Err(StanzaError::new(StanzaCondition::NotAllowed)),
-        false => Ok(()),
+    if request.set {
+        Err(StanzaError::new(StanzaCondition::NotAllowed))
+    } else {
+        Ok(())
     }
 }
 

@@ -31,16 +31,16 @@ pub const SPEC: Spec = Spec {
 pub struct LastActivities {
     /// When accounts were last seen.
     pub presence: Weak<Presence>,
-    /// Who is here now.
+    /// The connected sessions.
     pub sessions: Arc<Sessions>,
-    /// Who may ask.
+    /// Decides who may query an account.
     pub accounts: Arc<Accounts>,
     /// When the server was started.
     pub started: Instant,
 }
 
 impl LastActivities {
-    /// Both targets.
+    /// The routes for the server and for accounts.
     pub fn routes(self: &Arc<Self>) -> Vec<Route> {
         [Target::Server, Target::Account]
             .map(|target| Route {
@@ -70,7 +70,7 @@ impl LastActivities {
         }
     }
 
-    /// §3: only for who may see the account's presence; nobody else learns even whether it exists.
+    /// §3: answers only those who may see the account's presence. Nobody else learns whether the account exists.
     async fn account(&self, request: &Request) -> Answer {
         let asker = request.from.bare();
         if asker != request.to {
@@ -99,13 +99,14 @@ impl LastActivities {
             (Some(facts), Some(presence)) => presence.last_activity(facts.id).await,
             _ => Ok(None),
         };
-        // Who has said to be unavailable is so to contacts, connected or not.
+        // An account that has sent unavailable presence appears offline, even if it is still connected.
         let Some(last) = last.map_err(|error| storage_error(&error))? else {
             let sessions = self.sessions.of(request.to.as_str());
-            return match sessions.iter().all(|one| !one.shows_to(&request.from)) {
-                // Never here at all: nothing is known, not even since when.
-                true => Err(StanzaError::new(StanzaCondition::ItemNotFound)),
-                false => here,
+            return if sessions.iter().all(|one| !one.shows_to(&request.from)) {
+                // The account has never been online, so there is no time to report.
+                Err(StanzaError::new(StanzaCondition::ItemNotFound))
+            } else {
+                here
             };
         };
         let now = crate::clock::timestamp();

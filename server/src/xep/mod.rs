@@ -144,7 +144,7 @@ pub const SPECS: &[&Spec] = &[
     &slow_mode::SPEC,
 ];
 
-/// Whether a host serves this: its switch, and the options that take it away.
+/// Whether a host offers a specification, according to its feature switch and the options that can disable it.
 fn is_served(spec: &Spec, config: &Config, host: &Host) -> bool {
     spec.switch.is_none_or(|feature| host.has(feature))
         && match spec.number {
@@ -179,20 +179,20 @@ pub struct Request {
     pub payload: Element,
     /// Whether it is of type set.
     pub set: bool,
-    /// Who asks.
+    /// The requester.
     pub from: Jid,
-    /// Whom: the domain of a host or of one of its components, or an account's bare JID.
+    /// The recipient: the domain of a host or of one of its components, or an account's bare JID.
     pub to: BareJid,
-    /// The asking session, where it is one of ours.
+    /// The requester's session, if it is one of ours.
     pub session: Option<Arc<SessionHandle>>,
     /// The configuration valid when it was read.
     pub config: Arc<Config>,
-    /// What is to happen after the answer.
+    /// Work to run after the answer is sent.
     pub afterwards: Afterwards,
 }
 
-/// What a handler wants done once the answer is on its way: pushes and notices that must not
-/// come before it. Done without an answer where the asking session has ended by then.
+/// Work that a handler defers until its answer is sent, such as pushes and notifications that must not precede it. It also runs
+/// if the requesting session ends before the answer.
 #[derive(Clone, Default)]
 pub struct Afterwards(Arc<Pending>);
 
@@ -200,7 +200,7 @@ pub struct Afterwards(Arc<Pending>);
 struct Pending(Mutex<Option<BoxFuture<'static, ()>>>);
 
 impl Drop for Pending {
-    /// Whoever would have answered is gone.
+    /// Runs the work if the request was dropped without an answer.
     fn drop(&mut self) {
         if let Some(work) = self.0.get_mut().take() {
             tokio::spawn(work);
@@ -209,12 +209,12 @@ impl Drop for Pending {
 }
 
 impl Afterwards {
-    /// Has `work` done after the answer.
+    /// Schedules `work` to run after the answer.
     pub fn set(&self, work: impl Future<Output = ()> + Send + 'static) {
         *self.0.0.lock() = Some(Box::pin(work));
     }
 
-    /// Does it. To be called by whoever has sent the answer.
+    /// Runs the deferred work. Call this after sending the answer.
     pub async fn run(&self) {
         let work = self.0.0.lock().take();
         if let Some(work) = work {
@@ -232,15 +232,15 @@ impl Request {
         host.expect("routed only for hosts that are served")
     }
 
-    /// Whether an account asks for what is its own.
+    /// Whether a session addresses its own account.
     pub fn is_own(&self) -> bool {
         self.session.is_some() && self.from.bare_str() == self.to.as_str()
     }
 
-    /// The asking session of an account of ours.
+    /// The requester's session.
     ///
     /// # Errors
-    /// `not-allowed` where someone else asks.
+    /// `not-allowed` if the requester has no session here.
     pub fn own_session(&self) -> Result<&Arc<SessionHandle>, StanzaError> {
         self.session
             .as_ref()
@@ -251,11 +251,11 @@ impl Request {
 /// The result's payload, or the error.
 pub type Answer = Result<Option<Element>, StanzaError>;
 
-/// What answers a request.
+/// How a route answers requests.
 pub enum Handler {
-    /// An empty result, whatever the request holds: nothing has to be made of it.
+    /// With an empty result, so the payload need not be parsed.
     Empty,
-    /// This.
+    /// By calling this function.
     By(Box<dyn Fn(Request) -> BoxFuture<'static, Answer> + Send + Sync>),
 }
 
@@ -285,23 +285,23 @@ where
 pub enum Access {
     /// The account itself.
     Own,
-    /// Anyone; the handler looks closer.
+    /// Anyone. The handler does its own access checks.
     Anyone,
 }
 
-/// One route.
+/// Maps an IQ payload and a kind of recipient to a handler.
 pub struct Route {
-    /// Whom it concerns.
+    /// The kind of recipient.
     pub target: Target,
     /// The payload's namespace.
     pub ns: &'static str,
     /// The payload's name.
     pub name: &'static str,
-    /// Who may ask; for the server itself always anyone who reached it.
+    /// Who may send the request. Requests to the server itself are open to anyone.
     pub access: Access,
-    /// The switch that takes it away from a host.
+    /// The feature that a host must have enabled.
     pub switch: Option<Feature>,
-    /// What answers.
+    /// Answers the request.
     pub handler: Handler,
 }
 
@@ -340,8 +340,7 @@ impl Routes {
         found.filter(|route| route.switch.is_none_or(|feature| host.has(feature)))
     }
 
-    /// Whether a request with this payload is answered with an empty result, whatever it holds. `is_own`:
-    /// an account asks for what is its own.
+    /// Whether a request with this payload always gets an empty result. `is_own` means that a session addresses its own account.
     pub fn answers_empty(
         &self,
         target: Target,
@@ -360,9 +359,8 @@ impl Routes {
         self.routes.values().flatten()
     }
 
-    /// Answers a request: `service-unavailable` where nothing does (RFC 6121 §8.5.1, RFC 6120 §8.4),
-    /// `forbidden` where somebody else's account is asked for what is its own. A change, once begun,
-    /// goes on to its end also where the session ends meanwhile.
+    /// Answers a request. The error is `service-unavailable` if no route matches (RFC 6121 §8.5.1, RFC 6120 §8.4), or if the
+    /// route is only for the account itself. A set request runs to completion even if the session ends meanwhile.
     pub fn answer(&self, target: Target, request: Request) -> BoxFuture<'static, Answer> {
         let unavailable = || StanzaError::new(StanzaCondition::ServiceUnavailable);
         let (ns, name) = (request.payload.ns(), request.payload.name());
@@ -382,7 +380,7 @@ impl Routes {
     }
 }
 
-/// A request's kind, where the stanza is a request.
+/// `Some(true)` for an IQ set, `Some(false)` for a get, and `None` otherwise.
 pub fn request_kind(stanza: &Stanza) -> Option<bool> {
     match stanza.iq_type() {
         Ok(IqType::Get) => Some(false),

@@ -44,7 +44,7 @@ pub const SPEC: Spec = Spec {
     switch: Some(Feature::Pep),
 };
 
-/// What is published on accounts and asks no more of a server than XEP-0163 does.
+/// Declares a specification that needs nothing from the server beyond XEP-0163.
 const fn published(number: u16, name: &'static str, version: &'static str) -> Spec {
     Spec {
         number,
@@ -64,7 +64,7 @@ pub const OMEMO_SPEC: Spec = published(384, "OMEMO Encryption", "0.9.1");
 /// XEP-0490.
 pub const DISPLAYED_SPEC: Spec = published(490, "Message Displayed Synchronization", "1.0.1");
 
-/// Features, each with whose they are.
+/// Pairs each feature with its target.
 const fn of<const N: usize>(
     target: Target,
     names: [&'static str; N],
@@ -117,20 +117,19 @@ pub const CAPABILITIES_SPEC: Spec = Spec {
     switch: None,
 };
 
-/// Reads of last items at once, over all sessions; they come with presence, and others shall find
-/// storage free.
+/// The limit on concurrent reads of last items over all sessions, so that a burst of presence cannot saturate the database.
 const LAST_ITEMS_AT_ONCE: usize = 32;
 
 /// Nodes whose last items are read at once: an item may be of 256 KiB.
 pub const LAST_ITEMS_NODES: usize = 16;
 
-/// What pubsub on accounts reaches.
+/// The dependencies of [`Pep`].
 pub struct PepParts {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: ConfigWatch,
     /// Answers requests.
     pub engine: Engine,
-    /// Who wants what.
+    /// The notifications that each client wants.
     pub capabilities: Arc<Capabilities>,
     /// Block lists.
     pub facts: Arc<AccountCache>,
@@ -145,7 +144,7 @@ pub struct PepParts {
 /// Pubsub on the accounts of our hosts.
 pub struct Pep {
     parts: PepParts,
-    /// Who reads last items now.
+    /// Limits the concurrent reads of last items.
     turns: Semaphore,
 }
 
@@ -163,7 +162,7 @@ fn now() -> Timestamp {
 }
 
 impl Pep {
-    /// Over its parts.
+    /// Creates the service.
     pub fn new(parts: PepParts) -> Pep {
         Pep {
             parts,
@@ -171,12 +170,12 @@ impl Pep {
         }
     }
 
-    /// What answers requests, to services too that are no account.
+    /// The pubsub engine, which the hosts' pubsub services use too.
     pub fn engine(&self) -> &Engine {
         &self.parts.engine
     }
 
-    /// Leave to read last items, for as long as that takes.
+    /// Waits for a permit to read last items. Hold it during the read.
     pub async fn turn(&self) -> Option<SemaphorePermit<'_>> {
         self.turns.acquire().await.ok()
     }
@@ -236,9 +235,8 @@ impl Pep {
         }
     }
 
-    /// Nobody learns by asking which accounts exist (RFC 6121 §8.5.1): who does not see the
-    /// account's presence finds the nodes that it has made, and besides them what a missing
-    /// account answers.
+    /// Prevents account enumeration (RFC 6121 §8.5.1). A requester who cannot see the account's presence can reach its existing
+    /// nodes, and otherwise gets the same error as for a missing account.
     async fn may_know(&self, request: &Request) -> Result<(), StanzaError> {
         let account = &request.to;
         let failed = |error| crate::errors::storage_error(&error);
@@ -269,10 +267,10 @@ impl Pep {
         }
     }
 
-    /// XEP-0060 §5.3 to §5.5: disco#info or disco#items of a node, disco#items of the account.
+    /// XEP-0060 §5.3 to §5.5: disco#info or disco#items of a node, or disco#items of the account.
     ///
     /// # Errors
-    /// As the node says.
+    /// If the pubsub engine refuses the request.
     pub async fn disco(&self, request: &Request) -> Result<Element, StanzaError> {
         let call = self.call(&request.to, &request.from, false);
         let set = request.payload.child("set", ns::RSM);
@@ -288,7 +286,7 @@ impl Pep {
     /// Whether an account has such a node and the asker may read its items.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn shows(&self, request: &Request, node: &str) -> Result<bool, StanzaError> {
         let call = self.call(&request.to, &request.from, false);
         let shown = self.parts.engine.shows(&call, node).await;
@@ -298,21 +296,21 @@ impl Pep {
     /// disco#items of an account: every node that the asker may see.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn nodes(&self, request: &Request) -> Result<Element, StanzaError> {
         let call = self.call(&request.to, &request.from, false);
         let list = self.parts.engine.node_list(&call).await;
         list.map_err(|problem| problem.to_error())
     }
 
-    /// A client of ours has sent available presence: what it wants to hear of from now on.
+    /// Updates a client's notification interests from its available presence.
     pub fn presence(
         self: &Arc<Self>,
         session: &Arc<SessionHandle>,
         presence: &Stanza,
         came_online: bool,
     ) {
-        // A client of another server wants to hear of accounts of the host that it has shown itself to.
+        // For a federated client, the relevant host is the one to which it sent presence.
         let is_visitor = self.parts.remote_domains.has(&session.full);
         let shown_to = presence.to().filter(|_| is_visitor).map(Jid::domain);
         let host = shown_to.unwrap_or(session.bare.domain());
@@ -332,20 +330,19 @@ impl Pep {
         );
     }
 
-    /// An iq result or error of a client of ours to its own account: it may tell what clients
-    /// are capable of.
+    /// Handles an IQ result or error from a client to its own account, which may answer a capabilities query.
     pub fn answered(self: &Arc<Self>, session: &Arc<SessionHandle>, iq: &Stanza) {
         for (session, learned) in self.parts.capabilities.answered(session, iq) {
             self.learned(&session, learned);
         }
     }
 
-    /// XEP-0163 §4.3.4: last items of what is newly of interest, in the background.
+    /// XEP-0163 §4.3.4: sends the last items of newly interesting nodes, in the background.
     fn learned(self: &Arc<Self>, session: &Arc<SessionHandle>, learned: Learned) {
         let Learned::New(mut nodes) = learned else {
             return;
         };
-        // What was not sent yet comes with what is new.
+        // Include the nodes whose items may not have been sent yet.
         if session.last_items.is_under_way()
             && let Some(interests) = session.interests()
         {
@@ -373,14 +370,14 @@ impl Pep {
         });
     }
 
-    /// As the client takes them.
+    /// Sends the last items of a service's nodes, as fast as the client reads them.
     async fn last_items(&self, service: &BareJid, to: &SessionHandle, nodes: &[String]) {
         if self.parts.config.borrow().host(service.domain()).is_none() {
             return;
         }
         for nodes in nodes.chunks(LAST_ITEMS_NODES) {
             let last_items = async {
-                // The engine's time, not that of a client that takes its own.
+                // The permit covers only the read, not the wait for a slow client.
                 let _turn = self.turn().await;
                 let from = to.full.clone();
                 let call = self.call(service, &from, false);
@@ -405,9 +402,8 @@ impl Pep {
         }
     }
 
-    /// What is between an account and a contact has changed: presence subscription, roster
-    /// groups or blocking. Explicit subscriptions may end, before this returns; who sees more gets last items,
-    /// in the background.
+    /// Handles a change to a contact's presence subscription, roster groups or blocking. Explicit subscriptions that lose access
+    /// end before this returns. A contact who gains access gets the last items in the background.
     pub async fn contact_changed(
         self: &Arc<Self>,
         account: &BareJid,
@@ -452,8 +448,8 @@ impl Pep {
         });
     }
 
-    /// A message of an account to itself that answers a subscription request (XEP-0060
-    /// §8.6): true where it was one, and has been obeyed.
+    /// Handles an account's message to itself that answers a subscription request (XEP-0060 §8.6). Returns whether the message
+    /// was such an answer.
     pub async fn authorization(&self, from: &SessionHandle, message: &Stanza) -> bool {
         let Some(form) = message.child("x", ns::DATA_FORMS) else {
             return false;
@@ -526,7 +522,7 @@ pub fn decides_on_subscription(from: &SessionHandle, stanza: &Stanza) -> bool {
         })
 }
 
-/// What the configuration allows an account's nodes.
+/// The configured limits for an account's nodes.
 pub fn limits(config: &crate::config::Limits) -> pubsub::Limits {
     pubsub::Limits {
         max_items: config.pep_items,
@@ -539,7 +535,7 @@ pub fn limits(config: &crate::config::Limits) -> pubsub::Limits {
     }
 }
 
-/// Hears of presence for pubsub.
+/// Passes presence events to PEP.
 pub struct Watcher(pub Arc<Pep>);
 
 impl PresenceWatcher for Watcher {

@@ -54,9 +54,10 @@ pub fn routes(parts: &Arc<Blocking>) -> Vec<Route> {
         handler: handler(parts, |parts, request| async move {
             let session = request.own_session()?;
             refuse_during_upgrade(&parts)?;
-            match request.set {
-                true => set(&parts, &request, session).await,
-                false => get(&parts, &request, session).await,
+            if request.set {
+                set(&parts, &request, session).await
+            } else {
+                get(&parts, &request, session).await
             }
         }),
     }]
@@ -64,10 +65,11 @@ pub fn routes(parts: &Arc<Blocking>) -> Vec<Route> {
 
 /// Refuses a request while a member of the previous release runs, because the session could move there.
 pub fn refuse_during_upgrade(parts: &Blocking) -> Result<(), StanzaError> {
-    match parts.sessions.peers.has_older_member() {
-        true => Err(StanzaError::new(StanzaCondition::ServiceUnavailable)
-            .text("this feature is available once all cluster members are upgraded")),
-        false => Ok(()),
+    if parts.sessions.peers.has_older_member() {
+        Err(StanzaError::new(StanzaCondition::ServiceUnavailable)
+            .text("this feature is available once all cluster members are upgraded"))
+    } else {
+        Ok(())
     }
 }
 
@@ -177,10 +179,11 @@ async fn check_groups(
     let groups = contacts.iter().flat_map(|contact| contact.groups.iter());
     let groups: BTreeSet<&str> = groups.map(|group| &**group).collect();
     let is_unknown = |item: &Item| matches!(&item.subject, Subject::Group(name) if !groups.contains(name.as_str()));
-    match items.iter().any(is_unknown) {
-        true => Err(StanzaError::new(StanzaCondition::ItemNotFound)
-            .text("an item names a group that is not in the roster")),
-        false => Ok(()),
+    if items.iter().any(is_unknown) {
+        Err(StanzaError::new(StanzaCondition::ItemNotFound)
+            .text("an item names a group that is not in the roster"))
+    } else {
+        Ok(())
     }
 }
 

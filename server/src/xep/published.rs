@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use super::{SPECS, Spec, Status};
 
-/// RFCs and the parts of them that are a server's for clients.
+/// The supported RFCs, each with its subject.
 const RFCS: &[(u16, &str)] = &[
     (4013, "SASLprep"),
     (5802, "SCRAM, including channel binding"),
@@ -21,7 +21,7 @@ const RFCS: &[(u16, &str)] = &[
     (9773, "ACME: renewal information (ARI)"),
 ];
 
-/// What is part of other files: of negotiation, or of everything that pages or delays.
+/// Specifications without a file in `xep/`, such as those for stream negotiation and shared payloads.
 const OTHER_SPECS: &[Spec] = &[
     other_spec(4, "Data Forms", "2.13.2"),
     other_spec(

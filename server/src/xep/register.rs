@@ -44,13 +44,13 @@ pub const SPEC: Spec = Spec {
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
-/// What registration reaches.
+/// The dependencies of [`Registration`].
 pub struct RegistrationParts {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: ConfigWatch,
     /// Accounts.
     pub storage: Arc<dyn Storage>,
-    /// What is remembered of accounts, and who is told of their removal.
+    /// Applies account changes, including cache updates and notifications of a removal.
     pub changes: AccountChanges,
     /// The invitations, which can reserve names.
     pub invitations: Arc<Invitations>,
@@ -62,7 +62,7 @@ pub struct RegistrationParts {
     pub metrics: Arc<Metrics>,
 }
 
-/// Accounts, as their users make, change and remove them.
+/// Lets users create, change and remove their accounts.
 pub struct Registration {
     parts: RegistrationParts,
     recent: Mutex<Recent>,
@@ -79,7 +79,7 @@ struct Recent {
 }
 
 impl Recent {
-    /// Notes one more unless there are too many.
+    /// Counts a registration, or returns false if a rate limit is reached.
     fn admit(&mut self, host: &str, address: IpAddr, config: &Config, now: Instant) -> bool {
         let fresh = |made: &Instant| now.duration_since(*made) < HOUR;
         let prune = |made: &mut Vec<Instant>| {
@@ -99,7 +99,7 @@ impl Recent {
         if is_over(of_address, from_address) || is_over(of_host, from_all) {
             return false;
         }
-        // What has no limit need not be counted.
+        // Count only if there is a limit.
         if from_address.is_some() {
             self.by_address.entry(address).or_default().push(now);
         }
@@ -114,7 +114,7 @@ fn refuse(condition: StanzaCondition) -> StanzaError {
     StanzaError::new(condition)
 }
 
-/// What went wrong, as far as a client is told.
+/// Converts an account error to the error that the client sees.
 pub(super) fn failure(error: &Error) -> StanzaError {
     match error {
         Error::Exists(_) => refuse(StanzaCondition::Conflict),
@@ -132,7 +132,7 @@ pub(super) fn failure(error: &Error) -> StanzaError {
     }
 }
 
-/// The password as the host wants it.
+/// Checks the minimum password length.
 fn check_password(config: &Config, password: &str) -> Result<(), StanzaError> {
     let least = config.registration.password_min_characters as usize;
     if password.chars().count() < least {
@@ -143,7 +143,7 @@ fn check_password(config: &Config, password: &str) -> Result<(), StanzaError> {
 }
 
 impl Registration {
-    /// Over its parts.
+    /// Creates the service.
     pub fn new(parts: RegistrationParts) -> Registration {
         Registration {
             captchas: Captchas::new(parts.storage.clone()),
@@ -153,7 +153,7 @@ impl Registration {
         }
     }
 
-    /// For who has an account: asked of the host or of the account itself.
+    /// The routes for logged-in users, who may address their host or their own account.
     pub fn routes(self: &Arc<Self>) -> Vec<Route> {
         [Target::Server, Target::Account]
             .map(|target| Route {
@@ -170,7 +170,7 @@ impl Registration {
             .into()
     }
 
-    /// §3.2 and §3.3: only at home, for oneself.
+    /// §3.2 and §3.3: users can change or remove only their own account, at their own host.
     async fn change(&self, request: &Request) -> Answer {
         let session = request.own_session()?;
         let at_home = request.to.domain() == session.bare.domain();
@@ -208,7 +208,7 @@ impl Registration {
                     return Err(refuse(StanzaCondition::NotAllowed).text(text));
                 }
                 check_password(&request.config, &password)?;
-                // Whoever else is logged in has used the old password.
+                // The account's other sessions logged in with the old password.
                 self.apply(request, account, Change::Password(password))
                     .await?;
                 Ok(None)
@@ -276,13 +276,12 @@ impl Registration {
         account: Account,
         new: NewAccount,
     ) -> Result<(), StanzaError> {
-        let _turn = match new.origin.awaits_approval {
-            true => {
-                let turn = self.pending_turn.lock().await;
-                self.check_pending(config, host).await?;
-                Some(turn)
-            }
-            false => None,
+        let _turn = if new.origin.awaits_approval {
+            let turn = self.pending_turn.lock().await;
+            self.check_pending(config, host).await?;
+            Some(turn)
+        } else {
+            None
         };
         let (config, change) = (Arc::new(config.clone()), Change::Create(new));
         let made = self
@@ -355,7 +354,7 @@ impl Registration {
     }
 }
 
-/// Whether a client from there may make an account at this host.
+/// Whether a client at this address may register an account on this host.
 pub fn is_offered(config: &Config, policy: &Policy, host: &str, peer: SocketAddr) -> bool {
     let allows = |host: &Host| host.registration && host.has(Feature::Registration);
     let allowed = config.registration.enabled && config.host(host).is_some_and(allows);

@@ -22,11 +22,10 @@ fn id(item: &Element) -> &str {
     item.attr("node").or(item.attr("jid")).unwrap_or_default()
 }
 
-/// The page of a list of service discovery that is asked for: of `<item/>`s in `query`, told apart by their
-/// node, else by their JID.
+/// The requested page of the service discovery `<item/>`s in `query`. Items are identified by their node, or else by their JID.
 ///
 /// # Errors
-/// `bad-request` for what is no request for a page, `item-not-found` where the item it names is gone.
+/// `bad-request` for a malformed `<set/>`, and `item-not-found` if the item that it names is gone.
 pub fn page(query: Element, request: &Request) -> Answer {
     let Some(set) = request.payload.child("set", ns::RSM) else {
         return Ok(Some(query));

@@ -63,8 +63,7 @@ async fn get(rosters: &Rosters, request: Request) -> Answer {
     Ok(result)
 }
 
-/// RFC 6121 §2.3 to §2.5: the push, what a removed contact is told, then the result: who has it
-/// knows that all of it is done.
+/// RFC 6121 §2.3 to §2.5: sends the push and notifies a removed contact first, so the result means that all is done.
 async fn set(rosters: Arc<Rosters>, presence: Arc<Presence>, request: Request) -> Answer {
     let limits = Limits {
         max_groups: request.config.limits.roster_groups_per_item as usize,
@@ -91,8 +90,8 @@ async fn set(rosters: Arc<Rosters>, presence: Arc<Presence>, request: Request) -
     Ok(None)
 }
 
-/// What a component says that is between an account and somebody of its own, for whom it speaks too: gateways bring people
-/// along who have agreed long ago. No client can say that.
+/// The subscription that a component sets between an account and one of the component's own users. Gateways use this to import
+/// contacts who have already agreed. Clients cannot set it.
 fn given(request: &Request, session: &SessionHandle, contact: &Jid) -> Option<Subscription> {
     let is_acting = session.full.resource().is_none();
     let is_of_component = request.config.component(contact.domain()).is_some();
@@ -114,7 +113,7 @@ struct Own<'a> {
     presence: &'a Presence,
     account: AccountId,
     bare: &'a BareJid,
-    /// What is between the account and the contact from now on; `None`: what was.
+    /// The new subscription state, or `None` to keep the current one.
     given: Option<Subscription>,
 }
 

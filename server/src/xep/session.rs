@@ -6,7 +6,7 @@ use eider_xmpp::ns;
 
 use crate::xep::{Access, Handler, Route, Target};
 
-/// Asked of the server, or without an address.
+/// The routes for both requests, addressed to the server or without an address.
 pub fn routes() -> Vec<Route> {
     let mut routes = Vec::new();
     for target in [Target::Server, Target::Account] {

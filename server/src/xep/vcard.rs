@@ -27,16 +27,16 @@ pub const SPEC: Spec = Spec {
 
 /// vCards of accounts.
 pub struct VCards {
-    /// Where they are kept.
+    /// The database with the vCards.
     pub storage: Arc<dyn Storage>,
-    /// Who exists.
+    /// The account cache.
     pub facts: Arc<AccountCache>,
-    /// Their photos.
+    /// Keeps PEP avatars in step with vCard photos.
     pub avatars: Arc<Avatars>,
 }
 
 impl VCards {
-    /// Reading and writing.
+    /// The route for reading and writing vCards.
     pub fn routes(self: &Arc<Self>) -> Vec<Route> {
         vec![Route {
             target: Target::Account,

@@ -24,7 +24,7 @@ pub struct Accounts {
     pub rosters: Arc<Rosters>,
     /// Bound sessions.
     pub sessions: Arc<Sessions>,
-    /// Contacts elsewhere.
+    /// Federated contacts.
     pub remote_domains: Arc<RemoteDomains>,
 }
 

@@ -48,9 +48,9 @@ impl Pep {
         )
     }
 
-    /// Whether an account of ours must not hear of `service`, or is none.
+    /// Whether a local account blocks `service`, does not exist or cannot be loaded.
     pub(super) async fn blocks(&self, account: &BareJid, service: &BareJid) -> bool {
-        // What accounts elsewhere block, their servers know.
+        // Remote servers apply their own users' block lists.
         if self.parts.remote_domains.has(&account.to_jid()) {
             return false;
         }
@@ -60,7 +60,7 @@ impl Pep {
         !known.is_ok_and(|facts| facts.is_some_and(|facts| is_free(&facts)))
     }
 
-    /// Tells one address, at its home. Nobody hears of whom it blocks.
+    /// Delivers a notification at the recipient's home, unless the recipient blocks the publisher.
     pub async fn notify_here(&self, to: &Jid, stanza: &Stanza) {
         let Some(service) = stanza.from().map(Jid::bare) else {
             return;
