@@ -12,7 +12,7 @@ use super::directory::create_directory;
 use super::output::{Output, create};
 use super::{Error, Export, PAGE_ROWS};
 use crate::clock;
-use crate::uploads::store::{self, Files, Way};
+use crate::uploads::store::{self, Backend, Files};
 
 /// The directory for the files, below the export's own.
 const DIRECTORY: &str = "uploads";
@@ -44,10 +44,10 @@ impl Copier {
             .files
             .as_ref()
             .and_then(Files::store)
-            .map(|store| store.way())
+            .map(|store| store.backend())
         {
-            Some(Way::Through(folder)) => folder.read(&upload.id, 0..upload.size).await?,
-            Some(Way::Straight(bucket)) => bucket.read(&upload.id).await?,
+            Some(Backend::Directory(folder)) => folder.read(&upload.id, 0..upload.size).await?,
+            Some(Backend::Bucket(bucket)) => bucket.read(&upload.id).await?,
             None => None,
         };
         let Some(mut content) = content else {

@@ -21,7 +21,9 @@ use tokio::time::{Instant, timeout, timeout_at};
 use crate::clock;
 use crate::config::ConfigWatch;
 use crate::tasks::to_its_end;
-use crate::uploads::store::{self, BlobStore, Bucket, Files, Folder, Part, Way, direct_uploads};
+use crate::uploads::store::{
+    self, Backend, BlobStore, Bucket, Files, Folder, Part, direct_uploads,
+};
 
 /// An upload is aborted if the client sends nothing for this long.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -133,7 +135,7 @@ async fn admit(served: &Served, id: String, headers: &HeaderMap) -> Result<Arriv
     if upload.stored_at.is_some() {
         return Err(TAKEN);
     }
-    let Way::Through(folder) = served.store()?.way() else {
+    let Backend::Directory(folder) = served.store()?.backend() else {
         let use_put_url = "Upload the file to the PUT URL that you were given.\n";
         return Err((StatusCode::METHOD_NOT_ALLOWED, use_put_url));
     };
@@ -304,7 +306,7 @@ async fn found(
 ) -> Result<Response, Refusal> {
     let mut upload = served.find(id).await?;
     let store = served.store()?;
-    if upload.stored_at.is_none() && matches!(store.way(), Way::Straight(_)) {
+    if upload.stored_at.is_none() && matches!(store.backend(), Backend::Bucket(_)) {
         // Finish even if the client disconnects: copying a large file is slow, and the next request will find it.
         to_its_end(take_up(served.clone(), id.to_owned())).await?;
         upload = served.find(id).await?;
@@ -312,22 +314,22 @@ async fn found(
     if upload.stored_at.is_none() {
         return Err(ABSENT);
     }
-    match store.way() {
-        Way::Through(folder) => read(folder, &upload, headers).await,
+    match store.backend() {
+        Backend::Directory(folder) => read(folder, &upload, headers).await,
         // A signed URL is valid for only one method.
-        Way::Straight(_) if *method == Method::HEAD => {
+        Backend::Bucket(_) if *method == Method::HEAD => {
             let length = [(header::CONTENT_LENGTH, upload.size)];
             let mut response = length.into_response();
             describe(&upload, None, response.headers_mut());
             Ok(response)
         }
-        Way::Straight(bucket) => redirect_to_bucket(bucket, &upload).await,
+        Backend::Bucket(bucket) => redirect_to_bucket(bucket, &upload).await,
     }
 }
 
 /// Records a file that its client has uploaded to the bucket.
 async fn take_up(served: Arc<Served>, id: String) -> Result<(), Refusal> {
-    let Way::Straight(bucket) = served.store()?.way() else {
+    let Backend::Bucket(bucket) = served.store()?.backend() else {
         return Ok(());
     };
     let quota = served.config.borrow().uploads.quota_bytes;

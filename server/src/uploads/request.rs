@@ -14,7 +14,7 @@ use crate::config::{Config, Feature, Host};
 use crate::errors::storage_error;
 use crate::metrics::Metrics;
 use crate::spec::{Component, Spec, Status, Target};
-use crate::uploads::store::{self, Files, Way};
+use crate::uploads::store::{self, Backend, Files};
 use crate::xep::{Access, Answer, Request, Route, features, handler};
 
 const TARGET: Target = Target::Component(Component::Upload);
@@ -144,9 +144,9 @@ pub async fn give(
     };
     reserve(storage, (config, host), &upload).await?;
     let get = store::url(config, host, &upload);
-    let put = match store.way() {
-        Way::Through(_) => get.clone(),
-        Way::Straight(bucket) => {
+    let put = match store.backend() {
+        Backend::Directory(_) => get.clone(),
+        Backend::Bucket(bucket) => {
             let signed = bucket.address_to_put(&upload.id, upload.size).await;
             signed.map_err(|error| {
                 tracing::error!(%error, "cannot sign an upload URL");

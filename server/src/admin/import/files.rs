@@ -14,7 +14,7 @@ use crate::admin::operations::import::{ImportFile, ImportOutcome};
 use crate::admin::protocol::{Failure, FailureKind};
 use crate::clock;
 use crate::uploads::request::{end, file_name};
-use crate::uploads::store::{self, BlobStore, Files, Way};
+use crate::uploads::store::{self, Backend, BlobStore, Files};
 
 /// Bytes that are copied at once.
 const CHUNK_BYTES: usize = 256 * 1024;
@@ -28,9 +28,9 @@ const UNLIMITED: UploadLimits = UploadLimits {
 };
 
 async fn copy(store: &dyn BlobStore, id: &str, path: &Path, size: u64) -> io::Result<()> {
-    let folder = match store.way() {
-        Way::Through(folder) => folder,
-        Way::Straight(bucket) => return bucket.put_file(id, path, size).await,
+    let folder = match store.backend() {
+        Backend::Directory(folder) => folder,
+        Backend::Bucket(bucket) => return bucket.put_file(id, path, size).await,
     };
     let (mut file, mut part) = (tokio::fs::File::open(path).await?, folder.begin(id).await?);
     let mut chunk = vec![0; CHUNK_BYTES];

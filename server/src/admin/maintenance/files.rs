@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use super::{PAUSE, Steadiness};
 use crate::clock;
 use crate::config::ConfigWatch;
-use crate::uploads::store::{self, BlobStore, Bucket, Files, Way, direct_uploads};
+use crate::uploads::store::{self, Backend, BlobStore, Bucket, Files, direct_uploads};
 
 /// Between two looks for files that have ended: those of a removed account are to go soon.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -55,7 +55,7 @@ pub async fn run(
             let time = clock::timestamp();
             let now = steadiness.lasts(time, Instant::now()).then_some(time);
             let Some(store) = files.store() else { return };
-            if let Way::Straight(bucket) = store.way() {
+            if let Backend::Bucket(bucket) = store.backend() {
                 let quota = config.borrow().uploads.quota_bytes;
                 log_result(
                     "registering direct uploads",

@@ -22,7 +22,7 @@ use futures_util::{StreamExt as _, stream};
 use tokio::sync::{Mutex, MutexGuard};
 
 use super::directory::Content;
-use super::{BlobStore, Way, if_there, is_id, percent_encoded};
+use super::{Backend, BlobStore, if_there, is_id, percent_encoded};
 use crate::aws::OwnKeys;
 use crate::clock;
 use crate::config::{self, Addressing, Secret};
@@ -379,8 +379,8 @@ impl BlobStore for Bucket {
         self.place.clone()
     }
 
-    fn way(&self) -> Way<'_> {
-        Way::Straight(self)
+    fn backend(&self) -> Backend<'_> {
+        Backend::Bucket(self)
     }
 
     async fn mark(&self, name: &str) -> io::Result<()> {

@@ -15,7 +15,7 @@ use futures_util::stream::{self, BoxStream};
 use rustix::io::{ReadWriteFlags, preadv2};
 use tokio::task::{JoinHandle, spawn_blocking};
 
-use super::{BlobStore, MARKER, Way, if_there, is_id, new_id};
+use super::{Backend, BlobStore, MARKER, if_there, is_id, new_id};
 
 /// A file's bytes, in order.
 pub type Content = BoxStream<'static, io::Result<Bytes>>;
@@ -193,8 +193,8 @@ impl BlobStore for Folder {
         self.path.display().to_string()
     }
 
-    fn way(&self) -> Way<'_> {
-        Way::Through(self)
+    fn backend(&self) -> Backend<'_> {
+        Backend::Directory(self)
     }
 
     async fn mark(&self, name: &str) -> io::Result<()> {

@@ -34,7 +34,7 @@ pub trait BlobStore: Send + Sync {
     fn place(&self) -> String;
 
     /// How clients transfer files.
-    fn way(&self) -> Way<'_>;
+    fn backend(&self) -> Backend<'_>;
 
     /// Creates an empty marker file.
     async fn mark(&self, name: &str) -> io::Result<()>;
@@ -49,12 +49,12 @@ pub trait BlobStore: Send + Sync {
     async fn list(&self, beginning: &str) -> io::Result<Vec<(String, SystemTime)>>;
 }
 
-/// How files are transferred between clients and a store.
-pub enum Way<'a> {
-    /// Through this server.
-    Through(&'a Folder),
-    /// Directly, with URLs that this server signs.
-    Straight(&'a Bucket),
+/// The kind of a store, which decides how clients transfer files.
+pub enum Backend<'a> {
+    /// Files pass through this server.
+    Directory(&'a Folder),
+    /// Files are transferred directly, with URLs that this server signs.
+    Bucket(&'a Bucket),
 }
 
 /// Why files are not served.
