@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 
 use super::*;
 use crate::pubsub::Addressee;
-use crate::pubsub::fan_out::note;
+use crate::pubsub::fan_out::store_progress;
 
 pub(super) const DOMAIN: &str = "pubsub.capulet.lit";
 
@@ -213,13 +213,13 @@ async fn who_was_told_is_noted_until_that_is_stored() {
         let result = if tried < most { Err(error()) } else { Ok(()) };
         ready(result).boxed()
     };
-    note(&Heard::default(), || fails(3)).await;
+    store_progress(&Heard::default(), || fails(3)).await;
     assert_eq!(tries.swap(0, Ordering::Relaxed), 4);
     let stopped = Heard {
         stops: true,
         ..Heard::default()
     };
-    note(&stopped, || fails(u64::MAX)).await;
+    store_progress(&stopped, || fails(u64::MAX)).await;
     assert_eq!(tries.into_inner(), 1);
 }
 
