@@ -165,8 +165,8 @@ fn accounts(place: &Place, host: &str) {
     );
 
     let (passwd, longest) = (["user", "passwd", &anna], "ä".repeat(512));
-    assert_eq!(place.failure(&passwd, &format!("{longest}x\n")).0, 2);
-    place.json(&passwd, &format!("{longest}\r\n"));
+    assert_eq!(place.failure(&passwd, format!("{longest}x\n")).0, 2);
+    place.json(&passwd, format!("{longest}\r\n"));
     place.json(&["user", "disable", &anna], "");
     assert_eq!(
         place.json(&["user", "show", &anna], "")[0]["enabled"],
