@@ -1,4 +1,4 @@
-# The values of the chart. docs/kubernetes.md in Eider's repository has examples.
+# The values of the chart. docs/deploy/kubernetes.md in Eider's repository has examples.
 
 # Required: the server's image, for example registry.example.org/eider:0.2.0.
 image: ""
@@ -39,7 +39,7 @@ volumes: {}
 
 # The ports of the Service, each with an optional `nodePort`. A default `targetPort` follows its listener if `config` moves it.
 # `config.file_proxy.enabled` adds the port `file-proxy`.
-# There are none for calls, because Services have no port ranges. Use `config.calls.external_server`; see docs/kubernetes.md.
+# Calls have none, because Services have no port ranges. Use `config.calls.external_server`; see docs/deploy/kubernetes.md.
 ports:
   xmpp: {port: 5222, targetPort: 5222}
   xmpps: {port: 5223, targetPort: 5223}

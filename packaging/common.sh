@@ -63,7 +63,8 @@ require_static_libc() {
     program=$(mktemp)
     "$1" -static -o "$program" "$ROOT/packaging/static-nss.c" -x c - -lm <<<'int main(void) { return 0; }' || status=$?
     rm -f "$program"
-    [ $status = 0 ] || fail "$1 cannot link a static binary; install the packages in docs/building.md, or use release-in-container"
+    [ $status = 0 ] ||
+        fail "$1 cannot link a static binary; install the packages in docs/develop/building.md, or use release-in-container"
 }
 
 # require_compilers ARCHITECTURE: checks for Rust and a C compiler, and adds Rust's standard library if rustup can.

@@ -1,5 +1,5 @@
 # Three members behind a load balancer, with PostgreSQL and a bucket. It serves `localhost` to this machine only, for trying a
-# cluster out. Run ./prepare first; see docs/containers.md.
+# cluster out. Run ./prepare first; see docs/deploy/containers.md.
 # Calls and file transfers are not relayed, because each member would need a public address of its own.
 name: eider-cluster
 

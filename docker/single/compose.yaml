@@ -1,4 +1,4 @@
-# One server with certificates from Let's Encrypt. Edit config/eider.toml first; see docs/containers.md.
+# One server with certificates from Let's Encrypt. Edit config/eider.toml first; see docs/deploy/containers.md.
 name: eider
 
 services:

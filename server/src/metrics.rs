@@ -1,5 +1,5 @@
 //! All metrics of the server, in OpenMetrics format. Counting an event costs one atomic addition. The help texts and
-//! `docs/metrics.md` are generated from the declarations here.
+//! `docs/reference/metrics.md` are generated from the declarations here.
 
 pub mod charts;
 pub mod conditions;

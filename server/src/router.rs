@@ -470,7 +470,7 @@ impl Router {
     }
 
     /// Bounces a stanza that its session ended without delivering, unless it is still owed or was not a direct delivery
-    /// (docs/invariants.md, "When a session ends").
+    /// (docs/develop/invariants.md, "When a session ends").
     pub fn undelivered(&self, delivery: &Delivery) {
         if delivery.debt.is_some() || delivery.origin != crate::sessions::mailbox::Origin::Direct {
             return;

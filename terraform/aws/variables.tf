@@ -99,7 +99,7 @@ variable "database_type" {
 }
 
 variable "reader" {
-  description = "Whether a read replica answers archive queries. Decide before the first apply; see docs/aws.md."
+  description = "Whether a read replica answers archive queries. Decide before the first apply; see docs/deploy/aws.md."
   type        = bool
   default     = false
 }
@@ -118,7 +118,7 @@ variable "calls" {
     condition     = !(var.calls && var.nat)
     error_message = <<-EOT
       With nat, the instances have no public addresses, so they cannot relay calls. Remove calls, and name a separate TURN server
-      in the options calls.external_server and calls.secret. See docs/aws.md.
+      in the options calls.external_server and calls.secret. See docs/deploy/aws.md.
     EOT
   }
   validation {
@@ -188,7 +188,7 @@ variable "deletion_protection" {
 }
 
 variable "database_ca_file" {
-  description = "A PEM file with the RDS root CA of your region, if the bundled authority.pem lacks it. See docs/aws.md."
+  description = "A PEM file with the RDS root CA of your region, if the bundled authority.pem lacks it. See docs/deploy/aws.md."
   type        = string
   default     = null
   validation {
@@ -198,7 +198,7 @@ variable "database_ca_file" {
 }
 
 variable "restore_snapshot" {
-  description = "The identifier or ARN of an RDS snapshot to create the database from. See docs/aws.md for the procedure."
+  description = "The identifier or ARN of an RDS snapshot to create the database from. See docs/deploy/aws.md for the procedure."
   type        = string
   default     = null
 }
@@ -206,7 +206,7 @@ variable "restore_snapshot" {
 variable "restore_point_in_time" {
   description = <<-EOT
     Creates the database from the automated backups of the RDS instance with the identifier `source`, as it was at `time` (UTC, for
-    example 2026-12-24T18:00:00Z). Without `time`, the latest restorable time is used. See docs/aws.md for the procedure.
+    example 2026-12-24T18:00:00Z). Without `time`, the latest restorable time is used. See docs/deploy/aws.md for the procedure.
   EOT
   type        = object({ source = string, time = optional(string) })
   default     = null

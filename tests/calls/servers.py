@@ -119,7 +119,7 @@ def single_server(binary: Path, internet: Internet, machine: Machine, **calls: o
 
 
 def start_coturn(machine: Machine, secret: str) -> subprocess.Popen[bytes]:
-    """Starts it with the options of docs/calls.md, and with none of the system's files."""
+    """Starts it with the options of docs/features/calls.md, and with none of the system's files."""
     certificate, key = machine.directory / "certificate.pem", machine.directory / "key.pem"
     run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
         "-subj", "/CN=coturn", "-out", certificate, "-keyout", key)  # fmt: skip

@@ -1,4 +1,4 @@
-"""Backups, restores and cluster recovery, with the commands of docs/kubernetes-backups.md."""
+"""Backups, restores and cluster recovery, with the commands of docs/deploy/kubernetes-backups.md."""
 
 import json
 import re

@@ -82,7 +82,7 @@ def check_subchart(parent: Path) -> None:
 
 
 def check_manual(eider: Path, directory: Path) -> None:
-    pages = "".join(page.read_text() for page in (ROOT / "docs").glob("kubernetes*.md"))
+    pages = "".join(page.read_text() for page in (ROOT / "docs/deploy").glob("kubernetes*.md"))
     examples = re.findall("```yaml\n(.*?)```", pages, re.DOTALL)
     assert examples
     for number, example in enumerate(examples):

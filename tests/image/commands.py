@@ -1,4 +1,4 @@
-"""Runs commands, and the examples of docs/containers.md."""
+"""Runs commands, and the examples of docs/deploy/containers.md."""
 
 import os
 import re
@@ -41,7 +41,7 @@ def until(what: str, condition: Callable[[], object]) -> None:
 
 def blocks(heading: str, language: str = "sh") -> list[str]:
     """The code blocks in a section of the manual."""
-    sections = re.split(r"^#+ (.*)\n", (CHECKOUT / "docs/containers.md").read_text(), flags=re.MULTILINE)
+    sections = re.split(r"^#+ (.*)\n", (CHECKOUT / "docs/deploy/containers.md").read_text(), flags=re.MULTILINE)
     text = sections[sections.index(heading) + 1]
     return re.findall(rf"^```{language}\n(.*?)^```$", text, flags=re.MULTILINE | re.DOTALL)
 

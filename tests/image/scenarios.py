@@ -1,4 +1,4 @@
-"""Follows docs/containers.md on the machine that `machine` starts: `scenarios.py [PART...]`, with the names in PARTS."""
+"""Follows docs/deploy/containers.md on the machine that `machine` starts: `scenarios.py [PART...]`, with the names in PARTS."""
 
 import json
 import os

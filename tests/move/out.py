@@ -16,7 +16,7 @@ INCLUDE = "{http://www.w3.org/2001/XInclude}include"
 # The attributes that tell an element from its siblings.
 KEYS = ("name", "jid", "node", "id", "var", "mechanism")
 
-# What docs/export.md says may differ, as patterns of the paths that `facts` yields.
+# What docs/migrate/export.md says may differ, as patterns of the paths that `facts` yields.
 BY_EIDER = [r"/room\[.*/occupant-id", r"/subject/message/@(id|lang)", r"/upload\[.*/@type = application/octet-stream"]
 BY_PROSODY = [
     r"^- \S*/(room|upload|last-activity|blocklist|prefs)\b",

@@ -58,7 +58,7 @@ let
 
   # The manual's examples, except the flake.
   blocks = lib.concatLists (
-    lib.filter lib.isList (builtins.split "```nix\n([^`]*)```" (builtins.readFile ../../docs/nixos.md))
+    lib.filter lib.isList (builtins.split "```nix\n([^`]*)```" (builtins.readFile ../../docs/deploy/nixos.md))
   );
   examples = map (text: import (builtins.toFile "example.nix" "{ ${text} }")) (
     lib.filter (text: !lib.hasInfix "outputs =" text) blocks

@@ -144,7 +144,7 @@ class Server:
 def install(server: Server) -> None:
     with step("the .deb installs, and starts nothing"):
         server.upload("old")
-        server.type(block("first-server.md", "1. Install the package"))
+        server.type(block("start/first-server.md", "1. Install the package"))
         assert (server.unit("ActiveState"), server.unit("UnitFileState")) == ("inactive", "disabled")
         owners = server.output(f"stat -c '%U:%G %a' /etc/eider {CONFIG} /var/lib/eider").splitlines()
         assert owners == ["root:eider 750", "root:eider 640", "eider:eider 700"], owners
@@ -152,7 +152,7 @@ def install(server: Server) -> None:
 
 
 def set_up(server: Server) -> None:
-    page = "first-server.md"
+    page = "start/first-server.md"
     with step("eider init prints the manual's DNS records and ports"):
         printed = server.type(f"{block(page, '2. Set it up')} {PEBBLE} {RELAY}")
         assert records(printed) == records(block(page, "3. Add DNS records", "text")), printed
@@ -172,7 +172,7 @@ def set_up(server: Server) -> None:
 
 
 def upgrade_and_remove(server: Server) -> None:
-    page = "install.md"
+    page = "start/install.md"
     with step("an upgrade of the .deb keeps the data"):
         server.upload("new")
         server.kept_through(block(page, "Debian and Ubuntu"))
@@ -192,7 +192,7 @@ def upgrade_and_remove(server: Server) -> None:
 
 
 def without_a_package(server: Server) -> None:
-    page = "install.md"
+    page = "start/install.md"
     with step("the binary is installed by hand"):
         server.output("rm -r /etc/eider /var/lib/eider && userdel eider")
         shutil.copy(server.directory / "eider", f"/proc/{server.machine.first_process}/root/root")

@@ -1,4 +1,4 @@
-//! A spam wave with the default limits reaches a bounded number of people, and the commands of docs/spam.md clean it up.
+//! A spam wave with the default limits reaches a bounded number of people, and the commands of docs/users/spam.md clean it up.
 //!
 //! With `EIDER_TESTS_LONG=1`, 50 accounts send 1,000 messages each.
 

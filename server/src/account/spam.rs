@@ -1,4 +1,4 @@
-//! Limits what local accounts without full trust send to strangers (docs/spam.md). The limits for remote senders are in
+//! Limits what local accounts without full trust send to strangers (docs/users/spam.md). The limits for remote senders are in
 //! `strangers.rs`.
 //!
 //! A stranger is somebody who has neither a presence subscription with the account nor has written to it. Both need an action of

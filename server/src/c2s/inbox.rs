@@ -1,4 +1,4 @@
-//! The bounded FIFO queue of everything read from one client (docs/invariants.md, "Order").
+//! The bounded FIFO queue of everything read from one client (docs/develop/invariants.md, "Order").
 //!
 //! Items start in order and complete in order. Only messages overlap: a message may start while earlier ones wait for their
 //! commit, so that a burst of messages shares commits.

@@ -1,7 +1,7 @@
 //! Starts, runs and stops a cluster member.
 //!
 //! A member has the same core as a single server (`server.rs`). This module connects that core to the cluster: it joins the Raft
-//! store, takes and releases slots, and forwards streams and requests to the responsible member. `docs/cluster-internals.md`
+//! store, takes and releases slots, and forwards streams and requests to the responsible member. `docs/internals/cluster.md`
 //! describes the design.
 
 mod autoscaling;

@@ -19,7 +19,7 @@
 //! 7. **Member** (`member.rs`, `member/`). Connects these layers to the rest of the server: startup, forwarded streams, the
 //!    handlers of peer messages, and the `eider cluster` commands.
 //!
-//! `docs/cluster-internals.md` describes normal operation, and `docs/cluster-failover.md` describes slot moves and failover.
+//! `docs/internals/cluster.md` describes normal operation, and `docs/internals/failover.md` describes slot moves and failover.
 
 mod copies;
 mod keeper;

@@ -2,7 +2,7 @@
 //!
 //! Each member runs three tasks. One opens the slots that the slot table assigns to this run, one takes over the slots of failed
 //! runs, and one gives away slots that another member should have. Every change is a compare-and-set on the slot table.
-//! `docs/cluster-failover.md` lists the steps of a move and of a failover.
+//! `docs/internals/failover.md` lists the steps of a move and of a failover.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

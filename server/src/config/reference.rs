@@ -1,4 +1,4 @@
-//! Generates `docs/options.md` from the schema.
+//! Generates `docs/reference/options.md` from the schema.
 
 use std::fmt::Write;
 
@@ -11,13 +11,14 @@ use super::schema::{Field, Shape};
 const INTRODUCTION: &str = "\
 # Options
 
-This page lists every option. [Configuration](configuration.md) explains the file, environment variables, `--set` and secrets.
+This page lists every option. [Configuration](../start/configuration.md) explains the file, environment variables, `--set`
+and secrets.
 Sizes and durations can have a unit, in quotes: `\"16 MiB\"`, `\"10 minutes\"`.
 
 The **Restart** column says whether a change needs a restart. If it does not, `eider reload` applies the change. Adding or
 removing a listener always needs a restart.
 
-The **Counted per** column says what a limit means in a [cluster](clustering.md):
+The **Counted per** column says what a limit means in a [cluster](../cluster/setup.md):
 
 - *cluster*: there is one count for the whole cluster, whichever member a client connects to.
 - *member*: each member counts separately, so three members together allow up to three times as much.
@@ -307,11 +308,11 @@ mod tests {
 
     #[test]
     fn reference_is_not_stale() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/options.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/options.md");
         let written = std::fs::read_to_string(path).unwrap_or_default();
         assert!(
             written == reference(),
-            "docs/options.md is out of date; run: eider config reference > docs/options.md"
+            "docs/reference/options.md is out of date; run: eider config reference > docs/reference/options.md"
         );
     }
 }

@@ -1,4 +1,4 @@
-//! The notifications: which hooks get each one, and its JSON. docs/hooks.md describes the same fields.
+//! The notifications: which hooks get each one, and its JSON. docs/integrate/hooks.md describes the same fields.
 
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -50,7 +50,7 @@ pub fn describe(name: &str) -> Option<&'static Description> {
 const INTRODUCTION: &str = "\
 # Metrics
 
-These are all metrics at `/metrics`. [Monitoring](monitoring.md) shows how to scrape them.
+These are all metrics at `/metrics`. [Monitoring](../operate/monitoring.md) shows how to scrape them.
 
 Each member of a cluster reports its own values, so scrape all members. The column \"Members\" says how to combine their values;
 \"any\" means that each member reports the value for the whole cluster. `eider_cluster_*` exists only in a cluster. A metric with

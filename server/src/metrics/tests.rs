@@ -61,11 +61,11 @@ fn the_reference_has_the_labels_that_are_exported() {
 
 #[test]
 fn reference_is_not_stale() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/metrics.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/metrics.md");
     let written = std::fs::read_to_string(path).unwrap_or_default();
     assert!(
         written == reference(),
-        "docs/metrics.md is out of date; run: eider config metrics > docs/metrics.md"
+        "docs/reference/metrics.md is out of date; run: eider config metrics > docs/reference/metrics.md"
     );
 }
 

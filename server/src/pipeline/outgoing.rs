@@ -44,8 +44,8 @@ impl Outgoing<'_> {
         Ok(self.stamped(stanza))
     }
 
-    /// Always sets `from` and `to`, and removes elements that the sender may not set (docs/invariants.md, "Elements that only
-    /// their owner may set").
+    /// Always sets `from` and `to`, and removes elements that the sender may not set (docs/develop/invariants.md, "Elements that
+    /// only their owner may set").
     fn stamped(&self, stanza: &Stanza) -> Stanza {
         let strip = |child: &Child<'_>| self.forged(child);
         stanza

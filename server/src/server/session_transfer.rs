@@ -1,6 +1,6 @@
 //! Saves and restores sessions when they change process: in a slot move, across a restart, and from mirrors after a failover.
 //!
-//! `docs/cluster-failover.md` lists the steps of a slot move.
+//! `docs/internals/failover.md` lists the steps of a slot move.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;

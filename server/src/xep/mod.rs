@@ -1,7 +1,7 @@
 //! Protocol extensions: the list of supported specifications, and the routes of IQ requests.
 //!
 //! Each extension has one file in this directory, whose `SPEC` declares what it supports. Service discovery, the table in
-//! `docs/specifications.md` and the DOAP file are generated from these declarations.
+//! `docs/reference/specifications.md` and the DOAP file are generated from these declarations.
 
 pub mod amp;
 pub mod archive;

@@ -1,4 +1,4 @@
-//! Generates the table in `docs/specifications.md` and the DOAP file (XEP-0453) from every `SPEC`.
+//! Generates the table in `docs/reference/specifications.md` and the DOAP file (XEP-0453) from every `SPEC`.
 
 use std::fmt::Write;
 
@@ -70,7 +70,7 @@ fn specs() -> Vec<&'static Spec> {
     specs
 }
 
-/// The table in `docs/specifications.md` (Markdown).
+/// The table in `docs/reference/specifications.md` (Markdown).
 pub fn table() -> String {
     let mut text = String::from("| | | version | |\n|---|---|---|---|\n");
     for (number, name) in RFCS {
@@ -139,12 +139,16 @@ mod tests {
 
     #[test]
     fn table_is_not_stale() {
-        let page = std::fs::read_to_string(format!("{ROOT}/docs/specifications.md")).unwrap();
+        let page =
+            std::fs::read_to_string(format!("{ROOT}/docs/reference/specifications.md")).unwrap();
         let (_, rest) = page.split_once("<!-- specs:begin -->\n").unwrap();
         let (written, _) = rest.split_once("<!-- specs:end -->").unwrap();
         let hint =
             "is stale; replace the text between its markers with the output of: eider config specs";
-        assert!(written == table(), "docs/specifications.md {hint}");
+        assert!(
+            written == table(),
+            "docs/reference/specifications.md {hint}"
+        );
     }
 
     #[test]

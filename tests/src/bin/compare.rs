@@ -1,4 +1,4 @@
-//! `compare`: plays the harmless protocol scripts against a server of the user's; `docs/compare.md` says how.
+//! `compare`: plays the harmless protocol scripts against a server of the user's; `docs/migrate/protocol-comparison.md` says how.
 
 use clap::Parser;
 use eider_tests::scripts::compare::{Options, run};

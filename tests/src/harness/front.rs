@@ -65,7 +65,7 @@ impl ProxyPorts {
 
 /// A code block of the manual's page on proxies: the one with this index among those in `language`.
 fn example(language: &str, index: usize) -> Result<String> {
-    let page = std::fs::read_to_string(repository().join("docs/reverse-proxies.md"))?;
+    let page = std::fs::read_to_string(repository().join("docs/deploy/reverse-proxies.md"))?;
     let block = page.split(&format!("```{language}\n")).nth(index + 1);
     let block = block.and_then(|rest| rest.split_once("```"));
     Ok(block.context("the manual lacks an example")?.0.to_owned())

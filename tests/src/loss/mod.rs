@@ -1,4 +1,4 @@
-//! The loss test (`docs/invariants.md`, "Core invariants"): what was acknowledged is archived once, delivered, and in order,
+//! The loss test (`docs/develop/invariants.md`, "Core invariants"): what was acknowledged is archived once, delivered in order,
 //! whatever moment the server is killed at.
 //!
 //! Senders and receivers of every kind talk at a fixed rate while the server is killed at named

@@ -164,7 +164,7 @@ async fn erase_and_search(postgres: Option<Postgres>) -> Result<()> {
     let script = parse::parse("life", &text)?.remove(0);
     let mut expected: Expected =
         toml::from_str(&std::fs::read_to_string(directory.join("remains.toml"))?)?;
-    let manual = std::fs::read_to_string(repository().join("docs/erasure.md"))?;
+    let manual = std::fs::read_to_string(repository().join("docs/users/erasure.md"))?;
     let (_, listed) = manual.split_once("## What remains").context("no list")?;
     for one in &expected.remains {
         ensure!(listed.contains(&one.manual), "not listed: {}", one.manual);

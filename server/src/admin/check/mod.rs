@@ -1,6 +1,6 @@
 //! The checks behind `eider check`, which finds problems before users notice them. There is one file per area.
 //!
-//! Each kind of finding is declared once, and docs/findings.md is generated from the same declarations.
+//! Each kind of finding is declared once, and docs/reference/findings.md is generated from the same declarations.
 
 pub mod acme;
 mod browser;

@@ -1,5 +1,5 @@
 //! Ends a session: notifies its contacts, passes on undelivered stanzas, and closes the stream. In a shutdown or a slot move, the
-//! session is saved instead. See docs/invariants.md, "When a session ends".
+//! session is saved instead. See docs/develop/invariants.md, "When a session ends".
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

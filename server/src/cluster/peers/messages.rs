@@ -1,7 +1,7 @@
 //! The messages that members send each other: number, fields, reply and route of each.
 //!
 //! Members of neighbouring versions talk to each other during a rolling upgrade, so the number, the fields and the reply of a
-//! released message never change, and a number is never reused. `docs/recipes.md` describes how to add a message.
+//! released message never change, and a number is never reused. `docs/develop/recipes.md` describes how to add a message.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

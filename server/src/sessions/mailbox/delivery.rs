@@ -6,7 +6,7 @@ use eider_xmpp::stanza::Stanza;
 use super::STANZA_OVERHEAD_BYTES;
 
 /// Why a stanza is sent to this session. It decides what happens if the mailbox is full, or if the session ends before delivering
-/// the stanza (docs/invariants.md, "When a session ends").
+/// the stanza (docs/develop/invariants.md, "When a session ends").
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
     /// Sent by someone to this resource or its account.

@@ -26,7 +26,7 @@ variable "availability_zone" {
 }
 
 variable "restore_snapshot" {
-  description = "The ID of an EBS snapshot to create the data volume from. See docs/aws.md for the procedure."
+  description = "The ID of an EBS snapshot to create the data volume from. See docs/deploy/aws.md for the procedure."
   type        = string
   default     = null
 }
@@ -360,7 +360,7 @@ resource "aws_ebs_volume" "data" {
       condition     = var.restore_snapshot == null || self.snapshot_id == var.restore_snapshot
       error_message = <<-EOT
         A restore creates a new volume, but this deployment already has one. Remove aws_ebs_volume.data from the state first: see
-        "One machine" in docs/aws.md.
+        "One machine" in docs/deploy/aws.md.
       EOT
     }
   }

@@ -1,4 +1,5 @@
-//! Plays the harmless protocol scripts against any XMPP server, and writes the results as a page. See `docs/compare.md`.
+//! Plays the harmless protocol scripts against any XMPP server, and writes the results as a page.
+//! See `docs/migrate/protocol-comparison.md`.
 
 mod expect;
 pub mod page;
