@@ -240,7 +240,9 @@ mod tests {
     use super::*;
 
     fn faulty_keys(options: &str) -> Vec<&'static str> {
-        let hook: Hook = toml::from_str(&format!("name = 'a'\n{options}")).unwrap();
+        let values: figment::value::Dict =
+            toml::from_str(&format!("name = 'a'\n{options}")).unwrap();
+        let hook: Hook = figment::value::Value::from(values).deserialize().unwrap();
         hook.faults().into_iter().map(|(key, _)| key).collect()
     }
 

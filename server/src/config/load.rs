@@ -203,7 +203,9 @@ fn merge(
     for layer in &layers {
         figment = figment.merge(Values(layer));
     }
-    let mut config: Config = figment.extract().map_err(|e| {
+    // `Figment::extract` would compile every section for six deserializers, and `Value` needs only one.
+    let merged = figment.find_value("").expect("checked layers always merge");
+    let mut config: Config = merged.deserialize().map_err(|e| {
         let problems = e
             .into_iter()
             .map(|e| type_problem(&e, &figment, &layers))

@@ -347,7 +347,8 @@ mod tests {
                 }
                 Value::Array(_) => continue,
             };
-            changed.extend(serde_json::from_value::<Config>(other));
+            let other = figment::value::Value::serialize(other).unwrap();
+            changed.extend(other.deserialize::<Config>());
         }
     }
 
