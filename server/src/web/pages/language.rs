@@ -1,8 +1,7 @@
 //! RFC 9110 §12.5.4: the texts of the pages, in the language that the browser asks for.
 
+use std::collections::BTreeMap;
 use std::sync::LazyLock;
-
-use serde::Deserialize;
 
 /// One file per language. The first is the default.
 const FILES: [&str; 5] = [
@@ -15,13 +14,15 @@ const FILES: [&str; 5] = [
 /// The most entries of an `Accept-Language` header that are considered.
 const MAX_RANGES: usize = 32;
 
-static LANGUAGES: LazyLock<[Texts; FILES.len()]> = LazyLock::new(|| {
+static PARSED: LazyLock<[BTreeMap<String, String>; FILES.len()]> = LazyLock::new(|| {
     FILES.map(|file| toml::from_str(file).expect("a test parses every language file"))
 });
+static LANGUAGES: LazyLock<[Texts; FILES.len()]> =
+    LazyLock::new(|| PARSED.each_ref().map(Texts::new));
 
 /// A plain text, which may contain placeholders such as `{host}`.
-#[derive(Debug, Deserialize)]
-pub struct Text(String);
+#[derive(Debug)]
+pub struct Text(&'static str);
 
 impl Text {
     /// The text with a placeholder replaced. No text has more than one.
@@ -33,110 +34,128 @@ impl Text {
 
 impl AsRef<str> for Text {
     fn as_ref(&self) -> &str {
-        &self.0
+        self.0
     }
 }
 
-/// The content of a language file. `languages/en.toml` shows what each text says.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Texts {
-    /// The language tag.
-    pub language: String,
+/// Declares [`Texts`]. Deriving `Deserialize` for this many fields would generate half a megabyte of code.
+macro_rules! texts {
+    ($($key:ident,)*) => {
+        /// The content of a language file. `languages/en.toml` shows what each text says.
+        #[derive(Debug)]
+        pub struct Texts {
+            /// The language tag.
+            pub language: &'static str,
+            $(pub $key: Text,)*
+        }
 
-    pub invited_by: Text,
-    pub invited_to: Text,
-    pub about: Text,
-    pub valid_until: Text,
-    pub use_app: Text,
-    pub install_app: Text,
-    pub return_here: Text,
-    pub open_app: Text,
-    pub desktop_apps: Text,
-    pub have_account: Text,
-    pub more_apps: Text,
-    pub sign_up_here: Text,
-    pub sign_up_hint: Text,
-    pub sign_up: Text,
-    pub use_phone: Text,
-    pub scan: Text,
-    pub qr_code: Text,
-    pub welcome: Text,
-    pub your_address: Text,
-    pub log_in_with_app: Text,
-    pub open_chat: Text,
-    pub manage_account: Text,
-    pub invalid_link: Text,
-    pub invalid_link_hint: Text,
+        impl Texts {
+            fn new(file: &'static BTreeMap<String, String>) -> Self {
+                let keys = ["language", $(stringify!($key)),*];
+                assert_eq!(file.len(), keys.len(), "a language file has missing or unknown keys");
+                Self {
+                    language: file["language"].as_str(),
+                    $($key: Text(file[stringify!($key)].as_str()),)*
+                }
+            }
+        }
+    };
+}
 
-    pub user_name: Text,
-    pub address: Text,
-    pub password: Text,
-    pub current_password: Text,
-    pub new_password: Text,
-    pub repeat_password: Text,
-    pub password_hint: Text,
-    pub choose_password: Text,
-    pub change_password: Text,
-    pub password_changed: Text,
-    pub log_in_again: Text,
+texts! {
+    invited_by,
+    invited_to,
+    about,
+    valid_until,
+    use_app,
+    install_app,
+    return_here,
+    open_app,
+    desktop_apps,
+    have_account,
+    more_apps,
+    sign_up_here,
+    sign_up_hint,
+    sign_up,
+    use_phone,
+    scan,
+    qr_code,
+    welcome,
+    your_address,
+    log_in_with_app,
+    open_chat,
+    manage_account,
+    invalid_link,
+    invalid_link_hint,
 
-    pub account: Text,
-    pub log_in: Text,
-    pub forgot_password: Text,
-    pub close_page: Text,
-    pub invite: Text,
-    pub invite_hint: Text,
-    pub create_invitation: Text,
-    pub send_link: Text,
-    pub devices: Text,
-    pub no_devices: Text,
-    pub last_used: Text,
-    pub revoke_device: Text,
-    pub devices_hint: Text,
-    pub device_revoked: Text,
-    pub device_has_password: Text,
-    pub device_gone: Text,
-    pub sign_in: Text,
-    pub sign_in_hint: Text,
-    pub sign_in_failed: Text,
-    pub device_passwords: Text,
-    pub device_passwords_hint: Text,
-    pub device_password_warning: Text,
-    pub device_name: Text,
-    pub create_device_password: Text,
-    pub device_password_created: Text,
-    pub device_password_once: Text,
-    pub device_password_code: Text,
-    pub device_password_scan: Text,
-    pub revoke_password: Text,
-    pub device_password_revoked: Text,
-    pub devices_hint_passwords: Text,
-    pub no_device_name: Text,
-    pub too_many_device_passwords: Text,
-    pub search: Text,
-    pub search_listed: Text,
-    pub search_unlisted: Text,
-    pub search_join: Text,
-    pub search_leave: Text,
-    pub your_data: Text,
-    pub download_hint: Text,
-    pub download: Text,
-    pub download_throttled: Text,
+    user_name,
+    address,
+    password,
+    current_password,
+    new_password,
+    repeat_password,
+    password_hint,
+    choose_password,
+    change_password,
+    password_changed,
+    log_in_again,
 
-    pub bad_name: Text,
-    pub name_taken: Text,
-    pub short_password: Text,
-    pub bad_password: Text,
-    pub passwords_differ: Text,
-    pub wrong_password: Text,
-    pub wrong_current_password: Text,
-    pub throttled: Text,
-    pub login_forbidden: Text,
-    pub login_expired: Text,
-    pub not_allowed: Text,
-    pub too_many_invitations: Text,
-    pub unavailable: Text,
+    account,
+    log_in,
+    forgot_password,
+    close_page,
+    invite,
+    invite_hint,
+    create_invitation,
+    send_link,
+    devices,
+    no_devices,
+    last_used,
+    revoke_device,
+    devices_hint,
+    device_revoked,
+    device_has_password,
+    device_gone,
+    sign_in,
+    sign_in_hint,
+    sign_in_failed,
+    device_passwords,
+    device_passwords_hint,
+    device_password_warning,
+    device_name,
+    create_device_password,
+    device_password_created,
+    device_password_once,
+    device_password_code,
+    device_password_scan,
+    revoke_password,
+    device_password_revoked,
+    devices_hint_passwords,
+    no_device_name,
+    too_many_device_passwords,
+    search,
+    search_listed,
+    search_unlisted,
+    search_join,
+    search_leave,
+    your_data,
+    download_hint,
+    download,
+    download_throttled,
+
+    bad_name,
+    name_taken,
+    short_password,
+    bad_password,
+    passwords_differ,
+    wrong_password,
+    wrong_current_password,
+    throttled,
+    login_forbidden,
+    login_expired,
+    not_allowed,
+    too_many_invitations,
+    unavailable,
 }
 
 impl Texts {
@@ -147,7 +166,7 @@ impl Texts {
             let (tag, weight) = range.split_once(';').unwrap_or((range, "q=1"));
             let weight = weight.split_once('=').map(|(_, weight)| weight.trim());
             let weight: f32 = weight.and_then(|q| q.parse().ok()).unwrap_or_default();
-            let fits = |texts: &&Texts| primary(&texts.language).eq_ignore_ascii_case(primary(tag));
+            let fits = |texts: &&Texts| primary(texts.language).eq_ignore_ascii_case(primary(tag));
             if let Some(texts) = LANGUAGES.iter().find(fits)
                 && weight > best.0
             {
@@ -165,8 +184,6 @@ fn primary(tag: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
 
     /// The placeholders of each key.

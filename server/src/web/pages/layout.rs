@@ -82,7 +82,7 @@ pub fn page(
     );
     let about = [
         (header::CONTENT_TYPE, "text/html; charset=utf-8"),
-        (header::CONTENT_LANGUAGE, texts.language.as_str()),
+        (header::CONTENT_LANGUAGE, texts.language),
     ];
     (status, about, document.0).into_response()
 }
