@@ -35,6 +35,7 @@ mod random;
 mod router;
 mod s2s;
 mod sealed_ids;
+pub mod serve;
 pub mod server;
 mod services;
 mod sessions;

@@ -1,5 +1,6 @@
 //! The `eider` binary. Its command line is in `cli`.
 
 fn main() -> std::process::ExitCode {
-    eider::cli::main()
+    // `build.rs` sets the variable: the version, followed by the commit if that is known.
+    eider::cli::main(eider::serve::run, env!("LONG_VERSION"))
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 
 use crate::admin::protocol::{Failure, FailureKind};
@@ -13,8 +13,6 @@ use crate::lifecycle;
 /// An XMPP server. Without a command, it runs the server.
 #[derive(Debug, Parser)]
 #[command(name = "eider", version, after_help = cli::EXIT_CODES)]
-// `build.rs` sets the variable: the version, followed by the commit if that is known.
-#[command(long_version = env!("LONG_VERSION"))]
 pub struct Cli {
     #[command(flatten)]
     global: Global,
@@ -189,12 +187,14 @@ impl Command {
     }
 }
 
-/// Parses the arguments of this process and runs the subcommand.
-pub fn main() -> ExitCode {
+/// Parses the arguments of this process and runs the subcommand. `serve` runs the server, and `--version` prints `long_version`.
+pub fn main(serve: fn(&Global) -> Result<(), Failure>, long_version: &'static str) -> ExitCode {
+    let definition = || Cli::command().long_version(long_version);
+    let parsed = Cli::from_arg_matches_mut(&mut definition().get_matches());
     let Cli {
         mut global,
         command,
-    } = Cli::parse();
+    } = parsed.unwrap_or_else(|error| error.format(&mut definition()).exit());
     let command = command.unwrap_or(Command::Serve);
     // Man pages are for all users of the machine, so they get the caller's umask.
     if !matches!(command, Command::Man { .. }) {
@@ -207,14 +207,14 @@ pub fn main() -> ExitCode {
         global.find_config_file();
     }
     let result = match command {
-        Command::Serve => cli::serve::run(&global),
+        Command::Serve => serve(&global),
         Command::Idle => cli::idle::run(),
         Command::Config(command) => cli::config::run(&global, &command),
         Command::Completions { shell } => {
             cli::output::text(cli::manual::completions(shell));
             Ok(())
         }
-        Command::Man { directory } => cli::manual::write_man_pages(&directory),
+        Command::Man { directory } => cli::manual::write_man_pages(definition(), &directory),
         command => run_async(&global, command),
     };
     cli::exit(&global, result)

@@ -33,9 +33,9 @@ pub fn completions(shell: Shell) -> String {
 ///
 /// # Errors
 /// If the directory cannot be created or a page cannot be written.
-pub fn write_man_pages(directory: &Path) -> Result<(), Failure> {
-    let written = std::fs::create_dir_all(directory)
-        .and_then(|()| clap_mangen::generate_to(Cli::command(), directory));
+pub fn write_man_pages(root: Command, directory: &Path) -> Result<(), Failure> {
+    let written =
+        std::fs::create_dir_all(directory).and_then(|()| clap_mangen::generate_to(root, directory));
     written.map_err(|e| {
         let what = format!("cannot write man pages to {}: {e}", directory.display());
         Failure::new(FailureKind::Failed, what)

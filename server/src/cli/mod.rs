@@ -43,7 +43,6 @@ pub mod room;
 mod roster;
 mod run;
 mod send;
-pub mod serve;
 pub mod session;
 pub mod source;
 mod status;

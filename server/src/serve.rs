@@ -3,9 +3,9 @@
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
-use super::Global;
 use crate::admin::log;
 use crate::admin::protocol::{Failure, FailureKind};
+use crate::cli::Global;
 use crate::config::Engine;
 use crate::{lifecycle, server};
 
