@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
+use futures_util::future::LocalBoxFuture;
 
 use crate::admin::protocol::{Failure, FailureKind};
 use crate::cli::{self, Global};
@@ -230,52 +231,57 @@ fn run_async(global: &Global, command: Command) -> Result<(), Failure> {
     runtime.block_on(async {
         lifecycle::end_on_signals()
             .map_err(|e| Failure::new(FailureKind::Failed, e.to_string()))?;
-        match command {
-            Command::Init(command) => cli::init::run(global, command).await,
-            Command::Host(command) => cli::host::run(global, command).await,
-            Command::User(command) => cli::user::run(global, command).await,
-            Command::Invite(command) => cli::invite::run(global, command).await,
-            Command::Session(command) => cli::session::run(global, command).await,
-            Command::Room(command) => cli::room::run(global, command).await,
-            Command::Pubsub(command) => cli::pubsub::run(global, command).await,
-            Command::Client(command) => cli::client::run(global, command).await,
-            Command::Group(command) => cli::group::run(global, command).await,
-            Command::Roster(command) => cli::roster::run(global, command).await,
-            Command::Vcard(command) => cli::vcard::run(global, command).await,
-            Command::Send(command) => cli::send::run(global, command).await,
-            Command::Archive(command) => cli::archive::run(global, command).await,
-            Command::Push(command) => cli::push::run(global, command).await,
-            Command::Upload(command) => cli::upload::run(global, command).await,
-            Command::Transfer(command) => cli::transfer::run(global, command).await,
-            Command::Alert(command) => cli::alert::run(global, command).await,
-            Command::Limit(command) => cli::alert::run_limit(global, command).await,
-            Command::Report(command) => cli::report::run(global, command).await,
-            Command::Metric(command) => cli::metric::run(global, command).await,
-            Command::Federation(command) => cli::federation::run(global, command).await,
-            Command::Component(command) => cli::component::run(global, command).await,
-            Command::Hook(command) => cli::hook::run(global, command).await,
-            Command::Run(command) => cli::run::run(global, command).await,
-            Command::Certificate(command) => cli::certificate::run(global, command).await,
-            Command::Console(command) => cli::console::run(global, command).await,
-            Command::Token(command) => cli::token::run(global, command).await,
-            Command::Audit(command) => cli::audit::run(global, command).await,
-            Command::Check(command) => cli::check::run(global, command).await,
-            Command::Cluster(command) => cli::cluster::run(global, command).await,
-            Command::Dev(command) => cli::dev::run(global, command).await,
-            Command::Status(member) => cli::status::run(global, member).await,
-            Command::Reload(member) => cli::status::reload(global, member).await,
-            Command::Export(command) => cli::export::run(global, command).await,
-            Command::Backup(command) => cli::backup::run(global, command).await,
-            Command::Restore(command) => cli::restore::run(global, command).await,
-            Command::Import(command) => cli::import::run(global, command).await,
-            Command::Storage(command) => cli::storage::run(global, command).await,
-            Command::Log(command) => cli::log::run(global, command).await,
-            Command::Trace { account } => cli::trace::run(global, account).await,
-            Command::Serve
-            | Command::Idle
-            | Command::Config(_)
-            | Command::Completions { .. }
-            | Command::Man { .. } => Ok(()),
-        }
+        dispatch(global, command).await
     })
+}
+
+/// Boxes the future of each subcommand, because one future that contains them all compiles to much more code.
+fn dispatch(global: &Global, command: Command) -> LocalBoxFuture<'_, Result<(), Failure>> {
+    match command {
+        Command::Init(command) => Box::pin(cli::init::run(global, command)),
+        Command::Host(command) => Box::pin(cli::host::run(global, command)),
+        Command::User(command) => Box::pin(cli::user::run(global, command)),
+        Command::Invite(command) => Box::pin(cli::invite::run(global, command)),
+        Command::Session(command) => Box::pin(cli::session::run(global, command)),
+        Command::Room(command) => Box::pin(cli::room::run(global, command)),
+        Command::Pubsub(command) => Box::pin(cli::pubsub::run(global, command)),
+        Command::Client(command) => Box::pin(cli::client::run(global, command)),
+        Command::Group(command) => Box::pin(cli::group::run(global, command)),
+        Command::Roster(command) => Box::pin(cli::roster::run(global, command)),
+        Command::Vcard(command) => Box::pin(cli::vcard::run(global, command)),
+        Command::Send(command) => Box::pin(cli::send::run(global, command)),
+        Command::Archive(command) => Box::pin(cli::archive::run(global, command)),
+        Command::Push(command) => Box::pin(cli::push::run(global, command)),
+        Command::Upload(command) => Box::pin(cli::upload::run(global, command)),
+        Command::Transfer(command) => Box::pin(cli::transfer::run(global, command)),
+        Command::Alert(command) => Box::pin(cli::alert::run(global, command)),
+        Command::Limit(command) => Box::pin(cli::alert::run_limit(global, command)),
+        Command::Report(command) => Box::pin(cli::report::run(global, command)),
+        Command::Metric(command) => Box::pin(cli::metric::run(global, command)),
+        Command::Federation(command) => Box::pin(cli::federation::run(global, command)),
+        Command::Component(command) => Box::pin(cli::component::run(global, command)),
+        Command::Hook(command) => Box::pin(cli::hook::run(global, command)),
+        Command::Run(command) => Box::pin(cli::run::run(global, command)),
+        Command::Certificate(command) => Box::pin(cli::certificate::run(global, command)),
+        Command::Console(command) => Box::pin(cli::console::run(global, command)),
+        Command::Token(command) => Box::pin(cli::token::run(global, command)),
+        Command::Audit(command) => Box::pin(cli::audit::run(global, command)),
+        Command::Check(command) => Box::pin(cli::check::run(global, command)),
+        Command::Cluster(command) => Box::pin(cli::cluster::run(global, command)),
+        Command::Dev(command) => Box::pin(cli::dev::run(global, command)),
+        Command::Status(member) => Box::pin(cli::status::run(global, member)),
+        Command::Reload(member) => Box::pin(cli::status::reload(global, member)),
+        Command::Export(command) => Box::pin(cli::export::run(global, command)),
+        Command::Backup(command) => Box::pin(cli::backup::run(global, command)),
+        Command::Restore(command) => Box::pin(cli::restore::run(global, command)),
+        Command::Import(command) => Box::pin(cli::import::run(global, command)),
+        Command::Storage(command) => Box::pin(cli::storage::run(global, command)),
+        Command::Log(command) => Box::pin(cli::log::run(global, command)),
+        Command::Trace { account } => Box::pin(cli::trace::run(global, account)),
+        Command::Serve
+        | Command::Idle
+        | Command::Config(_)
+        | Command::Completions { .. }
+        | Command::Man { .. } => Box::pin(async { Ok(()) }),
+    }
 }

@@ -87,7 +87,7 @@ impl Remote {
     pub async fn ask(
         &self,
         request: &Request,
-        mut on_reply: impl FnMut(Reply),
+        on_reply: &mut dyn FnMut(Reply),
     ) -> Result<Value, Failure> {
         let declaration = request.declaration();
         let endpoint = Endpoint::find(declaration.name).ok_or_else(local_only)?;
@@ -171,7 +171,7 @@ async fn follow(
     connection: &Connection,
     endpoint: &Endpoint,
     arguments: &Arguments,
-    mut on_reply: impl FnMut(Reply),
+    on_reply: &mut dyn FnMut(Reply),
 ) -> Result<Value, Failure> {
     let mut arguments = arguments.clone();
     let longest = endpoint.input["properties"]["seconds"]["maximum"].clone();

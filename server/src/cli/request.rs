@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::LocalBoxFuture;
 use serde_json::Value;
 use tokio::sync::mpsc;
 
@@ -32,21 +33,32 @@ const RUN_AS_SERVER_USER: &str = "run this command as the server's user: sudo -u
 /// # Errors
 /// Why it was not done.
 pub async fn ask<O: Operation>(global: &Global, operation: O) -> Result<O::Output, Failure> {
-    let mut progress = Progress::new(global);
-    let result = ask_with(global, Request::new(operation), |reply| match reply {
-        Reply::Progress { what, done, silent } if what == SILENT_MEMBERS => {
-            let members = match silent.is_empty() {
-                true => done.to_string(),
-                false => silent.join(", "),
-            };
-            output::warn(format_args!("the result is incomplete; {what}: {members}"));
-        }
-        Reply::Progress { what, done, .. } => progress.show(&what, done),
-        _ => {}
-    });
-    let value = result.await;
-    progress.end();
-    parse_reply(value?)
+    parse_reply(ask_untyped(global, Request::new(operation)).await?)
+}
+
+/// Sends the request and shows its progress. It is boxed and not generic, so that all operations share its code.
+pub(super) fn ask_untyped(
+    global: &Global,
+    request: Request,
+) -> LocalBoxFuture<'_, Result<Value, Failure>> {
+    Box::pin(async move {
+        let mut progress = Progress::new(global);
+        let result = ask_with(global, request, |reply| match reply {
+            Reply::Progress { what, done, silent } if what == SILENT_MEMBERS => {
+                let members = if silent.is_empty() {
+                    done.to_string()
+                } else {
+                    silent.join(", ")
+                };
+                output::warn(format_args!("the result is incomplete; {what}: {members}"));
+            }
+            Reply::Progress { what, done, .. } => progress.show(&what, done),
+            _ => {}
+        });
+        let value = result.await;
+        progress.end();
+        value
+    })
 }
 
 /// Converts the result of [`ask_with`] to its type.
@@ -72,16 +84,24 @@ pub async fn ask_with(
     request: Request,
     mut on_reply: impl FnMut(Reply),
 ) -> Result<Value, Failure> {
+    send(global, request, &mut on_reply).await
+}
+
+async fn send(
+    global: &Global,
+    request: Request,
+    on_reply: &mut dyn FnMut(Reply),
+) -> Result<Value, Failure> {
     if global.remote.is_set() {
         return global.remote.ask(&request, on_reply).await;
     }
     let socket = find_socket(global, &request)?;
-    if let Some(result) = ask_running(&socket, &request, &mut on_reply).await? {
+    if let Some(result) = ask_running(&socket, &request, on_reply).await? {
         return Ok(result);
     }
     let declaration = request.declaration();
     let offline = Offline::open(global, declaration.needs, declaration.changes).await?;
-    let result = offline.ask(request, &mut on_reply).await;
+    let result = offline.ask(request, on_reply).await;
     offline.close().await;
     result
 }
@@ -90,7 +110,7 @@ pub async fn ask_with(
 pub(super) async fn ask_running(
     socket: &Path,
     request: &Request,
-    on_reply: &mut impl FnMut(Reply),
+    on_reply: &mut dyn FnMut(Reply),
 ) -> Result<Option<Value>, Failure> {
     let client = ControlClient::start(socket, request).await.map_err(|e| {
         let what = format!(
@@ -178,7 +198,7 @@ impl Offline {
     pub(super) async fn ask(
         &self,
         request: Request,
-        on_reply: &mut impl FnMut(Reply),
+        on_reply: &mut dyn FnMut(Reply),
     ) -> Result<Value, Failure> {
         let commands = &self.commands;
         let (sender, mut replies) = mpsc::channel(64);
