@@ -7,6 +7,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::pubsub::{Change, Error, Request};
+use futures_util::future::BoxFuture;
 
 use super::access::{Affiliation, Standing, SubscriptionState};
 use super::config::NodeConfig;
@@ -110,8 +111,21 @@ impl From<Error> for Problem {
 }
 
 impl Engine {
-    /// Answers an iq whose payload is `<pubsub/>` in either of its namespaces.
-    pub async fn handle(&self, call: &Call<'_>, pubsub: &Element) -> Result<Answer, StanzaError> {
+    /// Answers an iq whose payload is `<pubsub/>` in either of its namespaces. The future is boxed, so that the handlers are
+    /// not compiled into each caller.
+    pub fn handle<'a>(
+        &'a self,
+        call: &'a Call<'_>,
+        pubsub: &'a Element,
+    ) -> BoxFuture<'a, Result<Answer, StanzaError>> {
+        Box::pin(self.parse_and_dispatch(call, pubsub))
+    }
+
+    async fn parse_and_dispatch(
+        &self,
+        call: &Call<'_>,
+        pubsub: &Element,
+    ) -> Result<Answer, StanzaError> {
         let answer = match Request::parse(pubsub, call.set) {
             Ok(request) => {
                 let queued = queued_by(&request);
