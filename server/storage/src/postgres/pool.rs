@@ -328,15 +328,20 @@ impl Lease {
         Ok(())
     }
 
+    async fn commit(&mut self) -> Result<(), Error> {
+        self.watched(true, async |c: &mut PgConnection| {
+            sqlx::query("COMMIT").execute(c).await
+        })
+        .await?;
+        self.in_transaction = false;
+        Ok(())
+    }
+
     /// Commits what went well, rolls back the rest.
     pub(crate) async fn end<T>(&mut self, result: Result<T, Error>) -> Result<T, Error> {
         match result {
             Ok(value) => {
-                self.watched(true, async |c: &mut PgConnection| {
-                    sqlx::query("COMMIT").execute(c).await
-                })
-                .await?;
-                self.in_transaction = false;
+                self.commit().await?;
                 Ok(value)
             }
             Err(failure) => {

@@ -45,7 +45,7 @@ use rusqlite::Connection;
 
 use crate::ledger::CommitLedger;
 use crate::{Error, SqliteConfig, Synchronous};
-use worker::{Readers, Writer};
+use worker::{Outcome, Readers, Writer};
 
 /// The engine behind `dyn Storage`.
 pub(crate) struct Sqlite {
@@ -83,30 +83,30 @@ impl Sqlite {
     }
 
     /// Runs `work` in a transaction of its own.
-    async fn write<T, F>(&self, work: F) -> Result<T, Error>
+    fn write<T, F>(&self, work: F) -> Outcome<'_, T>
     where
         T: Send + 'static,
         F: FnOnce(&Connection) -> Result<T, Error> + Send + 'static,
     {
-        self.writer.run(move |connection, _| work(connection)).await
+        self.writer.run(move |connection, _| work(connection))
     }
 
     /// Runs `work` on a snapshot.
-    async fn read<T, F>(&self, work: F) -> Result<T, Error>
+    fn read<T, F>(&self, work: F) -> Outcome<'_, T>
     where
         T: Send + 'static,
         F: FnOnce(&Connection) -> Result<T, Error> + Send + 'static,
     {
-        self.login.run(work).await
+        self.login.run(work)
     }
 
     /// The same for a page of the archive.
-    async fn read_page<T, F>(&self, work: F) -> Result<T, Error>
+    fn read_page<T, F>(&self, work: F) -> Outcome<'_, T>
     where
         T: Send + 'static,
         F: FnOnce(&Connection) -> Result<T, Error> + Send + 'static,
     {
-        self.archive.run(work).await
+        self.archive.run(work)
     }
 }
 

@@ -1,11 +1,13 @@
 //! The threads that own the SQLite connections. Writes that are queued together share one transaction and one flush to disk.
 
+use std::any::Any;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TrySendError, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use rusqlite::{Connection, ErrorCode};
 use tokio::sync::oneshot;
@@ -46,6 +48,25 @@ pub(crate) enum Stage {
 
 /// Shared by a write and its caller.
 pub(crate) type StageCell = Arc<Mutex<Stage>>;
+
+/// The future result of a read or a write.
+pub(crate) type Outcome<'a, T> = BoxFuture<'a, Result<T, Error>>;
+
+/// A result without its type, so that the queues and timeouts are compiled once and not for each statement.
+type Erased = Box<dyn Any + Send>;
+type ReadWork = Box<dyn FnOnce(&Connection) -> Result<Erased, Error> + Send>;
+type WriteWork = Box<dyn FnOnce(&Connection, &mut WriterState) -> Result<Erased, Error> + Send>;
+
+fn erase<T: Send + 'static>(value: T) -> Erased {
+    Box::new(value)
+}
+
+fn downcast<T: Send + 'static>(outcome: Outcome<'_, Erased>) -> Outcome<'_, T> {
+    Box::pin(async move {
+        let value = outcome.await?.downcast::<T>();
+        Ok(*value.expect("the work returns this type"))
+    })
+}
 
 trait Write: Send {
     /// False: nobody wants it any more.
@@ -181,11 +202,18 @@ impl Writer {
     }
 
     /// Runs a write; past the deadline it is either withdrawn or of unknown outcome.
-    pub(crate) async fn run<T, F>(&self, work: F) -> Result<T, Error>
+    pub(crate) fn run<T, F>(&self, work: F) -> Outcome<'_, T>
     where
         T: Send + 'static,
         F: FnOnce(&Connection, &mut WriterState) -> Result<T, Error> + Send + 'static,
     {
+        let work = move |connection: &Connection, state: &mut WriterState| {
+            work(connection, state).map(erase)
+        };
+        downcast(Box::pin(self.run_erased(Box::new(work))))
+    }
+
+    async fn run_erased(&self, work: WriteWork) -> Result<Erased, Error> {
         let stage: StageCell = Arc::new(Mutex::new(Stage::Queued));
         let (answer, answered) = oneshot::channel();
         self.submit(stage.clone(), work, move |result| drop(answer.send(result)))?;
@@ -386,11 +414,16 @@ impl Readers {
     }
 
     /// Runs `work` on a snapshot; past the deadline it is interrupted.
-    pub(crate) async fn run<T, F>(&self, work: F) -> Result<T, Error>
+    pub(crate) fn run<T, F>(&self, work: F) -> Outcome<'_, T>
     where
         T: Send + 'static,
         F: FnOnce(&Connection) -> Result<T, Error> + Send + 'static,
     {
+        let work = move |connection: &Connection| work(connection).map(erase);
+        downcast(Box::pin(self.run_erased(Box::new(work))))
+    }
+
+    async fn run_erased(&self, work: ReadWork) -> Result<Erased, Error> {
         let (answer, answered) = oneshot::channel();
         let deadline = self.threads.deadline;
         self.threads.send(Box::new(move |connection| {
@@ -425,11 +458,11 @@ impl Readers {
 /// Instructions of SQLite's virtual machine between two checks of the deadline.
 const STEPS_PER_CHECK: std::ffi::c_int = 100_000;
 
-fn interruptible<T>(
+fn interruptible(
     connection: &Connection,
     deadline: Duration,
-    work: impl FnOnce(&Connection) -> Result<T, Error>,
-) -> Result<T, Error> {
+    work: ReadWork,
+) -> Result<Erased, Error> {
     let end = std::time::Instant::now() + deadline;
     connection
         .progress_handler(
