@@ -14,6 +14,8 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::tasks;
+
 pub use systemd::patiently;
 
 /// Whether this process executes itself again after the drain.
@@ -198,7 +200,7 @@ pub fn watch_signals(
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let lifecycle = lifecycle.clone();
-    tokio::spawn(async move {
+    tasks::spawn(async move {
         loop {
             tokio::select! {
                 Some(()) = hangup.recv() => {
@@ -258,7 +260,7 @@ pub fn end_on_signals() -> std::io::Result<()> {
     }
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
-    tokio::spawn(async move {
+    tasks::spawn(async move {
         let ended_by = tokio::select! {
             _ = terminate.recv() => SignalKind::terminate(),
             _ = interrupt.recv() => SignalKind::interrupt(),
@@ -290,7 +292,7 @@ pub fn tell_systemd_ready(
         return;
     };
     let hard = lifecycle.hard.clone();
-    tokio::spawn(async move {
+    tasks::spawn(async move {
         let mut ticks = tokio::time::interval(interval / 4);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {

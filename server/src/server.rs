@@ -45,6 +45,7 @@ use crate::config::{Config, Sources};
 use crate::lifecycle::{self, DataDirectory, Lifecycle, Readiness};
 use crate::metrics::Metrics;
 use crate::stream::{self, Revocations};
+use crate::tasks;
 use crate::tls::TlsContext;
 use crate::tls::acme::{Rows, Vault, own_seal};
 use crate::trace::Tracer;
@@ -136,12 +137,12 @@ async fn begin(start: Start) -> Result<Begun, Error> {
     let directory = take(&config.data_directory)?;
     let metrics = Arc::new(Metrics::new());
     let (commands, waiting) = watch::channel(Answers::Nothing);
-    tokio::spawn(alerts::run(
+    tasks::spawn(alerts::run(
         waiting.clone(),
         metrics.clone(),
         lifecycle.clone(),
     ));
-    tokio::spawn(open_control(&config)?.serve(waiting, lifecycle.clone()));
+    tasks::spawn(open_control(&config)?.serve(waiting, lifecycle.clone()));
     // Open these before the database, so that probes can report that the server is starting.
     let internal = Internal::new(reloader.watch(), commands.subscribe(), lifecycle.clone());
     let probes = probes::serve(&config, &internal, &metrics, &lifecycle).await?;
@@ -237,14 +238,14 @@ pub(crate) async fn follow_hosts(begun: &Begun, storage: &Arc<dyn Storage>) -> R
     crate::admin::hosts::load(&**storage, &begun.reloader).await?;
     let polling = crate::admin::hosts::poll(storage.clone(), begun.reloader.clone());
     let stop = begun.lifecycle.soft_stop().clone();
-    tokio::spawn(stop.clone().run_until_cancelled_owned(polling));
+    tasks::spawn(stop.clone().run_until_cancelled_owned(polling));
     let config = begun.reloader.current();
     lifecycle::patiently(erasure::disable_returned(&**storage, &config)).await;
     let copying = erasure::keep_copy(storage.clone(), config.data_directory.clone());
-    tokio::spawn(stop.clone().run_until_cancelled_owned(copying));
+    tasks::spawn(stop.clone().run_until_cancelled_owned(copying));
     let withheld = begun.withheld.clone();
     let polling = withheld.follow(storage.clone(), begun.reloader.watch());
-    tokio::spawn(stop.run_until_cancelled_owned(polling.await?));
+    tasks::spawn(stop.run_until_cancelled_owned(polling.await?));
     Ok(())
 }
 
@@ -351,7 +352,7 @@ pub(crate) fn start_maintenance(
     lifecycle: &Lifecycle,
 ) {
     let storage = &core.parts.storage;
-    tokio::spawn(health::watch(
+    tasks::spawn(health::watch(
         storage.clone(),
         core.parts.writer.pulse(),
         core.parts.metrics.clone(),
@@ -359,7 +360,7 @@ pub(crate) fn start_maintenance(
     ));
     let (rows, changes) = (storage.clone(), core.extensions.changes.clone());
     let (of_reload, stop) = (reloader.clone(), lifecycle.soft_stop().clone());
-    tokio::spawn(async move {
+    tasks::spawn(async move {
         tokio::select! {
             () = first_account::make(&*rows, &changes, &of_reload) => {}
             () = stop.cancelled() => {}
@@ -368,38 +369,38 @@ pub(crate) fn start_maintenance(
     let stop = lifecycle.soft_stop().clone();
     let metrics = core.parts.metrics.clone();
     let measuring = host_limits::run(metrics, storage.clone(), reloader.watch());
-    tokio::spawn(stop.clone().run_until_cancelled_owned(measuring));
+    tasks::spawn(stop.clone().run_until_cancelled_owned(measuring));
     let invitations = core.extensions.invitations.clone();
     let finishing = async move { invitations.finish_pending().await };
-    tokio::spawn(stop.clone().run_until_cancelled_owned(finishing));
+    tasks::spawn(stop.clone().run_until_cancelled_owned(finishing));
     let rechecking = core.extensions.sourced.clone().recheck();
-    tokio::spawn(stop.clone().run_until_cancelled_owned(rechecking));
+    tasks::spawn(stop.clone().run_until_cancelled_owned(rechecking));
     let transfers = crate::file_proxy::usage::maintain(
         storage.clone(),
         reloader.watch(),
         crate::clock::timestamp(),
     );
-    tokio::spawn(stop.clone().run_until_cancelled_owned(transfers));
+    tasks::spawn(stop.clone().run_until_cancelled_owned(transfers));
     let eraser = erasure::Eraser {
         storage: storage.clone(),
         changes: core.extensions.changes.clone(),
         rooms: Some(core.parts.router.rooms().clone()),
     };
     let erasing = eraser.run(reloader.watch());
-    tokio::spawn(stop.clone().run_until_cancelled_owned(erasing));
+    tasks::spawn(stop.clone().run_until_cancelled_owned(erasing));
     let groups = core.extensions.groups.clone().run();
-    tokio::spawn(stop.clone().run_until_cancelled_owned(groups));
+    tasks::spawn(stop.clone().run_until_cancelled_owned(groups));
     let expiring = core.extensions.registration.clone().expire_pending();
-    tokio::spawn(stop.clone().run_until_cancelled_owned(expiring));
+    tasks::spawn(stop.clone().run_until_cancelled_owned(expiring));
     if let Some(files) = files {
-        tokio::spawn(maintenance::files::run(
+        tasks::spawn(maintenance::files::run(
             storage.clone(),
             files.clone(),
             reloader.watch(),
             stop.clone(),
         ));
     }
-    tokio::spawn(maintenance::run(storage.clone(), reloader.watch(), stop));
+    tasks::spawn(maintenance::run(storage.clone(), reloader.watch(), stop));
 }
 
 /// Opens the upload store and starts monitoring it. Returns `None` if there is no store.
@@ -411,7 +412,7 @@ pub(crate) async fn open_files(
     let files = Arc::new(Files::of(config)?);
     files.look(&**storage).await;
     let stop = lifecycle.soft_stop().clone();
-    tokio::spawn(files.clone().watch(storage.clone(), stop));
+    tasks::spawn(files.clone().watch(storage.clone(), stop));
     Some(files)
 }
 

@@ -2,13 +2,20 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::task::AbortHandle;
+use tokio::task::{AbortHandle, JoinHandle};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 /// Between two looks whether work has ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
+
+/// Like `tokio::spawn`, but boxes the future, so that Tokio's task code is compiled once per result type and not per future.
+pub fn spawn<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
+    let work: BoxFuture<'static, T> = Box::pin(work);
+    tokio::spawn(work)
+}
 
 /// The place of one kind of work beside a session's inbox: one piece at a time, no longer than the session.
 #[derive(Debug, Default)]
@@ -22,9 +29,9 @@ impl BackgroundTask {
         work: impl Future<Output = ()> + Send + 'static,
     ) {
         let ended = ended.clone();
-        // Boxed: what was done is known by its task, which has room for the work as long as that.
+        // Boxed, because the block below would hold it twice.
         let work = Box::pin(work);
-        let task = tokio::spawn(async move {
+        let task = spawn(async move {
             tokio::select! {
                 () = ended.cancelled() => {}
                 () = work => {}
@@ -47,7 +54,7 @@ impl BackgroundTask {
 pub fn to_its_end<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> impl Future<Output = T> + Send {
-    let task = tokio::spawn(work);
+    let task = spawn(work);
     async move {
         match task.await {
             Ok(done) => done,

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use eider_storage::{LoginRecord, StatusUpdate, Storage};
 use tokio::sync::Semaphore;
 
+use crate::tasks;
+
 /// A login is not recorded if the last recorded one is more recent than this.
 const PRECISION_SECONDS: u64 = 3_600;
 
@@ -23,7 +25,7 @@ pub fn note(storage: &Arc<dyn Storage>, login: &LoginRecord) {
         return;
     };
     let (storage, id) = (storage.clone(), login.id);
-    tokio::spawn(async move {
+    tasks::spawn(async move {
         let _held = (place, WRITING.acquire().await);
         let update = StatusUpdate::LastLogin(now);
         if let Err(error) = storage.account_update(id, &update, &[]).await {

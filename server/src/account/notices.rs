@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use crate::account::presence::PresenceWatcher;
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
+use crate::tasks;
 
 /// The database entry with the texts of all hosts, as JSON.
 const KEY: &str = "notices";
@@ -169,7 +170,7 @@ impl PresenceWatcher for Greeter {
         }
         if self.0.sessions.peers.is_member() && self.0.claim_refresh() {
             let notices = self.0.clone();
-            tokio::spawn(async move { notices.refresh().await });
+            tasks::spawn(async move { notices.refresh().await });
         }
         let texts = self.0.of(session.bare.domain());
         if let Some(text) = texts.motd {
@@ -177,7 +178,7 @@ impl PresenceWatcher for Greeter {
         }
         if let Some(text) = texts.welcome {
             let (notices, session) = (self.0.clone(), session.clone());
-            tokio::spawn(async move { notices.welcome(&session, &text).await });
+            tasks::spawn(async move { notices.welcome(&session, &text).await });
         }
     }
 

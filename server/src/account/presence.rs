@@ -45,6 +45,7 @@ use crate::metrics::Metrics;
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::spec::Component;
+use crate::tasks;
 
 use backlog::Backlog;
 pub use extensions::{PresenceStamp, PresenceWatcher, RoomChange, RoomOrder, RoomPresence};
@@ -398,7 +399,7 @@ impl Presence {
         let rooms: BTreeSet<BareJid> = rooms.map(Jid::bare).collect();
         if let Some(service) = self.rooms.get().filter(|_| !rooms.is_empty()) {
             let (service, client) = (service.clone(), client.clone());
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 for room in &rooms {
                     service.awake(&client, room).await;
                 }

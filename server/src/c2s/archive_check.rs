@@ -14,6 +14,7 @@ use super::session::SessionParts;
 use crate::sessions::SessionHandle;
 use crate::sessions::control::Control;
 use crate::sessions::ledger::Holders;
+use crate::tasks;
 use crate::xep::stream_management::{Sent, StreamManagement};
 
 /// Messages are delivered in commit order, so the missing ones are the newest.
@@ -52,7 +53,7 @@ impl ArchiveCheck {
         let queue: Vec<Sent> = sm.unacknowledged().iter().cloned().collect();
         let (parts, handle, urgent) = (parts.clone(), handle.clone(), CancellationToken::new());
         let turn = urgent.clone().run_until_cancelled_owned(RUNNING.acquire());
-        let task = tokio::spawn(async move {
+        let task = tasks::spawn(async move {
             let _turn = turn.await;
             !handle.ended().is_cancelled()
                 && is_complete(&parts, &handle, account, &filter, &queue).await

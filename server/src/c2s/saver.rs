@@ -9,6 +9,8 @@ use std::time::Duration;
 use eider_storage::{SavedSession, Storage};
 use tokio::sync::{mpsc, oneshot};
 
+use crate::tasks;
+
 /// Sessions written in one transaction.
 const GROUP_SESSIONS_MAX: usize = 256;
 /// Bytes written in one transaction, where one session alone is not more.
@@ -31,7 +33,7 @@ impl Saver {
     /// Starts the task that writes to `storage`.
     pub fn start(storage: Arc<dyn Storage>) -> Saver {
         let (sender, receiver) = mpsc::channel(GROUP_SESSIONS_MAX);
-        tokio::spawn(run(storage, receiver));
+        tasks::spawn(run(storage, receiver));
         Saver(sender)
     }
 

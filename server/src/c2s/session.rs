@@ -49,6 +49,7 @@ use crate::sessions::resumable::Resumables;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::stream::wire::Wire;
 use crate::stream::{Identity, limits_after_login};
+use crate::tasks;
 use crate::trace::Tracer;
 use crate::xep::client_state::ClientState;
 use crate::xep::stream_management::StreamManagement;
@@ -425,7 +426,7 @@ impl Session {
             Control::Overflow => return Move::End(SessionEnd::Overflow),
             Control::Resume(resume) => {
                 if let Some(earlier) = self.pending_resume.replace(resume) {
-                    tokio::spawn(bind::superseded(earlier.0));
+                    tasks::spawn(bind::superseded(earlier.0));
                 }
             }
             Control::Reconfigured if !self.is_served() => return Move::End(SessionEnd::HostGone),

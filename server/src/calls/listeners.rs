@@ -11,6 +11,7 @@ use tokio::time::timeout;
 
 use crate::config::Calls;
 use crate::listener::bind_address;
+use crate::tasks;
 use crate::tls::{self, TlsContext, TlsKind};
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -50,12 +51,12 @@ impl Listeners {
 
     /// Serves clients until the process exits.
     pub async fn serve(self, relay: Relay, context: Arc<TlsContext>) {
-        tokio::spawn(relay.clone().sweep());
-        tokio::spawn(accept(self.tcp, relay.clone(), None));
+        tasks::spawn(relay.clone().sweep());
+        tasks::spawn(accept(self.tcp, relay.clone(), None));
         if let Some(listener) = self.tls {
-            tokio::spawn(accept(listener, relay.clone(), Some(context)));
+            tasks::spawn(accept(listener, relay.clone(), Some(context)));
         }
-        if let Ok(Err(error)) = tokio::spawn(relay.serve_udp(self.udp)).await {
+        if let Ok(Err(error)) = tasks::spawn(relay.serve_udp(self.udp)).await {
             tracing::error!("STUN and TURN are not served by UDP: {error}");
         }
         std::future::pending().await
@@ -95,7 +96,7 @@ async fn accept(listener: TcpListener, relay: Relay, context: Option<Arc<TlsCont
         };
         if let Some(permit) = relay.admit(peer) {
             let context = context.clone();
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 if let Err(error) = serve(socket, permit, context).await {
                     tracing::debug!(%peer, "TURN connection closed: {error}");
                 }

@@ -13,6 +13,7 @@ use super::listeners::Listeners;
 use super::{Calls, addresses, configured_secret};
 use crate::config::{Config, ConfigWatch};
 use crate::metrics::Metrics;
+use crate::tasks;
 use crate::tls::TlsContext;
 
 /// Passwords do not depend on the realm, so all hosts and members can use the same one.
@@ -70,7 +71,7 @@ impl Calls {
         let thread = std::thread::Builder::new().name("turn".to_owned());
         thread.spawn(move || runtime.block_on(serving))?;
         let limits = config.clone();
-        tokio::spawn(self.clone().follow(relay.clone(), config, secret.clone()));
+        tasks::spawn(self.clone().follow(relay.clone(), config, secret.clone()));
         let sampled = relay.clone();
         metrics.on_scrape(move |metrics| {
             sample(&sampled, metrics);

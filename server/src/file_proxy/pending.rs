@@ -18,6 +18,7 @@ use crate::cluster::peers::payload::Activation;
 use crate::config::Accepting;
 use crate::lifecycle::Lifecycle;
 use crate::listener::{bind_address, proxy_protocol};
+use crate::tasks;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause after an accept error, such as a lack of file descriptors.
@@ -117,7 +118,7 @@ impl FileProxy {
         });
         let stop = lifecycle.soft_stop().clone();
         let accepting = self.clone().accept(listener, stop.clone());
-        tokio::spawn(stop.run_until_cancelled_owned(accepting));
+        tasks::spawn(stop.run_until_cancelled_owned(accepting));
         Ok(description)
     }
 
@@ -137,7 +138,7 @@ impl FileProxy {
                 continue;
             };
             let (proxy, stop) = (self.clone(), stop.clone());
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 if let Err(error) = proxy.serve(socket, peer, &mut permit, &stop).await {
                     tracing::debug!(%peer, "SOCKS5 connection refused: {error}");
                 }

@@ -33,6 +33,7 @@ use crate::cluster::peers::Peers;
 use crate::cluster::slots::Slot;
 use crate::config::{ConfigWatch, HookEventKind, HookFilter};
 use crate::metrics::Metrics;
+use crate::tasks;
 
 /// How often a member reads the added hooks, in case it has missed the message about a change.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
@@ -104,7 +105,7 @@ impl Hooks {
                 backlog::watch(&this)
             );
         };
-        tokio::spawn(shared.stop.clone().run_until_cancelled_owned(work));
+        tasks::spawn(shared.stop.clone().run_until_cancelled_owned(work));
         Ok(Hooks(Some(shared)))
     }
 

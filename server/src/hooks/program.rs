@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::target::Backoff;
 use crate::config::Hook;
-use crate::programs;
+use crate::{programs, tasks};
 
 /// The longest answer.
 const LINE_BYTES: u64 = 64 * 1024;
@@ -58,7 +58,7 @@ impl Program {
         let (requests, receiver) = mpsc::channel(QUEUED_MAX);
         let problem = Arc::<Mutex<Option<String>>>::default();
         let work = supervise(hook.clone(), receiver, problem.clone());
-        tokio::spawn(stop.clone().run_until_cancelled_owned(work));
+        tasks::spawn(stop.clone().run_until_cancelled_owned(work));
         Program { requests, problem }
     }
 

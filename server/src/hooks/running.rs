@@ -17,6 +17,7 @@ use super::target::Target;
 use crate::cluster::peers::payload::HookState;
 use crate::config::{Config, Hook, HookApi, HookEventKind};
 use crate::metrics::Metrics;
+use crate::tasks;
 
 /// The most calls to one hook that are in progress at once. Further calls wait, within their timeout.
 const CALLS_MAX: usize = 256;
@@ -134,7 +135,7 @@ impl Running {
             .then_some(Queue::Database);
         for queue in stored.into_iter().chain([Queue::Memory]) {
             let work = delivery::run(shared.clone(), running.clone(), queue);
-            tokio::spawn(running.stop.clone().run_until_cancelled_owned(work));
+            tasks::spawn(running.stop.clone().run_until_cancelled_owned(work));
         }
         running
     }

@@ -12,6 +12,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
 use super::proxy_protocol;
+use crate::tasks;
 
 /// Connections at once; further ones wait.
 const CONNECTIONS: usize = 500;
@@ -31,7 +32,7 @@ pub async fn serve(listener: TcpListener, router: &Router) {
         match listener.accept().await {
             Ok((socket, _)) => {
                 let answering = answer(socket, router.clone());
-                tokio::spawn(async move {
+                tasks::spawn(async move {
                     let _ = timeout(LASTS, answering).await;
                     drop(place);
                 });

@@ -20,6 +20,7 @@ use crate::sessions::SessionHandle;
 use crate::sessions::resends::arrival_key;
 use crate::sessions::resends::federation::Seen;
 use crate::sessions::resumable::{Lineage, Resumable};
+use crate::tasks;
 
 /// A message that a client resends is assumed to have been first sent at most this long before its session started.
 const RESEND_WINDOW_SECONDS: u64 = 7_200;
@@ -192,7 +193,7 @@ impl Router {
         while let Some(message) = next.take() {
             match self.rooms.message(from, message, failed.clone()) {
                 Ok(stored) => {
-                    return drop(tokio::spawn(async move {
+                    return drop(tasks::spawn(async move {
                         if let Ok(Ok(_)) = stored.await {
                             receipt.done();
                         }
@@ -240,7 +241,7 @@ impl Router {
         // A request to a full JID is only forwarded, so it changes nothing on the server.
         let is_change = !is_read && to.resource().is_none();
         let ticket = is_change.then(|| self.write_order.ticket(from.bare.as_str(), to.as_str()));
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             if let Some(ticket) = &ticket {
                 ticket.wait().await;
             }

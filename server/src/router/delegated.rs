@@ -14,6 +14,7 @@ use super::{Router, answer, refuse};
 use crate::config::{Config, ExternalComponent};
 use crate::sessions::SessionHandle;
 use crate::sessions::federation::Outbound;
+use crate::tasks;
 
 /// The component that answers requests with this payload in the place of a host.
 fn managing<'c>(
@@ -71,7 +72,7 @@ impl Router {
             return true;
         }
         let (from, stanza) = (from.clone(), stanza.clone());
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             // The request must not count against the account's next session.
             let reply = tokio::select! {
                 reply = within_time(answered) => reply,

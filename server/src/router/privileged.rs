@@ -23,6 +23,7 @@ use crate::sessions::SessionHandle;
 use crate::sessions::federation::{Outbound, OutboundRoute};
 use crate::sessions::mailbox::Refused;
 use crate::spec::Component;
+use crate::tasks;
 use crate::xep::request_kind;
 
 /// What somebody for whom a component acts is told at once: the component waits for it.
@@ -270,7 +271,7 @@ impl Router {
                 remote_domains.tell(answer);
             }
         };
-        tokio::spawn(answering);
+        tasks::spawn(answering);
         Ok(())
     }
 }

@@ -10,13 +10,13 @@ use raft_store::Store;
 use super::Error;
 use crate::access::Policy;
 use crate::admin::reload::Reloader;
-use crate::clock;
 use crate::cluster::member::certificate_store::SharedRecords;
 use crate::config::Config;
 use crate::lifecycle::Lifecycle;
 use crate::tls::acme::{self, Published, Vault};
 use crate::tls::{self, Seal, TlsContext};
 use crate::web::plain;
+use crate::{clock, tasks};
 
 /// Shows what lies in the records from now on: to clients, and to the authority.
 pub async fn show(vault: &Vault, reloader: &Arc<Reloader>, tls: &Arc<TlsContext>) {
@@ -33,8 +33,8 @@ pub async fn show(vault: &Vault, reloader: &Arc<Reloader>, tls: &Arc<TlsContext>
         tracing::warn!("cannot read the stored ACME certificates yet: {error}");
     }
     let _ = tls.published.set(published.clone());
-    tokio::spawn(plain::serve(tls.clone(), reloader.watch()));
-    tokio::spawn(async move { published.follow().await });
+    tasks::spawn(plain::serve(tls.clone(), reloader.watch()));
+    tasks::spawn(async move { published.follow().await });
 }
 
 /// Does both for a member, with records that all members share.
@@ -66,7 +66,7 @@ pub fn order(
         }
         acme::run(vault, config).await;
     };
-    tokio::spawn(async move {
+    tasks::spawn(async move {
         tokio::select! {
             () = order => {}
             () = stop.cancelled() => {}
@@ -104,7 +104,7 @@ pub(crate) fn watch_certificates(
 ) {
     let (reloader, tls) = (reloader.clone(), tls.clone());
     let stop = lifecycle.soft_stop().clone();
-    tokio::spawn(async move {
+    tasks::spawn(async move {
         let mut read_at = Instant::now();
         loop {
             tokio::select! {

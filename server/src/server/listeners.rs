@@ -13,6 +13,7 @@ use crate::config::{Config, Listener, TlsMode, WebTls};
 use crate::lifecycle::Lifecycle;
 use crate::listener::{self, Admitted};
 use crate::stream::{self, Authenticated, StreamParts};
+use crate::tasks;
 use crate::tls::TlsContext;
 use crate::web::{self, Bosh, BoshForwarder};
 
@@ -103,14 +104,14 @@ pub(crate) fn accept<S, F, M, G>(
             Listener::C2s(place) => {
                 let mode = listeners.c2s[place].tls;
                 let begin = move |parts, connection| listener::xmpp(parts, connection, mode);
-                tokio::spawn(listener::serve(bound, open, streams, tasks, (begin, serve)));
+                tasks::spawn(listener::serve(bound, open, streams, tasks, (begin, serve)));
             }
             Listener::Web(place) => {
                 let (tls, router) = (listeners.web[place].tls, router.clone());
                 let begin = move |parts, connection| {
                     web::begin(parts, connection, (place, tls), router.clone())
                 };
-                tokio::spawn(listener::serve(bound, open, streams, tasks, (begin, serve)));
+                tasks::spawn(listener::serve(bound, open, streams, tasks, (begin, serve)));
             }
             Listener::S2s(_) | Listener::Component(_) => {
                 let kind = match bound.listener {
@@ -130,7 +131,7 @@ pub(crate) fn accept<S, F, M, G>(
                         None
                     }
                 };
-                tokio::spawn(listener::serve(bound, open, streams, tasks, (begin, serve)));
+                tasks::spawn(listener::serve(bound, open, streams, tasks, (begin, serve)));
             }
         }
     }

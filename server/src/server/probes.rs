@@ -11,6 +11,7 @@ use crate::config::Config;
 use crate::lifecycle::Lifecycle;
 use crate::listener::plain_http;
 use crate::metrics::Metrics;
+use crate::tasks;
 
 /// Opens those that are configured, until the hard stop. A line for each.
 pub(super) async fn serve(
@@ -24,7 +25,7 @@ pub(super) async fn serve(
     if internal.enabled {
         let (listener, place) = bind("listeners.http", internal.socket_addresses()).await?;
         let _ = state.links.listener.set(place);
-        tokio::spawn(http::serve(listener, state.clone(), metrics.clone()));
+        tasks::spawn(http::serve(listener, state.clone(), metrics.clone()));
         lines.push(format!(
             "http {place} /metrics /healthz /readyz /console /api/v1"
         ));
@@ -34,7 +35,7 @@ pub(super) async fn serve(
         let stop = lifecycle.hard_stop().clone();
         let metrics = health.metrics.then(|| metrics.clone());
         let router = http::for_load_balancers(metrics, lifecycle.clone());
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             tokio::select! {
                 () = plain_http::serve(listener, &router) => {}
                 () = stop.cancelled() => {}

@@ -15,13 +15,13 @@ use tokio::time::{Instant, timeout};
 use crate::c2s::bind;
 use crate::c2s::saved::{self, Restored};
 use crate::c2s::session::{Session, SessionParts};
-use crate::clock;
 use crate::cluster::peers::messages::Moving;
 use crate::cluster::slots::Slots;
 use crate::s2s::Federation;
 use crate::sessions::SessionHandle;
 use crate::sessions::control::{Control, Onward, Parting};
 use crate::sessions::ledger::Acknowledged;
+use crate::{clock, tasks};
 
 /// The number of saved sessions that one query reads or writes.
 const PAGE: usize = 256;
@@ -89,7 +89,7 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, taken: Taken) -> usize {
     all.retain(|(saved, restored)| enter(parts, &saved.id, restored, &paid[&saved.account]));
     for (_, restored) in all {
         let session = Session::restored(parts.clone(), restored);
-        tokio::spawn(bind::run(parts.clone(), session));
+        tasks::spawn(bind::run(parts.clone(), session));
     }
     waiting
 }
@@ -102,7 +102,7 @@ pub(crate) fn restore_anonymous(parts: &Arc<SessionParts>, all: Vec<Moving>) {
             && enter(parts, &id, &restored, &Acknowledged::default())
         {
             let session = Session::restored(parts.clone(), restored);
-            tokio::spawn(bind::run(parts.clone(), session));
+            tasks::spawn(bind::run(parts.clone(), session));
         }
     }
 }

@@ -24,6 +24,7 @@ use super::{SessionHandle, Sessions};
 use crate::cluster::peers::messages::Who;
 use crate::cluster::peers::{Mailboxes, Push, messages};
 use crate::cluster::slots::{NOBODY, Run};
+use crate::tasks;
 
 /// So many are known before those who have left are looked for.
 const KNOWN_MIN: usize = 1_024;
@@ -331,7 +332,7 @@ impl Sessions {
             is_full: true,
         };
         peers.tell_run(run, &news);
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             session.mailbox.taken().await;
             session.mailbox.half_empty().await;
             news.is_full = false;

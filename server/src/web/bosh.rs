@@ -24,9 +24,9 @@ use self::session::{INACTIVITY, PAUSE, REQUESTS, Session, Stream};
 use super::Client;
 use crate::access::ListenerLimits;
 use crate::config::Listener;
-use crate::random;
 use crate::stream::{Accepted, Secured, Start, StreamParts, limits_after_login};
 use crate::tls::TlsFacts;
+use crate::{random, tasks};
 
 /// Where it is.
 pub const PATH: &str = "/bosh";
@@ -147,7 +147,7 @@ impl Bosh {
         let session = Session::new(created, request);
         self.sessions.lock().insert(name.clone(), session.clone());
         let (all, watched) = (self.clone(), session.clone());
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             watched.watch().await;
             all.sessions.lock().remove(&name);
         });

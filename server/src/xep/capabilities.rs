@@ -22,6 +22,7 @@ use tokio::time::Instant;
 use crate::metrics::Metrics;
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::Delivery;
+use crate::tasks;
 
 /// The prefix of our query ids. A number follows.
 const ID_PREFIX: &str = "caps-";
@@ -161,7 +162,7 @@ impl Capabilities {
             .mailbox
             .push(Delivery::copy(Stanza::from_element(&iq)));
         let this = Arc::downgrade(self);
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             let deadline = Instant::now() + ANSWER_TIMEOUT;
             while Instant::now() < deadline {
                 tokio::time::sleep(CHECK_INTERVAL).await;

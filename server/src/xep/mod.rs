@@ -65,7 +65,7 @@ use crate::config::{Config, Feature, Host};
 use crate::errors::storage_error;
 use crate::sessions::SessionHandle;
 use crate::spec::{Component, Spec, Status, Target};
-use crate::tasks::to_its_end;
+use crate::tasks::{self, to_its_end};
 use crate::uploads::request as upload;
 
 /// Everything supported, by number.
@@ -203,7 +203,7 @@ impl Drop for Pending {
     /// Runs the work if the request was dropped without an answer.
     fn drop(&mut self) {
         if let Some(work) = self.0.get_mut().take() {
-            tokio::spawn(work);
+            tasks::spawn(work);
         }
     }
 }

@@ -28,6 +28,7 @@ use crate::pubsub::{self, ACCOUNT_FEATURES, Call, Engine, SERVICE_FEATURES};
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::spec::Component;
+use crate::tasks;
 use crate::xep::avatar::Avatars;
 use crate::xep::bookmarks::Bookmarks;
 use crate::xep::capabilities::{Capabilities, Learned};
@@ -439,7 +440,7 @@ impl Pep {
     pub fn show_last_items(self: &Arc<Self>, viewer: &BareJid, account: &BareJid) {
         let (pep, account) = (self.clone(), account.clone());
         let sessions = self.parts.sessions.of(viewer.as_str());
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             for session in sessions {
                 if let Some(interests) = session.interests() {
                     pep.last_items(&account, &session, interests.nodes()).await;

@@ -15,9 +15,9 @@ use super::{Presence, roster_limits};
 use crate::account::invitations::{is_enabled, token};
 use crate::account::roster::Error;
 use crate::account::subscription::Request;
-use crate::clock;
 use crate::cluster::peers::messages;
 use crate::config::Config;
+use crate::{clock, tasks};
 
 impl Presence {
     /// Uses up the token in a subscription request, and starts to approve the request. Returns false if there is no valid token
@@ -53,7 +53,7 @@ impl Presence {
     /// The caller may be in a lane, which must not wait for other members.
     fn finish_later(self: &Arc<Self>, pending: PendingContact) {
         let this = self.clone();
-        tokio::spawn(async move { this.finish_invitation(&pending).await });
+        tasks::spawn(async move { this.finish_invitation(&pending).await });
     }
 
     /// Changes the rosters for a used invitation. If that fails, the invitation stays pending.

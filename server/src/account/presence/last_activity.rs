@@ -9,8 +9,8 @@ use futures_util::stream::{self, StreamExt as _};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::clock;
 use crate::metrics::Metrics;
+use crate::{clock, tasks};
 
 /// Accounts whose last activity waits to be written.
 const WAITING_MAX: usize = 20_000;
@@ -56,7 +56,7 @@ impl LastActivities {
         self.shared.more.notify_one();
         self.started.call_once(|| {
             let (shared, storage) = (Arc::downgrade(&self.shared), self.storage.clone());
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 while let Some(shared) = shared.upgrade() {
                     write_all(&shared, &*storage).await;
                 }

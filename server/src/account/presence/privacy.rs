@@ -18,6 +18,7 @@ use crate::account::privacy::apply;
 use crate::account::subscription::State;
 use crate::sessions::SessionHandle;
 use crate::sessions::privacy::{Privacy, Relation, Transition, needs_roster};
+use crate::tasks;
 
 /// The pause before the lists are read again after a storage error.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
@@ -83,7 +84,7 @@ impl Presence {
     /// Like [`Presence::apply_lists`], in the background and until the database answers.
     pub fn apply_lists_later(self: &Arc<Self>, account: &BareJid) {
         let (this, account) = (self.clone(), account.clone());
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             while let Err(error) = this.apply_lists(&account, None).await {
                 if !error.is_transient() {
                     return tracing::warn!(%account, %error, "cannot read the privacy lists of an account");
@@ -120,7 +121,7 @@ impl Presence {
             let to = matches!(was, Subscription::To | Subscription::Both);
             let from = matches!(was, Subscription::From | Subscription::Both);
             let (this, contact) = (self.clone(), contact.clone());
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 let own = this.own_when_available(&session.bare).await;
                 this.note_privacy(&session, &transition);
                 let was = State::new(to, from, false, false);

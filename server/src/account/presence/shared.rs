@@ -16,6 +16,7 @@ use crate::account::contacts::Contacts;
 use crate::account::roster;
 use crate::account::shared_contacts::{Plan, Wanted};
 use crate::sessions::SessionHandle;
+use crate::tasks;
 
 /// Roster items per transaction. Their pushes fit into a session's queue.
 const BATCH: usize = 500;
@@ -116,7 +117,7 @@ impl Presence {
             }
             if session.priority().is_some() && session.probes() && !gained.is_empty() {
                 own.contacts = gained.clone();
-                tokio::spawn(self.clone().show_new_contacts(session, own));
+                tasks::spawn(self.clone().show_new_contacts(session, own));
             }
         }
         for watcher in self.watchers() {

@@ -24,7 +24,6 @@ use crate::account::roster::{Limits, Removal};
 use crate::account::subscription::{
     Deliver, Entry, PendingChange, Presence as Shown, Request, removal,
 };
-use crate::clock;
 use crate::cluster::peers::messages;
 use crate::cluster::peers::payload::Follows;
 use crate::config::Config;
@@ -32,6 +31,7 @@ use crate::destination::Destination;
 use crate::errors::{storage_error, unconfirmed};
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::Delivery;
+use crate::{clock, tasks};
 
 /// How long the sender waits for another home. After that the stanza stays queued, and the sender goes on.
 const HOME_TIMEOUT: Duration = Duration::from_secs(15);
@@ -152,7 +152,7 @@ impl Presence {
         let (this, config) = (self.clone(), config.clone());
         let from = from.bare.clone();
         let task =
-            tokio::spawn(
+            tasks::spawn(
                 async move { this.send(&config, account, from, to, request, stanza).await },
             );
         let failed = |_| Err(StanzaError::new(StanzaCondition::InternalServerError));
@@ -332,7 +332,7 @@ impl Presence {
         reply: BoxFuture<'static, Option<Option<Follows>>>,
     ) {
         let this = self.clone();
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             match reply.await {
                 Some(Some((reply, shown))) => {
                     // `unsubscribed` only confirms an `unsubscribe`. This late, it could cancel a newer request.

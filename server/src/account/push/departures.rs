@@ -17,6 +17,7 @@ use super::Push;
 use super::room_list;
 use crate::account::cache::Known;
 use crate::sessions::SessionHandle;
+use crate::tasks;
 
 /// The name of the list in private XML.
 const LEFT: &str = "left";
@@ -81,7 +82,7 @@ impl Push {
             return;
         };
         let (this, session, rooms) = (self.clone(), session.clone(), [room.to_owned()]);
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             let _permit = permit;
             this.note_rooms(&session, &rooms, &[]).await;
         });

@@ -15,6 +15,7 @@ use super::Push;
 use super::select::Wake;
 use super::summary::Summary;
 use crate::cluster::slots::Slots;
+use crate::tasks;
 
 /// The time between two rounds of writing, and between attempts to read.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -26,7 +27,7 @@ impl Push {
     pub async fn run(self: Arc<Self>, draining: CancellationToken) {
         let (accounts, storage) = (self.accounts.clone(), self.storage.clone());
         let reading = async move { accounts.registered.keep_complete(&*storage).await };
-        tokio::spawn(self.stop.clone().run_until_cancelled_owned(reading));
+        tasks::spawn(self.stop.clone().run_until_cancelled_owned(reading));
         while draining
             .run_until_cancelled(sleep(INTERVAL))
             .await
@@ -83,7 +84,7 @@ impl Push {
                 }
             }
         };
-        tokio::spawn(self.stop.clone().run_until_cancelled_owned(reading));
+        tasks::spawn(self.stop.clone().run_until_cancelled_owned(reading));
     }
 
     fn is_home(&self, account: &BareJid, arriving: &Slots) -> bool {

@@ -14,6 +14,7 @@ use super::omitted_rooms::Omitted;
 use crate::account::cache::Known;
 use crate::sessions::SessionHandle;
 use crate::sessions::control::Control;
+use crate::tasks;
 
 impl Push {
     pub(super) async fn devices(&self, account: &BareJid) -> Result<Vec<Arc<Device>>, Error> {
@@ -190,7 +191,7 @@ impl Push {
             None if session.account.is_none() => {}
             None => {
                 let (this, session) = (self.clone(), session.clone());
-                tokio::spawn(async move { this.extend_resumption(&session).await });
+                tasks::spawn(async move { this.extend_resumption(&session).await });
             }
         }
     }

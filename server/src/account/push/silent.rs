@@ -15,6 +15,7 @@ use super::select::Wake;
 use super::summary::{Silent, Summary};
 use crate::account::cache::CachedAccount;
 use crate::sessions::SessionHandle;
+use crate::tasks;
 
 /// The most notifications that one member remembers.
 const SHOWN_MAX: usize = 200_000;
@@ -103,6 +104,6 @@ impl Push {
                 this.wake(&wake, false);
             }
         };
-        tokio::spawn(self.stop.clone().run_until_cancelled_owned(waking));
+        tasks::spawn(self.stop.clone().run_until_cancelled_owned(waking));
     }
 }

@@ -18,6 +18,7 @@ use crate::sessions::control::Control;
 use crate::sessions::ledger::Acknowledged;
 use crate::sessions::mailbox::{Delivery, Gap, Mail, Queued};
 use crate::stream::Kick;
+use crate::tasks;
 use crate::xep::stream_management::Sent;
 
 /// The longest time that a moving session keeps its client waiting for the slot to reach its next home.
@@ -119,7 +120,7 @@ impl Session {
             }
         }
         if let Some(resume) = self.pending_resume.take() {
-            tokio::spawn(bind::resume_failed(*resume));
+            tasks::spawn(bind::resume_failed(*resume));
         }
         let error = end.stream_error();
         if let Some(error) = &error {
@@ -342,7 +343,7 @@ async fn leave(parts: &SessionParts, handle: &Arc<SessionHandle>, mut untaken: V
     }
     for control in controls {
         if let Control::Resume(resume) = control {
-            tokio::spawn(bind::resume_failed(*resume));
+            tasks::spawn(bind::resume_failed(*resume));
         }
     }
 }

@@ -16,6 +16,7 @@ use crate::sessions::SessionHandle;
 use crate::sessions::control::Resume;
 use crate::stream::Inline;
 use crate::stream::wire::Wire;
+use crate::tasks;
 use crate::xep::stream_management::Sent;
 
 impl Session {
@@ -88,7 +89,7 @@ impl Session {
         failed: oneshot::Sender<Wire>,
     ) {
         if let Some(earlier) = self.detach() {
-            tokio::spawn(bind::superseded(*earlier));
+            tasks::spawn(bind::superseded(*earlier));
         }
         let Some(sm) = self.sm.as_mut() else {
             return drop(failed.send(wire));
@@ -172,5 +173,5 @@ pub(super) fn refuse(mut wire: Wire, error: Option<StreamError>) {
     if error.is_some() {
         wire.end(error.as_ref());
     }
-    tokio::spawn(bind::flush_and_close(wire));
+    tasks::spawn(bind::flush_and_close(wire));
 }

@@ -17,6 +17,7 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::config::Secret;
 use crate::config::sources::LdapSettings;
 use crate::sources::{Fault, Steps, authorities};
+use crate::tasks;
 
 /// An idle connection is not reused after this time, because firewalls drop such connections silently.
 const IDLE_MAX: Duration = Duration::from_secs(60);
@@ -162,7 +163,7 @@ impl Servers {
         }
         let (driver, ldap) = connected?;
         // Requests report the errors of their connection.
-        let driver = tokio::spawn(async move { drop(driver.drive().await) });
+        let driver = tasks::spawn(async move { drop(driver.drive().await) });
         let mut connection = Connection {
             ldap,
             server,

@@ -20,6 +20,7 @@ use super::Pages;
 use super::layout::Problem;
 use super::request::Visitor;
 use crate::export::{Export, Reader};
+use crate::tasks;
 use crate::uploads::store::percent_encoded;
 
 /// How often an account may start a download on one member.
@@ -80,7 +81,7 @@ pub async fn start(pages: &Pages, visitor: &Visitor, jid: &BareJid) -> Result<Re
     })?;
     tracing::info!(account = %jid, peer = %visitor.address, "data downloaded from the account page");
     let (sender, mut chunks) = mpsc::channel::<Bytes>(1);
-    let task = tokio::spawn(async move {
+    let task = tasks::spawn(async move {
         let sent = timeout(TIME_LIMIT, export.stream(&account, sender)).await;
         drop(permit);
         let sent = sent.unwrap_or_else(|elapsed| Err(io::Error::from(elapsed).into()));

@@ -14,10 +14,10 @@ use eider_xmpp::stanza::Stanza;
 
 use super::Registration;
 use crate::account::changes::{Account, Change, Error};
-use crate::clock;
 use crate::config::{Config, Host};
 use crate::xep::pep::token;
 use crate::xep::storage_error;
+use crate::{clock, tasks};
 
 /// Added to the instructions of the registration form.
 pub(super) const NOTICE: &str = "An administrator must approve your account before you can log in.";
@@ -70,7 +70,7 @@ impl Registration {
                 .with_child(Element::new("body", ns::CLIENT).with_text(&text));
             let sent = (self.parts.courier)(from.clone(), Stanza::from_element(&message));
             let admin = admin.clone();
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 if let Err(error) = sent.await {
                     tracing::warn!(
                         admin,
