@@ -40,12 +40,8 @@ pub async fn run(global: &Global, command: Certificate) -> Result<(), Failure> {
         }
         Certificate::Renew { host } => {
             let hosts: Count = ask(global, CertificateRenew { host }).await?;
-            match global.json {
-                true => output::json(&hosts),
-                false => output::line(
-                    "renewal requested; to see the result, run: eider certificate list",
-                ),
-            }
+            let summary = "renewal requested; to see the result, run: eider certificate list";
+            output::result(global, &hosts, summary);
         }
     }
     Ok(())

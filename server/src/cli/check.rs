@@ -80,10 +80,7 @@ pub async fn run(global: &Global, check: Check) -> Result<(), Failure> {
 
 fn report(global: &Global, findings: &[FindingInfo]) -> Result<(), Failure> {
     for finding in findings {
-        match global.json {
-            true => output::json(finding),
-            false => output::line(format_args!("{}", finding.line())),
-        }
+        output::result(global, finding, finding.line());
     }
     let errors = findings
         .iter()

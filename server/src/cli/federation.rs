@@ -75,10 +75,8 @@ pub async fn run(global: &Global, command: Federation) -> Result<(), Failure> {
 }
 
 fn print_count(global: &Global, count: &Count, done: &str) {
-    match global.json {
-        true => output::json(count),
-        false => output::line(format_args!("streams {done}: {}", count.count)),
-    }
+    let summary = format!("streams {done}: {}", count.count);
+    output::result(global, count, summary);
 }
 
 fn list(global: &Global, pairs: &[PairInfo]) {

@@ -83,9 +83,7 @@ pub async fn run(global: &Global, command: Group) -> Result<(), Failure> {
         Group::Show { group } => {
             let info = ask(global, GroupShow { group }).await?;
             list(global, std::slice::from_ref(&info));
-            if !global.json {
-                output::line(format_args!("\n{}", info.members.join("\n")));
-            }
+            output::remark(global, format_args!("\n{}", info.members.join("\n")));
         }
         Group::Add {
             group,
@@ -117,16 +115,12 @@ pub async fn run(global: &Global, command: Group) -> Result<(), Failure> {
         }
         Group::Remove { group } => {
             ask(global, GroupRemove { group }).await?;
-            if !global.json {
-                output::line("the group was removed");
-            }
+            output::remark(global, "the group was removed");
         }
         Group::Sync { host } => {
             let warnings = ask(global, GroupSync { host }).await?;
             warnings.iter().for_each(output::warn);
-            if !global.json {
-                output::line("the groups were read from the directory");
-            }
+            output::remark(global, "the groups were read from the directory");
         }
     }
     Ok(())

@@ -93,19 +93,15 @@ pub async fn run(global: &Global, command: Hook) -> Result<(), Failure> {
         Hook::Remove(Named { name, host }) => {
             let done = format!("the hook {name} was removed");
             ask(global, HookRemove { name, host }).await?;
-            if !global.json {
-                output::line(done);
-            }
+            output::remark(global, done);
         }
         Hook::Test(Named { name, host }) => {
             let tested = ask(global, HookTest { name, host }).await?;
-            match global.json {
-                true => output::json(&tested),
-                false => output::line(format_args!(
-                    "the hook accepted the test event in {} ms",
-                    tested.milliseconds
-                )),
-            }
+            let summary = format!(
+                "the hook accepted the test event in {} ms",
+                tested.milliseconds
+            );
+            output::result(global, &tested, summary);
         }
     }
     Ok(())

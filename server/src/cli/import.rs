@@ -158,13 +158,10 @@ fn read_source(
         path,
         bytes,
     } = recognised;
-    if !global.json {
-        output::line(format_args!(
-            "Reading {} data from {}",
-            format.label(),
-            path.display()
-        ));
-    }
+    output::remark(
+        global,
+        format_args!("Reading {} data from {}", format.label(), path.display()),
+    );
     let source = Source {
         uploads: import.uploads.clone(),
         upload_url: import.upload_url.clone(),

@@ -93,10 +93,7 @@ pub async fn run(global: &Global, Invite { command, new }: Invite) -> Result<(),
                 host,
             };
             let revoked: Count = ask(global, request).await?;
-            match global.json {
-                true => output::json(&revoked),
-                false => output::line(format_args!("{id} was revoked")),
-            }
+            output::result(global, &revoked, format_args!("{id} was revoked"));
             Ok(())
         }
     }

@@ -66,10 +66,6 @@ pub async fn run(global: &Global, log: Log) -> Result<(), Failure> {
         }
         None => ask(global, LogShow { member }).await?,
     };
-    if global.json {
-        output::json(&levels);
-    } else {
-        output::line(format_args!("{}", levels.levels));
-    }
+    output::result(global, &levels, &levels.levels);
     Ok(())
 }

@@ -87,6 +87,22 @@ pub fn json(value: &impl Serialize) {
     }
 }
 
+/// Prints the result of a command: `value` with `--json`, and `summary` otherwise.
+pub(super) fn result(global: &Global, value: &impl Serialize, summary: impl Display) {
+    if global.json {
+        json(value);
+    } else {
+        line(summary);
+    }
+}
+
+/// Prints a line that is left out with `--json`.
+pub(super) fn remark(global: &Global, remark: impl Display) {
+    if !global.json {
+        line(remark);
+    }
+}
+
 /// Prints rows under a heading, columns aligned; nothing but a remark where there are none.
 pub fn table(heading: &[&str], rows: &[Vec<String>], none: &str) {
     if rows.is_empty() {

@@ -85,10 +85,8 @@ pub async fn run(global: &Global, command: Pubsub) -> Result<(), Failure> {
                 xml,
             };
             let item = ask(global, request).await?;
-            match global.json {
-                true => output::json(&item),
-                false => output::line(format_args!("item {} was published", item.id)),
-            }
+            let summary = format!("item {} was published", item.id);
+            output::result(global, &item, summary);
         }
         Pubsub::Delete { service, node } => {
             let request = PubsubDelete { service, node };

@@ -93,17 +93,12 @@ pub async fn run(global: &Global, command: Report) -> Result<(), Failure> {
         Report::Forward { report, to } => {
             let Selected { id, host } = report;
             let sent = ask(global, ReportForward { id, host, to }).await?;
-            match global.json {
-                true => output::json(&sent),
-                false => output::line(format_args!("the report was forwarded to {}", sent.to)),
-            }
+            let summary = format!("the report was forwarded to {}", sent.to);
+            output::result(global, &sent, summary);
         }
         Report::Close(Selected { id, host }) => {
             let report = ask(global, ReportClose { id, host }).await?;
-            match global.json {
-                true => output::json(&report),
-                false => output::line("the report was closed"),
-            }
+            output::result(global, &report, "the report was closed");
         }
     }
     Ok(())

@@ -164,10 +164,7 @@ pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
         Room::Destroy { room, to, reason } => {
             let request = RoomDestroy { room, to, reason };
             let info: RoomInfo = ask(global, request).await?;
-            match global.json {
-                true => output::json(&info),
-                false => output::line(format_args!("{} was destroyed", info.room)),
-            }
+            output::result(global, &info, format_args!("{} was destroyed", info.room));
         }
     }
     Ok(())
@@ -180,13 +177,11 @@ async fn retract(global: &Global, arguments: Retract) -> Result<(), Failure> {
         reason: arguments.reason,
     };
     let done = ask(global, request).await?;
-    match global.json {
-        true => output::json(&done),
-        false => output::line(format_args!(
-            "{}: messages retracted: {}; rooms: {}",
-            done.sender, done.messages, done.rooms
-        )),
-    }
+    let summary = format!(
+        "{}: messages retracted: {}; rooms: {}",
+        done.sender, done.messages, done.rooms
+    );
+    output::result(global, &done, summary);
     Ok(())
 }
 

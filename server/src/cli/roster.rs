@@ -83,9 +83,7 @@ pub async fn run(global: &Global, command: Roster) -> Result<(), Failure> {
             "the contact was removed"
         }
     };
-    if !global.json {
-        output::line(done);
-    }
+    output::remark(global, done);
     Ok(())
 }
 

@@ -45,9 +45,6 @@ pub async fn run(global: &Global, message: Message) -> Result<(), Failure> {
         },
     )
     .await?;
-    match global.json {
-        true => output::json(&sent),
-        false => output::line("the message was sent"),
-    }
+    output::result(global, &sent, "the message was sent");
     Ok(())
 }

@@ -58,11 +58,8 @@ pub async fn run(global: &Global, command: Session) -> Result<(), Failure> {
         }
         Session::Kick { jid } => {
             let ended: Count = ask(global, SessionKick { jid }).await?;
-            if global.json {
-                output::json(&ended);
-            } else {
-                output::line(format_args!("sessions closed: {}", ended.count));
-            }
+            let summary = format!("sessions closed: {}", ended.count);
+            output::result(global, &ended, summary);
         }
     }
     Ok(())

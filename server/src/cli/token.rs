@@ -105,10 +105,8 @@ pub async fn run(global: &Global, command: Token) -> Result<(), Failure> {
                 },
             )
             .await?;
-            match global.json {
-                true => output::json(&removed),
-                false => output::line(format_args!("the token {name} was revoked")),
-            }
+            let summary = format!("the token {name} was revoked");
+            output::result(global, &removed, summary);
         }
     }
     Ok(())

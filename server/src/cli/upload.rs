@@ -62,10 +62,7 @@ pub async fn run(global: &Global, command: Upload) -> Result<(), Failure> {
         }
         Upload::Delete { file, host } => {
             let deleted = ask(global, UploadDelete { file, host }).await?;
-            match global.json {
-                true => output::json(&deleted),
-                false => output::line("the file was deleted"),
-            }
+            output::result(global, &deleted, "the file was deleted");
         }
     }
     Ok(())

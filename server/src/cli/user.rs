@@ -296,11 +296,7 @@ fn report(
     value: &impl serde::Serialize,
     text: impl Fn() -> String,
 ) -> Result<(), Failure> {
-    if global.json {
-        output::json(value);
-    } else {
-        output::line(format_args!("{}", text()));
-    }
+    output::result(global, value, text());
     Ok(())
 }
 

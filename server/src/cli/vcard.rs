@@ -32,17 +32,12 @@ pub async fn run(global: &Global, command: Vcard) -> Result<(), Failure> {
     match command {
         Vcard::Show { account } => {
             let vcard = ask(global, VcardShow { account }).await?;
-            match global.json {
-                true => output::json(&vcard),
-                false => output::line(with_references(&vcard.xml)),
-            }
+            output::result(global, &vcard, with_references(&vcard.xml));
         }
         Vcard::Set { account, xml } => {
             let xml = input::text(xml)?;
             ask(global, VcardSet { account, xml }).await?;
-            if !global.json {
-                output::line("the vCard was saved");
-            }
+            output::remark(global, "the vCard was saved");
         }
     }
     Ok(())
