@@ -106,7 +106,9 @@ mod tests {
                 true,
             ),
         ] {
-            let host: Host = toml::from_str(&format!("[source]\n{source}")).unwrap();
+            let values: figment::value::Dict =
+                toml::from_str(&format!("[source]\n{source}")).unwrap();
+            let host: Host = figment::value::Value::from(values).deserialize().unwrap();
             assert_eq!(is_unencrypted(&host), expected, "{source}");
         }
     }
