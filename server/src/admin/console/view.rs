@@ -148,6 +148,15 @@ impl Table {
         rows: impl IntoIterator<Item = R>,
         empty: &str,
     ) -> Self {
+        // A loop generates much less code for each caller than iterator adapters do.
+        let mut cells = Vec::new();
+        for row in rows {
+            cells.push(Vec::from_iter(row));
+        }
+        Self::from_cells(columns, cells, empty)
+    }
+
+    fn from_cells(columns: &[&str], rows: Vec<Vec<Cell>>, empty: &str) -> Self {
         let columns: Vec<String> = columns.iter().map(|name| (*name).to_owned()).collect();
         let rows = rows
             .into_iter()

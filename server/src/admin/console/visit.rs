@@ -7,16 +7,17 @@ use std::time::Duration;
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::cell::Action;
 use super::field::Field;
 use super::format::url;
-use super::{inputs, wording};
+use super::{inputs, layout, wording};
 use crate::admin::commands::Commands;
 use crate::admin::operations::{
-    Caller, Entry, FrontEnd, Limit, Needs, Operation, authorize, table,
+    Caller, Entry, FrontEnd, Limit, Needs, Operation, authorize, parse_output, table,
 };
 use crate::admin::protocol::{Failure, FailureKind, Reply};
 
@@ -83,25 +84,41 @@ impl<S: Sync> FromRequestParts<S> for Visit {
 impl Visit {
     /// Runs an operation that reads. It gives up if the answer takes longer than anybody would wait for a page.
     pub async fn ask<O: Operation>(&self, arguments: Value) -> Result<O::Output, Failure> {
-        let answer = tokio::time::timeout(READ_TIMEOUT, self.ask_slowly::<O>(arguments)).await;
-        answer.unwrap_or_else(|_| {
-            let kind = match O::DECLARATION.needs {
-                Needs::Server => FailureKind::NotRunning,
-                _ => FailureKind::Database,
-            };
-            let what = format!("there was no answer within {READ_TIMEOUT:?}");
-            Err(Failure::new(kind, what))
-        })
+        let result = self.call(O::DECLARATION.name, arguments, Some(READ_TIMEOUT));
+        parse_output(result.await)
     }
 
     /// Runs an operation that has its own timeout.
     pub async fn ask_slowly<O: Operation>(&self, arguments: Value) -> Result<O::Output, Failure> {
-        let operation: O = serde_json::from_value(arguments)
-            .map_err(|e| Failure::new(FailureKind::Usage, e.to_string()))?;
-        let note = |reply: Reply| self.note(reply);
-        self.commands
-            .call(self.caller.clone(), operation, note)
-            .await
+        let result = self.call(O::DECLARATION.name, arguments, None);
+        parse_output(result.await)
+    }
+
+    /// Runs an operation by name, so that this code is compiled only once.
+    fn call(
+        &self,
+        name: &'static str,
+        arguments: Value,
+        timeout: Option<Duration>,
+    ) -> BoxFuture<'_, Result<Value, Failure>> {
+        Box::pin(async move {
+            let entry = entry(name).ok_or_else(|| layout::forbidden(name))?;
+            let request = (entry.parse)(arguments).map_err(|e| Failure::usage(e.to_string()))?;
+            let note = Box::new(move |reply: Reply| self.note(reply));
+            let result = self.commands.call_json(self.caller.clone(), request, note);
+            let Some(timeout) = timeout else {
+                return result.await;
+            };
+            let answer = tokio::time::timeout(timeout, result).await;
+            answer.unwrap_or_else(|_| {
+                let kind = match entry.declaration.needs {
+                    Needs::Server => FailureKind::NotRunning,
+                    _ => FailureKind::Database,
+                };
+                let what = format!("there was no answer within {timeout:?}");
+                Err(Failure::new(kind, what))
+            })
+        })
     }
 
     /// Remembers the silent members of a progress report.

@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 use tokio::sync::mpsc;
 
 use super::{Caller, Operation, Request};
@@ -17,12 +20,23 @@ impl Commands {
         self: &Arc<Self>,
         caller: Caller,
         operation: O,
-        mut on_reply: impl FnMut(Reply) + Send,
+        on_reply: impl FnMut(Reply) + Send,
     ) -> Result<O::Output, Failure> {
+        let result = self.call_json(caller, Request::new(operation), Box::new(on_reply));
+        parse_output(result.await)
+    }
+
+    /// The part of [`Commands::call`] that is compiled only once, instead of for each operation.
+    pub fn call_json<'a>(
+        self: &'a Arc<Self>,
+        caller: Caller,
+        request: Request,
+        mut on_reply: Box<dyn FnMut(Reply) + Send + 'a>,
+    ) -> BoxFuture<'a, Result<Value, Failure>> {
         let (sender, mut replies) = mpsc::channel(4);
         // The sender is dropped with this future, which ends the loop below.
-        let work = async move { self.run(caller, Request::new(operation), &sender).await };
-        let read = async {
+        let work = async move { self.run(caller, request, &sender).await };
+        let read = async move {
             let mut last = Err(Failure::new(
                 FailureKind::Failed,
                 "the request got no reply",
@@ -36,7 +50,21 @@ impl Commands {
             }
             last
         };
-        let ((), last) = tokio::join!(work, read);
-        serde_json::from_value(last?).map_err(|e| Failure::new(FailureKind::Failed, e.to_string()))
+        Box::pin(async move {
+            let ((), last) = tokio::join!(work, read);
+            last
+        })
     }
+}
+
+/// Converts the result of [`Commands::call_json`] to the operation's output type.
+///
+/// # Errors
+/// If the operation failed, or its result does not match the type.
+pub fn parse_output<T: DeserializeOwned>(result: Result<Value, Failure>) -> Result<T, Failure> {
+    serde_json::from_value(result?).map_err(invalid_output)
+}
+
+fn invalid_output(error: serde_json::Error) -> Failure {
+    Failure::new(FailureKind::Failed, error.to_string())
 }

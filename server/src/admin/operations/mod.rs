@@ -26,6 +26,11 @@ macro_rules! inputs {
             const SUMMARY: &'static str = concat!($($summary),+);
             const FIELDS: &'static [(&'static str, &'static str)] =
                 &[$((stringify!($field), concat!($($description),+))),*];
+
+            #[inline(never)]
+            fn into_request(self) -> super::Request {
+                super::Request(Box::new(self))
+            }
         }
     )+};
 }
@@ -79,6 +84,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use utoipa::ToSchema;
 
+pub use self::call::parse_output;
 pub use self::caller::{
     ALL_READ_SCOPES, ALL_SCOPES, ARCHIVE_SCOPE, Caller, Identity, Limit, authorize, host_of,
 };
@@ -137,6 +143,9 @@ pub trait Input: Serialize + DeserializeOwned + ToSchema + Send + Sync + 'static
     const SUMMARY: &'static str;
     /// The name and description of each field.
     const FIELDS: &'static [(&'static str, &'static str)];
+
+    /// Erases the type. This is not generic, so that a crate that sends the request does not compile the operation again.
+    fn into_request(self) -> Request;
 }
 
 /// An administrative operation, implemented on the type of its input.

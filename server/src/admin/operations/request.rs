@@ -118,7 +118,7 @@ pub struct Request(pub Box<dyn Invocation>);
 impl Request {
     /// Wraps an operation.
     pub fn new<O: Operation>(operation: O) -> Self {
-        Self(Box::new(operation))
+        operation.into_request()
     }
 
     /// The operation's declaration.

@@ -19,9 +19,13 @@ mod traffic;
 mod transfers;
 mod users;
 
+use std::sync::Arc;
+
 use axum::Router;
 use axum::response::Redirect;
 use axum::routing::{MethodRouter, get};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 
 use super::view::Page;
 use super::visit::Visit;
@@ -111,9 +115,16 @@ pub fn routes() -> Router {
 /// Serves a page inside the layout. A page that the menu hides from the caller is refused.
 fn page<F, R>(build: F) -> MethodRouter
 where
-    F: Fn(Visit) -> R + Copy + Send + Sync + 'static,
+    F: Fn(Visit) -> R + Send + Sync + 'static,
     R: Future<Output = Result<Page, Failure>> + Send + 'static,
 {
+    boxed_page(Arc::new(move |visit: Visit| build(visit).boxed()))
+}
+
+type BuildPage = dyn Fn(Visit) -> BoxFuture<'static, Result<Page, Failure>> + Send + Sync;
+
+/// All pages share this handler's type, so axum's generic code is compiled only once.
+fn boxed_page(build: Arc<BuildPage>) -> MethodRouter {
     get(move |visit: Visit| async move {
         let page = match missing_operation(&visit) {
             Some(operation) => Err(layout::forbidden(operation)),
