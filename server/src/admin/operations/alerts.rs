@@ -1,7 +1,5 @@
 //! Operations that show the current alerts, and the limits that are closest to being reached. Neither needs the database.
 
-use serde_json::{Value, json};
-
 use super::{Context, Declaration, Entry, Operation};
 use crate::admin::alerts::{self, Alert, LimitUse, Report};
 use crate::admin::protocol::Failure;
@@ -37,10 +35,7 @@ impl Operation for AlertList {
 impl Operation for LimitList {
     type Output = Vec<LimitUse>;
     const DECLARATION: Declaration = Declaration::reads("metrics", "limit-list");
-
-    fn audit(&self) -> Value {
-        json!({ "limit": self.limit })
-    }
+    audit!(limit);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let reports = reports(context).await?.into_iter();

@@ -6,7 +6,6 @@ use eider_storage::{
 use eider_xmpp::stanza::Stanza;
 use eider_xmpp::{datetime, ns};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Operation, Paging};
 use crate::admin::accounts::date;
@@ -67,14 +66,8 @@ impl Operation for ArchiveConversations {
     const DECLARATION: Declaration = Declaration::reads("archive", "archive-conversations")
         .paged(Paging::By("with"))
         .audited();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account, "reason": self.reason, "after": self.after })
-    }
+    concerns!(account);
+    audit!(account, reason, after);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let owner = open(context, &self.account, &self.reason).await?;
@@ -96,14 +89,10 @@ impl Operation for ArchiveMessages {
     const DECLARATION: Declaration = Declaration::reads("archive", "archive-messages")
         .paged(Paging::Cursor)
         .audited();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!(self)
-    }
+    concerns!(account);
+    audit!(
+        account, reason, with, start, end, text, thread, after, limit
+    );
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let texts = [&self.text, &self.thread].map(|text| text.as_deref().map_or(0, str::len));

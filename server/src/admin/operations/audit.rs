@@ -3,7 +3,7 @@
 use eider_storage::AuditEntry;
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{Context, Declaration, Entry, Limit, Needs, Operation, Paging};
 use crate::account::changes::Mark;
@@ -87,14 +87,8 @@ impl Operation for AuditList {
     const DECLARATION: Declaration = Declaration::reads("audit", "audit-list")
         .paged(Paging::By("id"))
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host })
-    }
+    concerns!(host);
+    audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let host = domain(self.host)?;

@@ -1,7 +1,5 @@
 //! Operations on TLS certificates.
 
-use serde_json::{Value, json};
-
 use super::{Context, Declaration, Entry, Operation, Paging};
 use crate::admin::certificates::{self, CertificateInfo};
 use crate::admin::paging::slice;
@@ -34,14 +32,8 @@ impl Operation for CertificateList {
     type Output = Vec<CertificateInfo>;
     const DECLARATION: Declaration =
         Declaration::reads("certificates", "certificate-list").paged(Paging::By("name"));
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host })
-    }
+    concerns!(host);
+    audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let mut all = certificates::list(&context.config, &context.live()?.tls).await?;
@@ -58,14 +50,8 @@ impl Operation for CertificateList {
 impl Operation for CertificateRenew {
     type Output = Count;
     const DECLARATION: Declaration = Declaration::changes("certificates", "certificate-renew");
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host })
-    }
+    concerns!(host);
+    audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let tls = &context.live()?.tls;

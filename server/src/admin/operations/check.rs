@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::{Value, json};
 use tokio::runtime::Handle;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
@@ -43,13 +42,10 @@ impl Server for Arc<Commands> {
 impl Operation for Check {
     type Output = Vec<FindingInfo>;
     const DECLARATION: Declaration = Declaration::reads("server", "check").on(Placement::Member);
+    audit!(member);
 
     fn place(&self, _: &Config) -> Option<&str> {
         self.member.as_deref()
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "member": self.member })
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {

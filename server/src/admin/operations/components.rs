@@ -74,10 +74,7 @@ impl Operation for ComponentRemove {
     const DECLARATION: Declaration = Declaration::changes("components", "component-remove")
         .tagged_in("component", "remove")
         .on(Placement::Keeper);
-
-    fn audit(&self) -> Value {
-        json!({ "name": self.name })
-    }
+    audit!(name);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let removed = registry(context)?.remove(&self.name).await;

@@ -95,10 +95,7 @@ impl Operation for CommandList {
     type Output = Vec<CommandInfo>;
     const DECLARATION: Declaration =
         Declaration::reads("commands", "command-list").paged(Paging::By("name"));
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
+    concerns!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let info = |command: &CustomCommand| {
@@ -128,10 +125,7 @@ impl Operation for CommandList {
 impl Operation for CommandRun {
     type Output = CommandOutput;
     const DECLARATION: Declaration = Declaration::changes("commands", "command-run").ad_hoc();
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
+    concerns!(host);
 
     fn audit(&self) -> Value {
         // Any value may be a secret.

@@ -1,7 +1,5 @@
 //! Operations on an account's clients and their push notifications.
 
-use serde_json::{Value, json};
-
 use super::{Context, Declaration, Entry, Operation, Paging};
 use crate::admin::clients::{self, ClientInfo};
 use crate::admin::paging::slice;
@@ -45,14 +43,8 @@ impl Operation for ClientList {
     const DECLARATION: Declaration = Declaration::reads("accounts", "client-list")
         .tagged("client")
         .paged(Paging::By("id"));
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account })
-    }
+    concerns!(account);
+    audit!(account);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let all = clients::answer(&context.commands, context.live()?, &self.account, None).await?;
@@ -64,14 +56,8 @@ impl Operation for ClientRevoke {
     type Output = Vec<ClientInfo>;
     const DECLARATION: Declaration =
         Declaration::changes("accounts", "client-revoke").tagged_with("client", "revoke");
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account, "revoke": self.revoke })
-    }
+    concerns!(account);
+    audit!(account, revoke);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (live, id) = (context.live()?, Some(self.revoke));
@@ -82,14 +68,8 @@ impl Operation for ClientRevoke {
 impl Operation for PushSendTest {
     type Output = Vec<PushTest>;
     const DECLARATION: Declaration = Declaration::changes("accounts", "push-test").tagged("push");
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account })
-    }
+    concerns!(account);
+    audit!(account);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         push::test(&context.commands, context.live()?, &self.account).await

@@ -1,7 +1,6 @@
 //! The operation that erases an account.
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Placement};
 use crate::admin::erasure::{Eraser, RoomScope};
@@ -62,16 +61,13 @@ impl Operation for UserErase {
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-erase")
         .on(Placement::Keeper)
         .needs(Needs::Database);
+    audit!(account, room_messages);
 
     fn concerns(&self) -> Vec<&str> {
         match self.room_messages {
             Some(RoomScope::All) => Vec::new(),
             _ => vec![self.account.as_str()],
         }
-    }
-
-    fn audit(&self) -> Value {
-        json!(self)
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {

@@ -1,7 +1,5 @@
 //! Operations on the streams with remote servers.
 
-use serde_json::{Value, json};
-
 use super::{Context, Declaration, Entry, Operation, Paging, Placement};
 use crate::admin::federation::{self, FederationRequest};
 use crate::admin::paging::slice;
@@ -73,10 +71,7 @@ impl Operation for FederationTest {
     const DECLARATION: Declaration = Declaration::changes("federation", "federation-test")
         .tagged_in("federation", "test")
         .on(Placement::Keeper);
-
-    fn audit(&self) -> Value {
-        json!({ "domain": self.domain, "from": self.from })
-    }
+    audit!(domain, from);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let service = enabled(context)?;
@@ -92,10 +87,7 @@ impl Operation for FederationRetry {
     const DECLARATION: Declaration = Declaration::changes("federation", "federation-retry")
         .tagged_in("federation", "retry")
         .on(Placement::Keeper);
-
-    fn audit(&self) -> Value {
-        json!({ "domain": self.domain })
-    }
+    audit!(domain);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let service = enabled(context)?;
@@ -113,10 +105,7 @@ impl Operation for FederationClose {
     const DECLARATION: Declaration = Declaration::changes("federation", "federation-close")
         .tagged_in("federation", "close")
         .on(Placement::Keeper);
-
-    fn audit(&self) -> Value {
-        json!({ "domain": self.domain })
-    }
+    audit!(domain);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let service = enabled(context)?;

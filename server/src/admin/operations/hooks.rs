@@ -71,10 +71,7 @@ impl Operation for HookList {
     type Output = Vec<HookInfo>;
     const DECLARATION: Declaration =
         Declaration::reads("hooks", "hook-list").paged(Paging::By("name"));
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
+    concerns!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let all = hooks::list(context, self.host.as_deref()).await?;
@@ -88,10 +85,7 @@ impl Operation for HookAdd {
     type Output = HookAdded;
     const DECLARATION: Declaration =
         Declaration::changes("hooks", "hook-add").on(Placement::Keeper);
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
+    concerns!(host);
 
     fn audit(&self) -> Value {
         // The path and the query of a URL often contain a secret.
@@ -119,14 +113,8 @@ impl Operation for HookRemove {
     type Output = ();
     const DECLARATION: Declaration =
         Declaration::changes("hooks", "hook-remove").on(Placement::Keeper);
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "name": self.name, "host": self.host })
-    }
+    concerns!(host);
+    audit!(name, host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         hooks::remove(context, &self.name, self.host.as_deref()).await
@@ -136,14 +124,8 @@ impl Operation for HookRemove {
 impl Operation for HookTest {
     type Output = HookTested;
     const DECLARATION: Declaration = Declaration::changes("hooks", "hook-test");
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "name": self.name, "host": self.host })
-    }
+    concerns!(host);
+    audit!(name, host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let hook = hooks::find(context, &self.name, self.host.as_deref())?;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
 use crate::admin::hosts::{self, HostChanged, HostDetails, HostInfo};
@@ -83,10 +83,7 @@ impl Operation for HostShow {
     const DECLARATION: Declaration = Declaration::reads("hosts", "host-show")
         .needs(Needs::Database)
         .ad_hoc();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![&self.host]
-    }
+    concerns!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         hosts::show(context, &self.host, self.check, !self.no_usage).await
@@ -98,10 +95,7 @@ impl Operation for HostAdd {
     type Output = HostChanged;
     const DECLARATION: Declaration =
         Declaration::changes("hosts", "host-add").needs(Needs::NewOrExistingDatabase);
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host, "options": self.options })
-    }
+    audit!(host, options);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         hosts::add(context, &self.host, &self.options, !self.no_dns).await
@@ -114,14 +108,8 @@ impl Operation for HostSet {
     const DECLARATION: Declaration = Declaration::changes("hosts", "host-set")
         .needs(Needs::Database)
         .ad_hoc();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![&self.host]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host, "options": self.options })
-    }
+    concerns!(host);
+    audit!(host, options);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         hosts::set(context, &self.host, &self.options).await
@@ -133,10 +121,7 @@ impl Operation for HostRemove {
     const DECLARATION: Declaration = Declaration::changes("hosts", "host-remove")
         .needs(Needs::Database)
         .on(Placement::Keeper);
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host, "erase": self.erase })
-    }
+    audit!(host, erase);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         hosts::remove(context, &self.host, self.erase).await

@@ -76,14 +76,8 @@ impl Operation for ImportStart {
     const DECLARATION: Declaration = Declaration::changes("server", "import-start")
         .needs(Needs::NewOrExistingDatabase)
         .control_socket_only();
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!(self)
-    }
+    concerns!(host);
+    audit!(path, host, recreate);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         import::start(context).await
@@ -97,10 +91,7 @@ impl Operation for ImportBatch {
         .on(Placement::Home)
         .needs(Needs::NewOrExistingDatabase)
         .control_socket_only();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.owner.as_str()]
-    }
+    concerns!(owner);
 
     fn audit(&self) -> Value {
         json!({ "owner": self.owner, "records": self.records.len() })
@@ -117,10 +108,7 @@ impl Operation for ImportFile {
         .unaudited()
         .needs(Needs::Database)
         .control_socket_only();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.owner.as_str()]
-    }
+    concerns!(owner);
 
     fn audit(&self) -> Value {
         json!({ "owner": self.owner, "bytes": self.upload.size })
@@ -136,14 +124,8 @@ impl Operation for ImportCompare {
     const DECLARATION: Declaration = Declaration::reads("server", "import-compare")
         .needs(Needs::Database)
         .control_socket_only();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.owner.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "owner": self.owner })
-    }
+    concerns!(owner);
+    audit!(owner);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         import::compare(context, self).await

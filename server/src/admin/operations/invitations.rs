@@ -1,7 +1,6 @@
 //! Operations on invitations, password reset links and the names that new users may have.
 
 use eider_xmpp::jid::BareJid;
-use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging};
 use crate::account::changes::{Account, Mark};
@@ -70,15 +69,8 @@ impl Operation for InvitationCreate {
     const DECLARATION: Declaration = Declaration::changes("invitations", "invitation-create")
         .tagged_in("invitation", "create")
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        let named = [self.host.as_deref(), self.from.as_deref()];
-        named.into_iter().flatten().collect()
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host, "name": self.name, "from": self.from, "valid_seconds": self.valid_seconds })
-    }
+    concerns!(host, from);
+    audit!(host, name, from, valid_seconds);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (commands, config) = (&context.commands, &context.config);
@@ -122,14 +114,8 @@ impl Operation for InvitationReset {
     const DECLARATION: Declaration = Declaration::changes("accounts", "invitation-reset")
         .tagged_in("invitation", "reset")
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account, "valid_seconds": self.valid_seconds })
-    }
+    concerns!(account);
+    audit!(account, valid_seconds);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (commands, config) = (&context.commands, &context.config);
@@ -151,14 +137,8 @@ impl Operation for InvitationList {
         .tagged_in("invitation", "list")
         .paged(Paging::By("cursor"))
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host })
-    }
+    concerns!(host);
+    audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let host = self
@@ -179,14 +159,8 @@ impl Operation for InvitationRevoke {
     const DECLARATION: Declaration = Declaration::changes("invitations", "invitation-revoke")
         .tagged_in("invitation", "revoke")
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "id": self.id, "host": self.host })
-    }
+    concerns!(host);
+    audit!(id, host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (id, host) = (self.id, self.host.as_deref());
@@ -203,14 +177,8 @@ impl Operation for UserRelease {
     type Output = Count;
     const DECLARATION: Declaration =
         Declaration::changes("accounts", "user-release").needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account })
-    }
+    concerns!(account);
+    audit!(account);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (storage, account) = (context.storage(), context.account(&self.account)?);

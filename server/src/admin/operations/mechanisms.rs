@@ -3,7 +3,6 @@
 use eider_storage::{KeyGap, MissingKeys};
 use eider_xmpp::sasl::ScramHash;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation};
 use crate::account::changes::Account;
@@ -74,14 +73,8 @@ impl Operation for MechanismList {
     type Output = Vec<HostMechanisms>;
     const DECLARATION: Declaration =
         Declaration::reads("accounts", "mechanism-list").needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host })
-    }
+    concerns!(host);
+    audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         if let Some(host) = &self.host {

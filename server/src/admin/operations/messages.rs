@@ -4,7 +4,6 @@ use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Operation, Placement};
 use crate::admin::protocol::{Failure, FailureKind};
@@ -33,6 +32,7 @@ impl Operation for MessageSend {
     type Output = Sent;
     const DECLARATION: Declaration =
         Declaration::changes("messages", "message-send").on(Placement::Home);
+    audit!(to, from, nick);
 
     fn concerns(&self) -> Vec<&str> {
         vec![self.from.as_deref().unwrap_or(&self.to)]
@@ -42,10 +42,6 @@ impl Operation for MessageSend {
         let is_room = Jid::parse(&self.to).is_ok_and(|to| host_of_room(config, &to).is_some());
         let from = self.from.as_deref().filter(|_| !is_room);
         Some(from.unwrap_or(&self.to))
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "to": self.to, "from": self.from, "nick": self.nick })
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {

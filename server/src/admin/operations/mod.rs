@@ -35,6 +35,24 @@ macro_rules! inputs {
     )+};
 }
 
+/// Implements [`Operation::concerns`] with the addresses in these fields, in this order.
+macro_rules! concerns {
+    ($($field:ident),+ $(,)?) => {
+        fn concerns(&self) -> Vec<&str> {
+            super::addresses_in(&[$(super::AddressField::values(&self.$field)),+])
+        }
+    };
+}
+
+/// Implements [`Operation::audit`] with these fields. Never name a field that can contain a secret.
+macro_rules! audit {
+    ($($field:ident),+ $(,)?) => {
+        fn audit(&self) -> serde_json::Value {
+            serde_json::json!({ $((stringify!($field)): self.$field),+ })
+        }
+    };
+}
+
 pub mod alerts;
 pub mod archive;
 pub mod audit;
@@ -179,4 +197,32 @@ pub trait Operation: Input {
     /// Why it was not done.
     // Not `#[async_trait]`: with it, the compiler proves the whole server `Sync` again for each operation, which takes minutes.
     fn run(self, context: &Context) -> impl Future<Output = Result<Self::Output, Failure>> + Send;
+}
+
+/// The types of the fields that `concerns!` accepts.
+trait AddressField {
+    fn values(&self) -> &[String];
+}
+
+impl AddressField for String {
+    fn values(&self) -> &[String] {
+        std::slice::from_ref(self)
+    }
+}
+
+impl AddressField for Option<String> {
+    fn values(&self) -> &[String] {
+        self.as_slice()
+    }
+}
+
+impl AddressField for Vec<String> {
+    fn values(&self) -> &[String] {
+        self
+    }
+}
+
+fn addresses_in<'a>(fields: &[&'a [String]]) -> Vec<&'a str> {
+    let values = fields.iter().copied().flatten();
+    values.map(String::as_str).collect()
 }

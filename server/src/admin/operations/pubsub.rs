@@ -3,7 +3,6 @@
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
 use crate::admin::acting;
@@ -67,14 +66,8 @@ impl Operation for PubsubList {
         .paged(Paging::PerHost(&["node", "service"]))
         .tagged_in("pubsub", "list")
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host })
-    }
+    concerns!(host);
+    audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let host = self.host.as_deref();
@@ -88,14 +81,8 @@ impl Operation for PubsubShow {
     const DECLARATION: Declaration = Declaration::reads("pubsub", "pubsub-show")
         .tagged_in("pubsub", "show")
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.service.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "service": self.service, "node": self.node })
-    }
+    concerns!(service);
+    audit!(service, node);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let service = pubsub::named(&self.service, &context.config)?;
@@ -109,14 +96,8 @@ impl Operation for PubsubDelete {
         .tagged_in("pubsub", "delete")
         .on(Placement::Keeper)
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.service.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "service": self.service, "node": self.node })
-    }
+    concerns!(service);
+    audit!(service, node);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let service = pubsub::named(&self.service, &context.config)?;
@@ -134,16 +115,13 @@ impl Operation for PubsubPublish {
     type Output = Published;
     const DECLARATION: Declaration =
         Declaration::changes("pubsub", "pubsub-publish").on(Placement::Home);
+    audit!(from, service, node, id);
 
     fn concerns(&self) -> Vec<&str> {
         vec![
             self.from.as_deref().unwrap_or(&self.service),
             self.service.as_str(),
         ]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "from": self.from, "service": self.service, "node": self.node, "id": self.id })
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {

@@ -3,7 +3,6 @@
 use eider_storage::{AccountSummary, DisabledBy, StatusUpdate};
 use eider_xmpp::jid::prepare_domain;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Placement, sources};
 use crate::account::changes::{self, Account, Change};
@@ -127,14 +126,11 @@ impl Operation for UserRebind {
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-rebind")
         .on(Placement::Keeper)
         .needs(Needs::Database);
+    audit!(target, include_disabled);
 
     /// A source is part of the server's configuration, and its errors show that.
     fn concerns(&self) -> Vec<&str> {
         Vec::new()
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "target": self.target, "include_disabled": self.include_disabled })
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {

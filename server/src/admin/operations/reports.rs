@@ -2,7 +2,6 @@
 
 use eider_storage::ReportMark;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging};
 use crate::admin::paging::parse_cursor;
@@ -62,14 +61,8 @@ impl Operation for ReportList {
     const DECLARATION: Declaration = Declaration::reads("reports", "report-list")
         .paged(Paging::By("cursor"))
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host })
-    }
+    concerns!(host);
+    audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let after = self.after.as_deref().map(parse_cursor).transpose()?;
@@ -85,14 +78,8 @@ impl Operation for ReportList {
 impl Operation for ReportShow {
     type Output = ReportDetails;
     const DECLARATION: Declaration = Declaration::reads("reports", "report-show").audited();
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!(self)
-    }
+    concerns!(host);
+    audit!(id, host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let report = reports::find(context, &self.id, self.host.as_deref()).await?;
@@ -108,14 +95,8 @@ impl Operation for ReportClose {
     type Output = ReportInfo;
     const DECLARATION: Declaration =
         Declaration::changes("reports", "report-close").needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!(self)
-    }
+    concerns!(host);
+    audit!(id, host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let mut report = reports::find(context, &self.id, self.host.as_deref()).await?;
@@ -133,14 +114,8 @@ impl Operation for ReportClose {
 impl Operation for ReportForward {
     type Output = ForwardedReport;
     const DECLARATION: Declaration = Declaration::changes("reports", "report-forward");
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!(self)
-    }
+    concerns!(host);
+    audit!(id, host, to);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let report = reports::find(context, &self.id, self.host.as_deref()).await?;

@@ -84,14 +84,8 @@ impl Operation for RoomList {
         .paged(Paging::PerHost(&["room"]))
         .tagged_in("room", "list")
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host })
-    }
+    concerns!(host);
+    audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let host = self.host.as_deref();
@@ -105,14 +99,8 @@ impl Operation for RoomShow {
     const DECLARATION: Declaration = Declaration::reads("rooms", "room-show")
         .tagged_in("room", "show")
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.room.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "room": self.room })
-    }
+    concerns!(room);
+    audit!(room);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let room = rooms::named(&self.room, &context.config)?;
@@ -125,14 +113,8 @@ impl Operation for RoomAffiliations {
     const DECLARATION: Declaration = Declaration::reads("rooms", "room-affiliations")
         .paged(Paging::By("jid"))
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.room.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "room": self.room })
-    }
+    concerns!(room);
+    audit!(room);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let room = rooms::named(&self.room, &context.config)?;
@@ -149,14 +131,8 @@ impl Operation for RoomCreate {
         .tagged_in("room", "create")
         .on(Placement::Keeper)
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.room.as_str(), self.owner.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "room": self.room, "owner": self.owner })
-    }
+    concerns!(room, owner);
+    audit!(room, owner);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let owner = context.account(&self.owner)?;
@@ -172,10 +148,7 @@ impl Operation for RoomSet {
         .tagged_in("room", "set")
         .on(Placement::Keeper)
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.room.as_str()]
-    }
+    concerns!(room);
 
     fn audit(&self) -> Value {
         // The values are left out, because one of them can be the room's password.
@@ -202,14 +175,8 @@ impl Operation for RoomDestroy {
         .tagged_in("room", "destroy")
         .on(Placement::Keeper)
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.room.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "room": self.room, "to": self.to, "reason": self.reason })
-    }
+    concerns!(room);
+    audit!(room, to, reason);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let room = rooms::named(&self.room, &context.config)?;

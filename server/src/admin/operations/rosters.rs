@@ -5,7 +5,6 @@ use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use eider_xmpp::payload::roster::query;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
 use crate::admin::acting;
@@ -57,14 +56,8 @@ impl Operation for RosterShow {
         .paged(Paging::By("jid"))
         .needs(Needs::Database)
         .ad_hoc();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account })
-    }
+    concerns!(account);
+    audit!(account);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
@@ -86,14 +79,8 @@ impl Operation for RosterSet {
     type Output = ();
     const DECLARATION: Declaration =
         Declaration::changes("rosters", "roster-set").on(Placement::Home);
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account, "contact": self.contact })
-    }
+    concerns!(account);
+    audit!(account, contact);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = acting::any_account(context, &self.account).await?;
@@ -114,14 +101,8 @@ impl Operation for RosterRemove {
     type Output = ();
     const DECLARATION: Declaration =
         Declaration::changes("rosters", "roster-remove").on(Placement::Home);
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account, "contact": self.contact })
-    }
+    concerns!(account);
+    audit!(account, contact);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = acting::any_account(context, &self.account).await?;

@@ -133,13 +133,10 @@ impl Operation for ServerStatus {
 impl Operation for Reload {
     type Output = Reloaded;
     const DECLARATION: Declaration = Declaration::changes("server", "reload").on(Placement::Member);
+    audit!(member);
 
     fn place(&self, _: &Config) -> Option<&str> {
         self.member.as_deref()
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "member": self.member })
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
@@ -182,13 +179,10 @@ impl Operation for LogSet {
     const DECLARATION: Declaration = Declaration::changes("server", "log-set")
         .tagged_with("log", "level")
         .on(Placement::Member);
+    audit!(level, module, for_seconds, member);
 
     fn place(&self, _: &Config) -> Option<&str> {
         self.member.as_deref()
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "level": self.level, "module": self.module, "for_seconds": self.for_seconds, "member": self.member })
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
@@ -206,13 +200,10 @@ impl Operation for ServerStop {
     const DECLARATION: Declaration = Declaration::changes("server", "server-stop")
         .on(Placement::Member)
         .ad_hoc_without_http();
+    audit!(member, restart, delay_seconds);
 
     fn place(&self, _: &Config) -> Option<&str> {
         self.member.as_deref()
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "member": self.member, "restart": self.restart, "delay_seconds": self.delay_seconds })
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {

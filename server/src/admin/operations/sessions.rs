@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
-
 use super::{Context, Declaration, Entry, Operation, Paging, Placement};
 use crate::admin::accounts;
 use crate::admin::paging::slice;
@@ -60,15 +58,8 @@ impl Operation for SessionList {
     const DECLARATION: Declaration = Declaration::reads("sessions", "session-list")
         .paged(Paging::By("jid"))
         .ad_hoc();
-
-    fn concerns(&self) -> Vec<&str> {
-        let named = [self.account.as_deref(), self.host.as_deref()];
-        named.into_iter().flatten().collect()
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account, "host": self.host })
-    }
+    concerns!(account, host);
+    audit!(account, host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let all = &context.live()?.accounts.sessions;
@@ -95,14 +86,8 @@ impl Operation for SessionKick {
     const DECLARATION: Declaration = Declaration::changes("sessions", "session-kick")
         .on(Placement::SessionOrKeeper)
         .ad_hoc();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.jid.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "jid": self.jid })
-    }
+    concerns!(jid);
+    audit!(jid);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let jid = self.jid.as_str();
@@ -125,14 +110,8 @@ impl Operation for Trace {
     const DECLARATION: Declaration = Declaration::reads("traces", "trace")
         .on(Placement::Home)
         .streaming();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account })
-    }
+    concerns!(account);
+    audit!(account);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
@@ -186,14 +165,8 @@ impl Operation for Trace {
 impl Operation for OnlineUsers {
     type Output = Names;
     const DECLARATION: Declaration = Declaration::reads("sessions", "online-users").ad_hoc();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.host.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host, "active": self.active })
-    }
+    concerns!(host);
+    audit!(host, active);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         context.require_host(&self.host)?;

@@ -200,14 +200,8 @@ impl Operation for SourceTest {
     type Output = SourceTested;
     const DECLARATION: Declaration =
         Declaration::reads("server", "source-test").control_socket_only();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.host.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host })
-    }
+    concerns!(host);
+    audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let running = context.live()?.groups.sourced.sources.of(&self.host);

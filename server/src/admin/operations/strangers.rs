@@ -1,7 +1,6 @@
 //! The operation that shows which accounts have used the spam limit that a host's new accounts share.
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation};
 use crate::admin::protocol::Failure;
@@ -32,14 +31,8 @@ impl Operation for UserStrangers {
     type Output = Vec<StrangerCount>;
     const DECLARATION: Declaration =
         Declaration::reads("accounts", "user-strangers").needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.host.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host })
-    }
+    concerns!(host);
+    audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (host, now) = (self.host.as_str(), crate::clock::timestamp());

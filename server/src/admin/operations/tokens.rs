@@ -237,14 +237,8 @@ impl Operation for TokenAdd {
     type Output = NewToken;
     const DECLARATION: Declaration =
         Declaration::changes("tokens", "token-add").needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        self.hosts.iter().map(String::as_str).collect()
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "name": self.name, "scopes": self.scopes, "hosts": self.hosts, "valid_seconds": self.valid_seconds })
-    }
+    concerns!(hosts);
+    audit!(name, scopes, hosts, valid_seconds);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         check_name(&self.name)?;
@@ -288,14 +282,8 @@ impl Operation for TokenList {
     const DECLARATION: Declaration = Declaration::reads("tokens", "token-list")
         .paged(Paging::By("name"))
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host })
-    }
+    concerns!(host);
+    audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (host, after) = (domain(self.host)?, self.after.unwrap_or_default());
@@ -319,10 +307,7 @@ impl Operation for TokenRemove {
     type Output = Count;
     const DECLARATION: Declaration =
         Declaration::changes("tokens", "token-remove").needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
+    concerns!(host);
 
     fn audit(&self) -> Value {
         // A mistake that is easy to make: the token itself instead of its name.
@@ -350,14 +335,8 @@ impl Operation for TokenRemove {
 impl Operation for ConsoleLink {
     type Output = LoginLink;
     const DECLARATION: Declaration = Declaration::changes("console", "console-link");
-
-    fn concerns(&self) -> Vec<&str> {
-        self.hosts.iter().map(String::as_str).collect()
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "scopes": self.scopes, "hosts": self.hosts })
-    }
+    concerns!(hosts);
+    audit!(scopes, hosts);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (caller, links) = (&context.caller, &context.live()?.console_links);

@@ -3,7 +3,6 @@
 use eider_storage::{Transfer, TransferFilter};
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging};
 use crate::admin::accounts::date;
@@ -91,15 +90,8 @@ impl Operation for TransferList {
     const DECLARATION: Declaration = Declaration::reads("transfers", "transfer-list")
         .paged(Paging::By("cursor"))
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        let named = self.host.iter().chain(&self.account);
-        named.map(String::as_str).collect()
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host, "account": self.account, "month": self.month })
-    }
+    concerns!(host, account);
+    audit!(host, account, month);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let filter = TransferFilter {

@@ -2,7 +2,6 @@
 
 use eider_storage::Upload;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging};
 use crate::admin::accounts::date;
@@ -48,14 +47,8 @@ impl Operation for UploadSlot {
     type Output = Slot;
     const DECLARATION: Declaration =
         Declaration::changes("uploads", "upload-slot").control_socket_only();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.host.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host })
-    }
+    concerns!(host);
+    audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let files = context.live()?.files.as_ref();
@@ -68,14 +61,8 @@ impl Operation for UploadList {
     const DECLARATION: Declaration = Declaration::reads("uploads", "upload-list")
         .paged(Paging::By("id"))
         .needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account })
-    }
+    concerns!(account);
+    audit!(account);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
@@ -97,14 +84,8 @@ impl Operation for UploadDelete {
     type Output = DeletedFile;
     const DECLARATION: Declaration =
         Declaration::changes("uploads", "upload-delete").needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host })
-    }
+    concerns!(host);
+    audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let id = file_id(&self.file).ok_or_else(|| {

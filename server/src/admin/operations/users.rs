@@ -131,14 +131,8 @@ impl Operation for UserAdd {
         .on(Placement::SessionOrKeeper)
         .needs(Needs::NewOrExistingDatabase)
         .ad_hoc();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account })
-    }
+    concerns!(account);
+    audit!(account);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
@@ -153,14 +147,8 @@ impl Operation for UserPasswd {
         .on(Placement::SessionOrKeeper)
         .needs(Needs::Database)
         .ad_hoc();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account })
-    }
+    concerns!(account);
+    audit!(account);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
@@ -174,10 +162,7 @@ impl Operation for UserRemove {
         .on(Placement::SessionOrKeeper)
         .needs(Needs::Database)
         .ad_hoc();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
+    concerns!(account);
 
     fn audit(&self) -> Value {
         match self.withdraw_messages {
@@ -208,14 +193,8 @@ impl Operation for UserSet {
     type Output = AccountInfo;
     const DECLARATION: Declaration =
         Declaration::changes("accounts", "user-set").needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account, "trust": self.trust, "talks_to": self.talks_to })
-    }
+    concerns!(account);
+    audit!(account, trust, talks_to);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
@@ -239,10 +218,7 @@ impl Operation for UserEnable {
         .on(Placement::SessionOrKeeper)
         .needs(Needs::Database)
         .ad_hoc();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
+    concerns!(account);
 
     fn audit(&self) -> Value {
         let mut arguments = json!({ "account": self.account, "enabled": self.enabled });
@@ -266,14 +242,8 @@ impl Operation for UserShow {
     const DECLARATION: Declaration = Declaration::reads("accounts", "user-show")
         .needs(Needs::Database)
         .ad_hoc();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account })
-    }
+    concerns!(account);
+    audit!(account);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
@@ -341,14 +311,8 @@ impl Operation for UserList {
         .paged(Paging::PerHost(&["account"]))
         .needs(Needs::Database)
         .ad_hoc();
-
-    fn concerns(&self) -> Vec<&str> {
-        Vec::from_iter(self.host.as_deref())
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host, "search": self.search, "prefix": self.prefix })
-    }
+    concerns!(host);
+    audit!(host, search, prefix);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (host, filter) = (self.host.as_deref(), self.filter()?);
@@ -363,14 +327,8 @@ impl Operation for UserFind {
     const DECLARATION: Declaration = Declaration::reads("accounts", "user-find")
         .needs(Needs::Database)
         .ad_hoc();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account })
-    }
+    concerns!(account);
+    audit!(account);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
@@ -383,14 +341,8 @@ impl Operation for UserCount {
     const DECLARATION: Declaration = Declaration::reads("accounts", "user-count")
         .needs(Needs::Database)
         .ad_hoc();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.host.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host })
-    }
+    concerns!(host);
+    audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         context.require_host(&self.host)?;
@@ -404,14 +356,8 @@ impl Operation for DisabledUsers {
     const DECLARATION: Declaration = Declaration::reads("accounts", "disabled-users")
         .needs(Needs::Database)
         .ad_hoc();
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.host.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "host": self.host })
-    }
+    concerns!(host);
+    audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         const PAGE: u32 = 500;

@@ -2,7 +2,6 @@
 
 use eider_xmpp::ns;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Placement};
 use crate::admin::acting;
@@ -30,14 +29,8 @@ impl Operation for VcardShow {
     type Output = VcardInfo;
     const DECLARATION: Declaration =
         Declaration::reads("vcards", "vcard-show").needs(Needs::Database);
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account })
-    }
+    concerns!(account);
+    audit!(account);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
@@ -54,14 +47,8 @@ impl Operation for VcardSet {
     type Output = ();
     const DECLARATION: Declaration =
         Declaration::changes("vcards", "vcard-set").on(Placement::Home);
-
-    fn concerns(&self) -> Vec<&str> {
-        vec![self.account.as_str()]
-    }
-
-    fn audit(&self) -> Value {
-        json!({ "account": self.account })
-    }
+    concerns!(account);
+    audit!(account);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = acting::any_account(context, &self.account).await?;
