@@ -171,8 +171,8 @@ mod tests {
         ] {
             let failures = [
                 named(text, &config).err(),
-                crate::admin::rooms::named(text, &config).err(),
-                crate::admin::invitations::served(Some(text), &config).err(),
+                crate::admin::operations::rooms::named(text, &config).err(),
+                crate::admin::operations::invitations::served(Some(text), &config).err(),
             ];
             let shown = format!("{failures:?}");
             assert!(

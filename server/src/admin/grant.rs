@@ -8,7 +8,7 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use eider_storage::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::invitations::served;
+use super::operations::invitations::served;
 use super::operations::{
     ALL_READ_SCOPES, ALL_SCOPES, ARCHIVE_SCOPE, Caller, FrontEnd, Identity, Limit, table,
 };

@@ -14,10 +14,11 @@ use eider_xmpp::jid::prepare_domain;
 pub use self::change::is_open_to_host_admins;
 pub(super) use self::change::{add, remove, set};
 pub use self::info::{HostChanged, HostDetails, HostInfo, HostSource, HostState};
+use super::check;
 use super::operations::Context;
+use super::operations::components;
 use super::protocol::{Failure, FailureKind};
 use super::reload::Reloader;
-use super::{check, components};
 use crate::clock;
 use crate::config::{Config, Host, HostProblems, KEEP_TOGETHER};
 

@@ -11,17 +11,13 @@ pub mod alerts;
 pub mod api;
 pub mod audit;
 pub mod calls;
-pub mod certificates;
 pub mod check;
-pub mod clients;
 mod cluster;
 pub mod commands;
-pub mod components;
 pub mod console;
 pub mod console_links;
 pub(crate) mod courier;
 pub mod erasure;
-pub mod federation;
 pub mod grant;
 pub mod groups;
 pub mod health;
@@ -29,7 +25,6 @@ pub mod hooks;
 pub mod hosts;
 pub mod http;
 mod import;
-pub mod invitations;
 pub mod log;
 pub mod maintenance;
 pub mod metrics;
@@ -37,11 +32,11 @@ mod namespace;
 pub mod operations;
 pub mod paging;
 pub mod protocol;
-pub mod pubsub;
-pub mod push;
 pub mod reload;
-pub mod reports;
-pub mod rooms;
 pub mod sessions;
 pub mod socket;
-pub mod uploads;
+
+pub use self::operations::{
+    certificates, components, devices as clients, devices as push, federation, invitations, pubsub,
+    reports, rooms, uploads,
+};

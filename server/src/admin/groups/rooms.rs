@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::SharedGroups;
 use crate::account::presence::RoomChange;
+use crate::admin::operations::rooms;
 use crate::admin::protocol::{Failure, FailureKind};
-use crate::admin::rooms;
 use crate::config::{Config, Feature};
 use crate::{clock, muc};
 

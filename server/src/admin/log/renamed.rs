@@ -17,6 +17,7 @@ admin::check::alike admin::check::same_config
 admin::check::proofs admin::check::acme
 admin::check::rights admin::check::permissions
 admin::commands admin::operations
+admin::components admin::operations::components
 admin::upkeep admin::maintenance
 blob uploads::store
 blob::arrivals uploads::store::direct_uploads

@@ -1,9 +1,13 @@
 //! Operations on the streams with remote servers.
 
+use eider_xmpp::jid::prepare_domain;
+
 use super::{Context, Declaration, Entry, Operation, Paging, Placement};
-use crate::admin::federation::{self, FederationRequest};
 use crate::admin::paging::slice;
 use crate::admin::protocol::{Count, Failure, FailureKind};
+use crate::cluster::peers::messages;
+pub use crate::cluster::peers::payload::{Done, FederationRequest};
+use crate::config::Config;
 use crate::s2s::Federation;
 use crate::s2s::status::{PairInfo, Step};
 
@@ -53,7 +57,7 @@ impl Operation for FederationList {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let service = enabled(context)?;
-        let listed = federation::on_all_members(context, service, FederationRequest::List);
+        let listed = on_all_members(context, service, FederationRequest::List);
         let mut pairs = listed.await?.pairs;
         if self.after.is_some() || self.limit.is_some() {
             for pair in &mut pairs {
@@ -77,7 +81,7 @@ impl Operation for FederationTest {
         let service = enabled(context)?;
         let first = context.config.hosts.first().map(|host| host.name.clone());
         let from = self.from.or(first).unwrap_or_default();
-        let domain = federation::named(&context.config, &self.domain)?;
+        let domain = named(&context.config, &self.domain)?;
         Ok(service.test(&from, &domain).await)
     }
 }
@@ -91,11 +95,9 @@ impl Operation for FederationRetry {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let service = enabled(context)?;
-        let domain = federation::named(&context.config, &self.domain)?;
+        let domain = named(&context.config, &self.domain)?;
         let request = FederationRequest::Retry { domain };
-        let count = federation::on_all_members(context, service, request)
-            .await?
-            .count as u64;
+        let count = on_all_members(context, service, request).await?.count as u64;
         Ok(Count { count })
     }
 }
@@ -109,11 +111,9 @@ impl Operation for FederationClose {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let service = enabled(context)?;
-        let domain = federation::named(&context.config, &self.domain)?;
+        let domain = named(&context.config, &self.domain)?;
         let request = FederationRequest::Close { domain };
-        let count = federation::on_all_members(context, service, request)
-            .await?
-            .count as u64;
+        let count = on_all_members(context, service, request).await?.count as u64;
         Ok(Count { count })
     }
 }
@@ -126,4 +126,64 @@ fn enabled(context: &Context) -> Result<&Federation, Failure> {
             let what = "federation is disabled";
             Failure::new(FailureKind::Failed, what).hint("set federation.enabled = true")
         })
+}
+
+/// Carries out a request on this member. A test is walked by the member that is asked for it alone.
+pub fn local(federation: &Federation, wanted: &FederationRequest) -> Done {
+    let mut done = Done::default();
+    match wanted {
+        FederationRequest::List => done.pairs = federation.list(),
+        FederationRequest::Retry { domain } => done.count = federation.retry(domain),
+        FederationRequest::Close { domain } => done.count = federation.end(domain),
+        FederationRequest::Test { .. } => {}
+    }
+    done
+}
+
+/// Carries out a request on every member, and tells the caller which did not answer.
+async fn on_all_members(
+    context: &Context,
+    federation: &Federation,
+    wanted: FederationRequest,
+) -> Result<Done, Failure> {
+    let mut all = local(federation, &wanted);
+    let message = messages::Federation { request: wanted };
+    let peers = &context.live()?.accounts.sessions.peers;
+    let outcomes = peers.ask_homes_of_domains(&message).await;
+    let asked = outcomes.len();
+    let answers = context.answers(outcomes).await;
+    if answers.len() < asked && message.request != FederationRequest::List {
+        let what = "a member that is the home of remote domains did not answer";
+        return Err(Failure::new(FailureKind::Failed, what).hint("eider cluster status"));
+    }
+    for done in answers {
+        all.pairs.extend(done.pairs);
+        all.count += done.count;
+    }
+    // A stream of theirs may end at another member than their home. That one has more to say, and comes first.
+    let is_only_heard = |one: &PairInfo| one.proof.is_none() && one.waiting == 0;
+    let order = |one: &PairInfo| (one.to.clone(), one.from.clone(), is_only_heard(one));
+    all.pairs.sort_by_cached_key(order);
+    all.pairs.dedup_by(|next, first| {
+        let is_same = (&next.to, &next.from) == (&first.to, &first.from);
+        if is_same {
+            first.their_proof = first.their_proof.take().or(next.their_proof.take());
+            first.failure = first.failure.take().or(next.failure.take());
+        }
+        is_same
+    });
+    Ok(all)
+}
+
+/// A domain as it was typed.
+fn named(config: &Config, domain: &str) -> Result<String, Failure> {
+    let prepared = prepare_domain(domain);
+    let wrong = |what: String| Failure::new(FailureKind::Usage, what);
+    let domain = prepared.map_err(|_| wrong(format!("{domain} is not a valid domain")))?;
+    match config.host(&domain) {
+        Some(_) => Err(wrong(format!(
+            "{domain} is a host of this server, not a remote domain"
+        ))),
+        None => Ok(domain.into_owned()),
+    }
 }

@@ -5,9 +5,9 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use serde::{Deserialize, Serialize};
 
-use super::{Context, Declaration, Entry, Operation, Placement};
+use super::{Context, Declaration, Entry, Operation, Placement, rooms};
+use crate::admin::acting;
 use crate::admin::protocol::{Failure, FailureKind};
-use crate::admin::{acting, rooms};
 use crate::config::{Config, Feature};
 use crate::xep::pep::token;
 

@@ -1,13 +1,18 @@
 //! Operations on group chat rooms.
 
+use eider_storage::{RoomAffiliation, RoomFound, RoomRecord, RoomsListed, Storage};
+use eider_xmpp::jid::{BareJid, prepare_localpart};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
+use crate::account::changes::AccountChanges;
 use crate::account::presence::RoomChange;
-use crate::admin::accounts;
+use crate::admin::accounts::{self, date, hosts_for_hint};
 use crate::admin::paging::{Page, slice};
-use crate::admin::protocol::Failure;
-use crate::admin::rooms::{self, AffiliationInfo, RoomInfo};
+use crate::admin::protocol::{Failure, FailureKind};
+use crate::config::{Config, Host};
+use crate::{clock, muc};
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<RoomList>(),
@@ -90,7 +95,7 @@ impl Operation for RoomList {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let host = self.host.as_deref();
         let page = Page::new(host, self.after, self.limit)?.with_prefix(self.prefix.as_deref())?;
-        rooms::list(context.storage(), &context.config, host, &page).await
+        list(context.storage(), &context.config, host, &page).await
     }
 }
 
@@ -103,8 +108,8 @@ impl Operation for RoomShow {
     audit!(room);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let room = rooms::named(&self.room, &context.config)?;
-        rooms::show(context.storage(), &room).await
+        let room = named(&self.room, &context.config)?;
+        show(context.storage(), &room).await
     }
 }
 
@@ -117,8 +122,8 @@ impl Operation for RoomAffiliations {
     audit!(room);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let room = rooms::named(&self.room, &context.config)?;
-        let all = rooms::affiliations(context.storage(), &room).await?;
+        let room = named(&self.room, &context.config)?;
+        let all = affiliations(context.storage(), &room).await?;
         Ok(slice(all, self.after.as_deref(), self.limit, |one| {
             &one.jid
         }))
@@ -137,8 +142,8 @@ impl Operation for RoomCreate {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let owner = context.account(&self.owner)?;
         accounts::show(context.storage(), &owner).await?;
-        let room = rooms::named(&self.room, &context.config)?;
-        rooms::create(context.storage(), &context.config, &room, &owner.jid()).await
+        let room = named(&self.room, &context.config)?;
+        create(context.storage(), &context.config, &room, &owner.jid()).await
     }
 }
 
@@ -157,13 +162,13 @@ impl Operation for RoomSet {
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let room = rooms::named(&self.room, &context.config)?;
+        let room = named(&self.room, &context.config)?;
         let change = RoomChange {
             fields: self.fields,
             affiliations: self.affiliations,
         };
         let (storage, changes) = (context.storage(), context.accounts());
-        let info = rooms::set(storage, &context.config, &changes, &room, change).await?;
+        let info = set(storage, &context.config, &changes, &room, change).await?;
         tracing::info!(%room, "room changed by command");
         Ok(info)
     }
@@ -179,11 +184,11 @@ impl Operation for RoomDestroy {
     audit!(room, to, reason);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let room = rooms::named(&self.room, &context.config)?;
+        let room = named(&self.room, &context.config)?;
         if let Some(to) = &self.to {
             crate::admin::acting::address(to)?;
         }
-        let info = rooms::show(context.storage(), &room).await?;
+        let info = show(context.storage(), &room).await?;
         context
             .accounts()
             .end_room(&room, self.to, self.reason)
@@ -191,4 +196,198 @@ impl Operation for RoomDestroy {
         tracing::info!(%room, "room destroyed by command");
         Ok(info)
     }
+}
+
+/// One group chat.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct RoomInfo {
+    /// Its address.
+    pub room: String,
+    /// What its owners call it.
+    pub name: String,
+    /// Whether it is listed for everybody.
+    pub public: bool,
+    /// Whether it outlasts its last occupant.
+    pub persistent: bool,
+    /// When it was made: `2026-03-01T12:00:00Z`.
+    pub created: String,
+    /// Bare JIDs.
+    pub owners: Vec<String>,
+    /// Bare JIDs.
+    pub admins: Vec<String>,
+    /// Bare JIDs.
+    pub members: Vec<String>,
+    /// Bare JIDs and domains.
+    pub banned: Vec<String>,
+}
+
+/// The affiliation of a user or a domain with a room.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct AffiliationInfo {
+    /// A bare JID or a domain.
+    pub jid: String,
+    /// `owner`, `admin`, `member` or `outcast`.
+    pub affiliation: String,
+    /// The nickname that is reserved for it.
+    pub nick: Option<String>,
+}
+
+/// Parses the address of a room of a host that is served.
+///
+/// # Errors
+/// Usage where it is none, not found where no service has this domain.
+pub fn named(text: &str, config: &Config) -> Result<BareJid, Failure> {
+    let services: Vec<String> = config
+        .hosts
+        .iter()
+        .map(|host| host.rooms_domain())
+        .collect();
+    let example = hosts_for_hint(text, config).next();
+    let example = example.map_or("conference.example.org".to_owned(), Host::rooms_domain);
+    let hint = format!("for example, write team@{example}");
+    let jid = BareJid::parse(text).ok().filter(|jid| {
+        jid.localpart()
+            .is_some_and(|name| prepare_localpart(name).is_ok())
+    });
+    let jid = jid.ok_or_else(|| {
+        let what = format!("\"{text}\" is not a room address");
+        Failure::new(FailureKind::Usage, what).hint(hint.clone())
+    })?;
+    if services.iter().any(|service| service == jid.domain()) {
+        return Ok(jid);
+    }
+    let what = format!(
+        "{} is not a group chat service of this server",
+        jid.domain()
+    );
+    Err(Failure::new(FailureKind::NotFound, what).hint(hint))
+}
+
+/// The settings of a room's host, which [`named`] has found.
+fn host_of(config: &Config, room: &BareJid) -> Host {
+    let mut hosts = config.hosts.iter();
+    let host = hosts.find(|host| host.rooms_domain() == room.domain());
+    host.cloned().unwrap_or_default()
+}
+
+fn info(room: &RoomRecord, service: &str, affiliations: &[RoomAffiliation]) -> RoomInfo {
+    let of = |affiliation: &str| {
+        let found = affiliations
+            .iter()
+            .filter(|one| one.affiliation == affiliation);
+        found.map(|one| one.jid.clone()).collect()
+    };
+    RoomInfo {
+        room: format!("{}@{service}", room.name),
+        name: muc::name_of(&room.settings),
+        public: room.settings.public,
+        persistent: room.settings.persistent,
+        created: date(room.created_at),
+        owners: of("owner"),
+        admins: of("admin"),
+        members: of("member"),
+        banned: of("outcast"),
+    }
+}
+
+/// Shows one room.
+async fn show(storage: &dyn Storage, room: &BareJid) -> Result<RoomInfo, Failure> {
+    let (record, affiliations) = find(storage, room).await?;
+    Ok(info(&record, room.domain(), &affiliations))
+}
+
+/// A room's affiliations in the order of their addresses.
+async fn affiliations(
+    storage: &dyn Storage,
+    room: &BareJid,
+) -> Result<Vec<AffiliationInfo>, Failure> {
+    let (_, mut all) = find(storage, room).await?;
+    all.retain(|one| one.affiliation != "none");
+    let info = |one: RoomAffiliation| AffiliationInfo {
+        jid: one.jid,
+        affiliation: one.affiliation,
+        nick: one.nick,
+    };
+    Ok(all.into_iter().map(info).collect())
+}
+
+async fn find(
+    storage: &dyn Storage,
+    room: &BareJid,
+) -> Result<(RoomRecord, Vec<RoomAffiliation>), Failure> {
+    let name = room.localpart().unwrap_or_default();
+    let found = storage
+        .room_find(room.domain(), name, clock::timestamp())
+        .await?;
+    match found {
+        Some(RoomFound::Room(record, affiliations, _)) => Ok((record, affiliations)),
+        _ => Err(
+            Failure::new(FailureKind::NotFound, format!("there is no room {room}"))
+                .hint("eider room list"),
+        ),
+    }
+}
+
+/// Changes a room.
+///
+/// # Errors
+/// `NotFound`; usage where the change cannot be; what the database says.
+pub async fn set(
+    storage: &dyn Storage,
+    config: &Config,
+    accounts: &AccountChanges,
+    room: &BareJid,
+    change: RoomChange,
+) -> Result<RoomInfo, Failure> {
+    let name = room.localpart().unwrap_or_default();
+    let now = clock::timestamp();
+    if let Some(RoomFound::Room(found, known, _)) =
+        storage.room_find(room.domain(), name, now).await?
+    {
+        let archives = host_of(config, room).archives();
+        let peers = &accounts.sessions.peers;
+        let stored = muc::change_stored(&found.settings, &known, &change, archives, peers);
+        let stored = stored.map_err(|what| Failure::new(FailureKind::Usage, what))?;
+        accounts.change_room(room, found.id, change, stored).await?;
+    }
+    show(storage, room).await
+}
+
+/// Lists rooms of one host or of all, without who belongs to them.
+async fn list(
+    storage: &dyn Storage,
+    config: &Config,
+    host: Option<&str>,
+    page: &Page,
+) -> Result<Vec<RoomInfo>, Failure> {
+    let mut all = Vec::new();
+    let hosts = config.hosts.iter();
+    for served in hosts.filter(|one| host.is_none_or(|host| host == one.name)) {
+        let service = served.rooms_domain();
+        let mut page = page.clone();
+        while let Some(rows) = page.rows() {
+            let found = storage
+                .room_list(&service, RoomsListed::All, page.after.as_deref(), rows)
+                .await?;
+            page.advance(found.len(), found.last().map(|last| last.name.as_str()));
+            let found = found.iter().filter(|room| page.includes(&room.name));
+            all.extend(found.map(|room| info(room, &service, &[])));
+        }
+    }
+    Ok(all)
+}
+
+/// Makes a room that stays, also where its name is held for one that was destroyed.
+async fn create(
+    storage: &dyn Storage,
+    config: &Config,
+    room: &BareJid,
+    owner: &str,
+) -> Result<RoomInfo, Failure> {
+    let name = room.localpart().unwrap_or_default();
+    let settings = muc::settings_of_command(&host_of(config, room));
+    let now = clock::timestamp();
+    let made = storage.room_create(room.domain(), name, &settings, owner, u32::MAX, now);
+    made.await?;
+    show(storage, room).await
 }

@@ -1,15 +1,26 @@
 //! Operations on uploaded files.
 
-use eider_storage::Upload;
+use std::sync::Arc;
+
+use eider_storage::{Storage, Upload};
+use eider_xmpp::payload::upload::{Purpose, SlotRequest};
 use serde::{Deserialize, Serialize};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging};
 use crate::admin::accounts::date;
 use crate::admin::paging::Page;
 use crate::admin::protocol::{Failure, FailureKind};
-use crate::admin::uploads::{self, Slot};
 use crate::clock;
-use crate::uploads::store;
+use crate::config::Config;
+use crate::uploads::store::Files;
+use crate::uploads::{request, store};
+
+/// What is in the file.
+pub const CONTENT: &str = "eider check\n";
+/// The file goes after so many microseconds.
+const LIFETIME_MICROS: i64 = 60_000_000;
+/// So many accounts are tried.
+const ACCOUNTS: u32 = 10;
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<UploadSlot>(),
@@ -52,7 +63,7 @@ impl Operation for UploadSlot {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let files = context.live()?.files.as_ref();
-        uploads::slot(context.storage(), files, &context.config, &self.host).await
+        slot(context.storage(), files, &context.config, &self.host).await
     }
 }
 
@@ -150,4 +161,57 @@ impl From<Upload> for UploadInfo {
             created: date(upload.made_at),
         }
     }
+}
+
+/// Where a file is put, and where it is found.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct Slot {
+    /// Takes it.
+    pub put: String,
+    /// Has it then.
+    pub get: String,
+}
+
+/// Gives an address in the name of an account of the host, for every file has an owner. It counts among that one's files of a
+/// day, and is gone a minute later.
+async fn slot(
+    storage: &dyn Storage,
+    files: Option<&Arc<Files>>,
+    config: &Config,
+    host: &str,
+) -> Result<Slot, Failure> {
+    let missing = || {
+        Failure::new(
+            FailureKind::NotFound,
+            format!("{host} does not accept uploads"),
+        )
+    };
+    let host = config.host(host).filter(|host| config.takes_uploads(host));
+    let (host, files) = (host.ok_or_else(missing)?, files.ok_or_else(missing)?);
+    if let Some(trouble) = &*files.trouble().borrow() {
+        return Err(Failure::new(FailureKind::Failed, trouble.why.clone()));
+    }
+    let accounts = storage
+        .account_list(&host.name, None, None, ACCOUNTS)
+        .await?;
+    let mut failure = missing();
+    for account in accounts {
+        let wanted = SlotRequest {
+            filename: "check.txt".to_owned(),
+            size: CONTENT.len() as u64,
+            content_type: Some("text/plain".to_owned()),
+            purpose: Purpose::Ephemeral(clock::timestamp().0 + LIFETIME_MICROS),
+        };
+        match request::give(storage, files, (config, host), account.id, wanted).await {
+            Ok((put, get)) => return Ok(Slot { put, get }),
+            // That one has no room, or has uploaded enough for a day.
+            Err(error) => {
+                let what = error
+                    .text
+                    .unwrap_or_else(|| format!("{:?}", error.condition));
+                failure = Failure::new(FailureKind::Failed, what);
+            }
+        }
+    }
+    Err(failure)
 }

@@ -6,9 +6,8 @@ use crate::admin::console::cell::{self, Action, Cell, Tone, text};
 use crate::admin::console::format::url;
 use crate::admin::console::view::{Details, Page, Section, Table};
 use crate::admin::console::visit::{LIMIT, Visit};
-use crate::admin::operations::reports::{ReportList, ReportShow};
+use crate::admin::operations::reports::{ReportInfo, ReportList, ReportShow};
 use crate::admin::protocol::Failure;
-use crate::admin::reports::ReportInfo;
 
 fn reason(report: &ReportInfo) -> Cell {
     match report.reason.as_str() {
