@@ -9,6 +9,9 @@ use crate::cli::Global;
 use crate::config::Engine;
 use crate::{lifecycle, server};
 
+/// The name that `logging.modules` uses. Filters match by prefix, so `eider::serve` would also select `eider::server`.
+const LOG_TARGET: &str = "eider::cli::serve";
+
 /// Serves with the configuration.
 ///
 /// # Errors
@@ -19,19 +22,20 @@ pub fn run(global: &Global) -> Result<(), Failure> {
     let config = global.load()?;
     let log = log::start(&config.logging);
     for ignored in config.ignored() {
-        tracing::warn!("{ignored}");
+        tracing::warn!(target: LOG_TARGET, "{ignored}");
     }
     if !global.sources().locate_data() && std::path::Path::new("eider.toml").is_file() {
-        tracing::warn!("ignoring ./eider.toml; to use that file, add: --config ./eider.toml");
+        tracing::warn!(target: LOG_TARGET, "ignoring ./eider.toml; to use that file, add: --config ./eider.toml");
     }
     if config.storage.engine == Engine::Sqlite && !config.sqlite_file().exists() {
         tracing::info!(
+            target: LOG_TARGET,
             "creating a new database at {}",
             config.sqlite_file().display()
         );
     }
     if let Some(limit) = lifecycle::raise_file_limit() {
-        tracing::debug!(limit, "limit on open files");
+        tracing::debug!(target: LOG_TARGET, limit, "limit on open files");
     }
     let failed = |e: &dyn std::fmt::Display| Failure::new(FailureKind::Failed, e.to_string());
     let runtime = lifecycle::runtime(config.worker_threads).map_err(|e| failed(&e))?;
@@ -45,7 +49,7 @@ pub fn run(global: &Global) -> Result<(), Failure> {
     // Threads that still read a file or resolve a name are not waited for.
     runtime.shutdown_timeout(std::time::Duration::from_secs(1));
     if result.is_ok() && lifecycle::restarts() {
-        tracing::info!("restarting");
+        tracing::info!(target: LOG_TARGET, "restarting");
         // The process keeps its id, so this works with any supervisor, or none.
         let error = match binary {
             Ok(binary) => Command::new(binary)
