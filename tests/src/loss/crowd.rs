@@ -30,8 +30,10 @@ const UNMANAGED: u32 = SENDERS - 1;
 /// Between two looks whether all are there.
 const LOOK: Duration = Duration::from_millis(20);
 
-/// Once all members run, everybody talks again within this time.
+/// Once all members run, no client may go without an answer for this long.
 const TALKS: Duration = Duration::from_secs(60);
+/// If a recovery takes longer, the clients slow down. A machine that is too slow for the rate would never clear its backlog.
+const THROTTLE_AFTER: Duration = Duration::from_secs(15);
 /// Additional time at the start for each client of `--waiting`.
 const LOGIN: Duration = Duration::from_secs(1);
 
@@ -147,23 +149,51 @@ impl Crowd {
         }
     }
 
+    /// Prepares for faults under which the server stays up and refuses messages.
+    pub async fn expect_refusals(&self) -> Result<()> {
+        if let Some(rooms) = &self.rooms {
+            rooms.always_resumes.store(true, Ordering::Relaxed);
+        }
+        // Afterwards no abandoned session has messages left that could be refused.
+        self.talks().await
+    }
+
     /// Waits until all senders that are answered have an answer to what they send from now on.
     pub async fn talks(&self) -> Result<()> {
-        let now = Instant::now();
-        let silent = || {
-            let mut answered = (0..SENDERS).filter(|sender| *sender != UNMANAGED);
-            let silent = answered.find(|sender| !self.record.talks_since(*sender, now));
-            silent.or_else(|| self.rooms.as_ref()?.silent(now))
-        };
-        while let Some(sender) = silent() {
-            ensure!(
-                now.elapsed() < TALKS,
-                "sender {sender} gets no answers to new messages: {}",
-                self.record.backlog(sender)
-            );
-            tokio::time::sleep(Duration::from_millis(20)).await;
+        let began = Instant::now();
+        let senders = (0..SENDERS).filter(|sender| *sender != UNMANAGED);
+        let mut silent: Vec<_> = senders
+            .map(|sender| ("sender", sender, &self.record))
+            .collect();
+        if let Some(rooms) = &self.rooms {
+            let occupants = rooms.accounts.clone();
+            silent.extend(occupants.map(|account| ("occupant", account, &rooms.record)));
         }
+        while !silent.is_empty() {
+            for (kind, account, record) in &silent {
+                let since = record
+                    .answered_at(*account)
+                    .map_or(began, |at| at.max(began));
+                ensure!(
+                    since.elapsed() < TALKS,
+                    "{kind} {account} has had no answer for {TALKS:?} (clients that have not recovered: {}): {}",
+                    silent.len(),
+                    record.describe(*account)
+                );
+            }
+            self.set_throttled(began.elapsed() > THROTTLE_AFTER);
+            tokio::time::sleep(LOOK).await;
+            silent.retain(|(_, account, record)| !record.talks_since(*account, began));
+        }
+        self.set_throttled(false);
         Ok(())
+    }
+
+    fn set_throttled(&self, is_throttled: bool) {
+        self.record.set_throttled(is_throttled);
+        if let Some(rooms) = &self.rooms {
+            rooms.record.set_throttled(is_throttled);
+        }
     }
 
     /// Waits until every receiver that queries its archive has something to find there, which a short run may not have sent yet.

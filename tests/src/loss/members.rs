@@ -143,7 +143,8 @@ async fn meet(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verd
             }
             _ => many(&cluster, &crowd, moment, times, random)?,
         };
-        crowd.talks().await?;
+        let context = || format!("no recovery after the fault '{}'", moment.name());
+        crowd.talks().await.with_context(context)?;
     }
     let phones = Phones::end(phones).await?;
     let mut seen = crowd.end().await?;

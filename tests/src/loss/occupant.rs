@@ -32,7 +32,7 @@ pub struct Occupant {
     pub flaps: bool,
     /// Whether it always tries to resume instead. A client that abandons its session misses the errors queued there, and sends
     /// a refused message again after later ones have been stored.
-    pub always_resumes: bool,
+    pub always_resumes: Arc<AtomicBool>,
     /// Its random choices.
     pub random: Seeded,
     /// Whether its messages carry an origin-id.
@@ -73,6 +73,7 @@ pub struct Place {
     pub removed: Vec<String>,
     /// What has happened to it, each with how much it had heard by then.
     pub story: Vec<(usize, String)>,
+    record: Record,
     address: String,
     stage: Stage,
     /// The id of the last message heard.
@@ -88,16 +89,19 @@ pub struct Place {
 
 impl Place {
     /// Nobody there yet.
-    pub fn new(doors: &Doors, account: u32, room: u32) -> Place {
+    pub fn new(doors: &Doors, record: &Record, account: u32, room: u32) -> Place {
         Place {
             account,
             room,
+            record: record.clone(),
             address: address(doors, room),
             ..Place::default()
         }
     }
 
     fn happens(&mut self, what: &str) {
+        self.record
+            .happened(Some(self.account), format!("room {}: {what}", self.room));
         // Minutes and seconds, as the members' logs have them.
         let ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() % 3_600_000;
         let time = format!(
@@ -137,6 +141,13 @@ impl Place {
         )
     }
 
+    /// The join or the archive query has failed, so the client must join again.
+    fn fail(&mut self, reply: &[u8]) {
+        let error = element(reply, "<error").unwrap_or(reply);
+        self.happens(&format!("gets {}", String::from_utf8_lossy(error)));
+        self.stage = Stage::Outside;
+    }
+
     fn note(&mut self, id: String, message: Message) {
         if self.known.insert(id.clone()) {
             self.heard.push(message);
@@ -155,14 +166,14 @@ impl Place {
                 return self.put_outside(stanza);
             }
             if is_failure {
-                self.stage = Stage::Outside;
+                self.fail(stanza);
             }
         } else if stanza.starts_with(b"<iq") {
             if attribute(stanza, "id") != Some(&self.asked.to_string()) {
                 return None;
             }
             if is_failure {
-                self.stage = Stage::Outside;
+                self.fail(stanza);
             } else if contains(stanza, "complete='true'") {
                 self.happens("has read");
                 self.stage = Stage::Inside;
@@ -263,6 +274,7 @@ impl Occupant {
         let (mut old, mut broke): (Option<Management>, Option<Instant>) = (None, None);
         while !self.is_late(&mut state) {
             let opened = channel::open(&self.doors, self.account, &manner, old.as_ref()).await;
+            let opened = opened.inspect_err(|error| self.record.login_failed(self.account, error));
             let Ok(mut channel) = opened else {
                 tokio::time::sleep(PAUSE).await;
                 continue;
@@ -277,9 +289,14 @@ impl Occupant {
             if self.talk(&mut state, &mut channel).await {
                 break;
             }
+            self.record
+                .happened(Some(self.account), "its stream ended".to_owned());
             broke = Some(Instant::now());
             old = channel.connection.management.take();
-            if self.flaps && !self.always_resumes && self.random.below(2) == 0 {
+            if self.flaps
+                && !self.always_resumes.load(Ordering::Relaxed)
+                && self.random.below(2) == 0
+            {
                 old = None;
             }
         }
@@ -402,7 +419,8 @@ impl Occupant {
         if !state.is_inside() {
             return;
         }
-        if !self.stop.load(Ordering::Relaxed) {
+        let is_answered = state.outbox.is_empty() && state.again.is_empty();
+        if !self.stop.load(Ordering::Relaxed) && (is_answered || !self.record.is_throttled()) {
             let room = state.places[state.turn % state.places.len()].room;
             state.turn += 1;
             let number = state.numbers.entry(room).or_insert(0);

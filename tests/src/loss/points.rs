@@ -36,10 +36,11 @@ pub const OF_OUTBOX: [&str; 5] = [
 const LOADED: &str = "room-loaded";
 
 /// A kill that does not come is given up after this.
-const HIT_MAX: Duration = Duration::from_secs(60);
+const HIT_MAX: Duration = Duration::from_secs(180);
 /// Between two looks whether it has come.
 const LOOK: Duration = Duration::from_millis(5);
-/// Where members have loaded all rooms, the next one stops after this.
+/// Where members have loaded all rooms, the next one stops after this. The time grows until a kill comes, because a slow
+/// cluster may not have loaded any room yet.
 const SERVES: Duration = Duration::from_secs(4);
 
 /// Up to so often a point is met before the kill: some come with each message, some once for many.
@@ -150,23 +151,25 @@ fn hit_homes(
     start_members(cluster, place)?;
     let (mut in_turn, mut run) = (cluster.members.iter().cycle(), 0);
     let (mut killed, mut last, mut serves) = (0, Instant::now(), Instant::now());
+    let mut serves_for = SERVES;
     while killed < hits && last.elapsed() < HIT_MAX {
         std::thread::sleep(LOOK);
         if point == LOADED
-            && serves.elapsed() > SERVES
+            && serves.elapsed() > serves_for
             && let Some(member) = in_turn.next()
         {
             // One of them has a room, and gets that back with its clients inside.
             member.terminate()?;
             start_again(member, &at_first_room)?;
             serves = Instant::now();
+            serves_for += SERVES / 2;
         }
         for member in &cluster.members {
             if member.is_killed()? {
                 crowd.meets(&format!("{} has killed itself at {point}", member.address));
                 (killed, run) = (killed + 1, run + 1);
                 start_again(member, &place(run))?;
-                (last, serves) = (Instant::now(), Instant::now());
+                (last, serves, serves_for) = (Instant::now(), Instant::now(), SERVES);
             }
         }
     }

@@ -10,6 +10,8 @@ use crate::load::wire::{attribute, contains};
 
 /// So long before a message something may have happened that it waits for.
 const BEFORE: Duration = Duration::from_secs(5);
+/// The number of a client's last events that a failure reports.
+const EVENTS_REPORTED: usize = 12;
 
 /// One message: who sent it, and the how many-th it was for this recipient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -113,6 +115,7 @@ struct Inner {
     /// The longest of each sender.
     waits: BTreeMap<u32, Wait>,
     events: Vec<Event>,
+    is_throttled: bool,
     /// When each sender sent what was answered last.
     answered: HashMap<u32, Instant>,
     /// When each sender last got an answer.
@@ -291,6 +294,19 @@ impl Record {
         self.0.lock().events.push(Event { at, sender, what });
     }
 
+    /// Notes why a sender could not log in. Of consecutive failures only the last is kept.
+    pub fn login_failed(&self, sender: u32, error: &anyhow::Error) {
+        const FAILED: &str = "cannot log in";
+        {
+            let events = &mut self.0.lock().events;
+            let last = events.iter().rposition(|one| one.sender == Some(sender));
+            if let Some(last) = last.filter(|last| events[*last].what.starts_with(FAILED)) {
+                events.remove(last);
+            }
+        }
+        self.happened(Some(sender), format!("{FAILED}: {error:#}"));
+    }
+
     /// What happened to all, or to its sender, while a message waited and shortly before, each with its time from sending on.
     pub fn meanwhile(&self, wait: &Wait) -> Vec<String> {
         let inner = self.0.lock();
@@ -312,21 +328,45 @@ impl Record {
         answered.is_some_and(|sent| sent > time)
     }
 
-    /// Describes a sender's unanswered messages. A recent answer means that the server is too slow for the rate, not stuck.
-    pub fn backlog(&self, sender: u32) -> String {
+    /// While this is set, clients send a new message only if all their earlier ones are answered.
+    pub fn set_throttled(&self, is_throttled: bool) {
+        self.0.lock().is_throttled = is_throttled;
+    }
+
+    /// Whether clients must wait for their answers before they send a new message.
+    pub fn is_throttled(&self) -> bool {
+        self.0.lock().is_throttled
+    }
+
+    /// When a sender last got an answer.
+    pub fn answered_at(&self, sender: u32) -> Option<Instant> {
+        self.0.lock().answered_at.get(&sender).copied()
+    }
+
+    /// Describes a sender's unanswered messages, and on a second line its last events and the faults between them.
+    pub fn describe(&self, sender: u32) -> String {
         let inner = self.0.lock();
         let waiting = inner
             .waiting
             .keys()
             .filter(|one| one.sender == sender)
             .count();
-        match inner.answered_at.get(&sender) {
-            Some(at) => format!(
-                "{waiting} messages wait, and the last answer came {:.1?} ago",
-                at.elapsed()
-            ),
-            None => format!("{waiting} messages wait, and none was ever answered"),
-        }
+        let answer = match inner.answered_at.get(&sender) {
+            Some(at) => format!("the last answer came {:.1?} ago", at.elapsed()),
+            None => "none was ever answered".to_owned(),
+        };
+        let events: Vec<String> = inner
+            .events
+            .iter()
+            .rev()
+            .filter(|event| event.sender.is_none_or(|one| one == sender))
+            .take(EVENTS_REPORTED)
+            .map(|event| format!("{:.1?} ago: {}", event.at.elapsed(), event.what))
+            .collect();
+        format!(
+            "{waiting} messages wait, and {answer}\n{}",
+            events.join(" | ")
+        )
     }
 
     /// The acknowledged messages by recipient.

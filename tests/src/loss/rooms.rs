@@ -28,7 +28,7 @@ const CALMER: u32 = 2;
 /// So many more get affiliations, and have no account.
 const STRANGERS: u32 = 3;
 /// So long the last answers are waited for.
-const LAST_ANSWERS: Duration = Duration::from_secs(20);
+const LAST_ANSWERS: Duration = Duration::from_secs(120);
 
 /// Accounts that are in rooms.
 pub fn accounts(options: &Options) -> u32 {
@@ -37,10 +37,11 @@ pub fn accounts(options: &Options) -> u32 {
 
 /// People in rooms.
 pub struct Rooms {
-    record: Record,
+    pub(super) record: Record,
     occupants: JoinSet<Vec<Place>>,
     owner: JoinHandle<Lists>,
-    accounts: std::ops::Range<u32>,
+    pub(super) accounts: std::ops::Range<u32>,
+    pub(super) always_resumes: Arc<AtomicBool>,
     addresses: BTreeMap<u32, String>,
     stop: Arc<AtomicBool>,
     leave: Arc<AtomicBool>,
@@ -66,19 +67,21 @@ impl Rooms {
         for room in addresses.values() {
             make(doors, first, room).await?;
         }
-        let (record, stop, leave) = Default::default();
+        let record = Record::default();
+        let (stop, leave) = Default::default();
         let interval = Duration::from_secs(1) * OCCUPANTS * CALMER / options.rate.max(1);
+        let always_resumes = Arc::new(AtomicBool::new(options.has_lasting_faults()));
         let mut occupants = JoinSet::new();
         for account in accounts.clone() {
             let places = addresses
                 .keys()
-                .map(|room| Place::new(doors, account, *room));
+                .map(|room| Place::new(doors, &record, account, *room));
             let flaps = account + 1 == accounts.end;
             let occupant = Occupant {
                 doors: doors.clone(),
                 account,
                 flaps,
-                always_resumes: options.has_lasting_faults(),
+                always_resumes: Arc::clone(&always_resumes),
                 random: options.random(&format!("occupant {account}")),
                 // What is sent again by who has not tried to resume is known by them alone.
                 origin_ids: flaps || account < first + WITH_ORIGIN_IDS,
@@ -103,6 +106,7 @@ impl Rooms {
             occupants,
             owner: tokio::spawn(owner.run()),
             accounts,
+            always_resumes,
             addresses,
             stop,
             leave,
@@ -112,12 +116,6 @@ impl Rooms {
     /// Notes what happens to all.
     pub fn meets(&self, what: &str) {
         self.record.happened(None, what.to_owned());
-    }
-
-    /// Who has no answer yet to anything that was said after that.
-    pub fn silent(&self, since: Instant) -> Option<u32> {
-        let mut accounts = self.accounts.clone();
-        accounts.find(|account| !self.record.talks_since(*account, since))
     }
 
     /// Nothing new is said, and once all is answered for, everybody leaves.

@@ -258,11 +258,14 @@ pub struct BrokenPromise {
     pub runs: usize,
     /// Acknowledged messages that are missing from an archive, in all rows.
     pub missing: usize,
+    /// The first finding of each row.
+    findings: Vec<String>,
 }
 
 impl std::fmt::Display for BrokenPromise {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(formatter, "{} runs broke a promise", self.runs)
+        let findings = self.findings.join("\n");
+        write!(formatter, "{} runs broke a promise\n{findings}", self.runs)
     }
 }
 
@@ -370,6 +373,7 @@ async fn run_in(options: &Options, directory: PathBuf) -> Result<()> {
         );
         broken.runs += usize::from(!verdict.holds() || !lost.is_empty() || killed < wanted);
         broken.missing += verdict.missing;
+        broken.findings.extend(verdict.findings.first().cloned());
     }
     ensure!(broken.runs == 0, broken);
     Ok(())
@@ -427,11 +431,12 @@ async fn one(
     let mut killed = 0;
     for (moment, times) in moments.iter().copied() {
         let random = &options.random(moment.name());
+        crowd.meets(&format!("the fault '{}' begins", moment.name()));
         killed += match moment {
             Moment::Drain => drain(&mut server, times, random).await?,
             Moment::PowerCut => cut_power(&mut server, site, &crowd, times, random).await?,
             Moment::Database => kill_database(site, &crowd, times, random).await?,
-            Moment::Promotion => promote(site, times, random).await?,
+            Moment::Promotion => promote(site, &crowd, times, random).await?,
             Moment::EachSecond => kill_each_second(&mut server, times).await?,
             Moment::Point(point) => points::hit(&mut server, point, times, random).await?,
             Moment::OtherServer | Moment::NoWay => {
@@ -526,6 +531,7 @@ async fn kill_database(site: &mut Site, crowd: &Crowd, kills: u32, random: &Seed
         .postgres
         .as_mut()
         .context("this moment needs PostgreSQL")?;
+    crowd.expect_refusals().await?;
     for kill in 0..kills {
         // Every second kill waits for traffic, however slow the machine is. The others may hit a server that is reconnecting.
         if kill % 2 == 0 {
@@ -538,9 +544,10 @@ async fn kill_database(site: &mut Site, crowd: &Crowd, kills: u32, random: &Seed
 }
 
 /// Promotes a standby so often under a server that goes on, and says after how long messages are stored again.
-async fn promote(site: &mut Site, promotions: u32, random: &Seeded) -> Result<u32> {
+async fn promote(site: &mut Site, crowd: &Crowd, promotions: u32, random: &Seeded) -> Result<u32> {
     let primary = site.postgres.as_mut();
     let primary = primary.context("this moment needs PostgreSQL")?;
+    crowd.expect_refusals().await?;
     for promotion in 0..promotions {
         let standby = primary.standby().await?;
         tokio::time::sleep(Duration::from_millis(500 + random.below(1_500))).await;

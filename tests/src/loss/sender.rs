@@ -70,6 +70,7 @@ impl Sender {
             }
             let old = state.management.take();
             let opened = channel::open(&self.doors, self.account, &manner, old.as_ref()).await;
+            let opened = opened.inspect_err(|error| self.record.login_failed(self.account, error));
             let Ok(mut channel) = opened else {
                 state.management = old;
                 tokio::time::sleep(PAUSE).await;
@@ -114,11 +115,13 @@ impl Sender {
 
     async fn talk(&self, state: &mut State, channel: &mut Channel) {
         loop {
-            if !self.stop.load(Ordering::Relaxed) {
+            let is_stopped = self.stop.load(Ordering::Relaxed);
+            let is_answered = self.managed && state.outbox.is_empty();
+            if !is_stopped && (is_answered || !self.record.is_throttled()) {
                 let message = self.next(state);
                 self.record.sent(message);
                 self.send(state, &mut channel.connection, message);
-            } else if state.outbox.is_empty() {
+            } else if is_stopped && state.outbox.is_empty() {
                 return;
             }
             if channel.connection.flush().await.is_err() {
