@@ -8,12 +8,12 @@ use std::sync::{Arc, OnceLock, Weak};
 use aws_lc_rs::hmac;
 use eider_storage::{AccountId, RoomRecord, RoomSettings, RoomsListed, Storage};
 use eider_xmpp::element::Element;
-use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::disco::{Identity, Info, Item, items};
 use eider_xmpp::payload::rsm;
-use eider_xmpp::stanza::{Stanza, error_reply, iq_result};
+use eider_xmpp::stanza::{Kind, Stanza, error_reply, iq_result};
 use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
@@ -363,6 +363,15 @@ impl Shared {
                 // The task was idle and has just exited. The next attempt starts a new one.
                 Err(mpsc::error::SendError(back)) => job = back,
             }
+        }
+        // The room has closed since the stanza was routed. Its sender would wait forever for the answer to a request or a join.
+        if let What::Event(Event::Received(ask, _)) = &job.what
+            && (ask.stanza.kind() == Kind::Iq || ask.stanza.has("x", ns::MUC))
+        {
+            let error = StanzaError::new(StanzaCondition::ResourceConstraint)
+                .kind(ErrorType::Wait)
+                .text("the room is moving or restarting; try again");
+            self.answer(ask, Err(error));
         }
     }
 

@@ -244,6 +244,33 @@ async fn after_a_crash_temporary_rooms_end_where_nobody_is_inside() {
     std::fs::remove_dir_all(&folder).expect("its own folder");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_closed_room_refuses_joins_and_requests() {
+    let (config, storage) = database("closed-room").await;
+    let folder = config.data_directory.clone();
+    let rooms = rooms_over(config, &storage, &Arc::new(Sessions::default()));
+    rooms.close().await;
+    let anna = client("anna@localhost/1");
+    let join = format!(
+        "<presence to='coven@{SERVICE}/anna'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+    );
+    let request =
+        format!("<iq type='set' id='1' to='coven@{SERVICE}'><query xmlns='urn:xmpp:mam:2'/></iq>");
+    let leave = format!("<presence type='unavailable' to='coven@{SERVICE}/anna'/>");
+    for (stanza, errors) in [(join, 1), (request, 1), (leave, 0)] {
+        rooms.ask(&anna, parse(&stanza, &anna), None).await;
+        let replies = waiting(&anna);
+        assert_eq!(replies.len(), errors, "{stanza}");
+        assert!(
+            replies
+                .iter()
+                .all(|reply| reply.contains("resource-constraint"))
+        );
+    }
+    storage.close().await;
+    std::fs::remove_dir_all(&folder).expect("its own folder");
+}
+
 #[test]
 fn what_was_not_stored_makes_nobody_wait() {
     let config = RoomConfig {
