@@ -293,7 +293,7 @@ impl Pipeline {
         };
         let is_stored = rows.iter().any(|row| !row.outgoing);
         let wake = with_push(host, recipient)
-            .filter(|_| !is_local_mention(out, &stanza) || self.sessions.peers.has_older_member())
+            .filter(|_| !is_local_mention(out, &stanza))
             .and_then(|account| Wake::for_message(account, &self.sessions, &stanza, is_stored));
         // A message for a bound resource is not an offline message, even if that resource does not receive messages for the
         // bare JID (RFC 6121 §8.5.3.1).
@@ -456,7 +456,7 @@ fn with_push<'a>(host: &Host, recipient: Option<&'a CachedAccount>) -> Option<&'
 }
 
 /// Whether a message is a local room's mention notification (XEP-0452). The room has already woken the devices, with the commit
-/// of the original message, unless it runs on an older member.
+/// of the original message.
 fn is_local_mention(out: &Outgoing<'_>, stanza: &Stanza) -> bool {
     let sender = Destination::of(out.config, out.from);
     matches!(sender, Destination::Component(Component::Rooms, _))

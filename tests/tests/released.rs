@@ -2,18 +2,18 @@
 //!
 //! `tests/released/README.md` says what lies there and when a folder is added.
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
-use bytes::{Buf, Bytes};
+use bytes::Buf;
+use eider_storage::{Config, Members, PostgresConfig};
 use eider_tests::harness::postgres::Postgres;
 use eider_tests::harness::{Kind, Peer, Server, free_port, repository, temporary_directory};
 use eider_tests::load::certs;
-use eider_tests::scripts::client::{Client, PATIENCE, Way};
+use eider_tests::scripts::client::{Client, Way};
 use eider_tests::scripts::parse;
 use eider_tests::scripts::pattern::Values;
 use eider_tests::scripts::run::{Exchange, Run};
@@ -27,20 +27,16 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
+use crate::waiting::until;
+
 const PASSWORD: &str = "compat-pass-1";
 /// Of the clusters.
 const JOIN_SECRET: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
-/// Frames about a wire for who has opened it: its number follows in four bytes, then what it carries.
-const BYTES: u8 = 1;
-/// The home says nothing more on it.
-const CLOSE: u8 = 3;
-/// What they answer to what a member of then says.
-const ANSWERS: [&str; 4] = [
-    "<jid>anna@localhost/then</jid>",
-    "id='barrier'",
-    "<iq type='result' id='register'/>(end of wire)",
-    "{\"reply\":\"done\"",
-];
+/// The member record of release 5b4d526, without the fields that describe the machine.
+const UNSUPPORTED_RECORD: &str = concat!(
+    "\x01",
+    r#"{"version":"0.1.0","part":{"spreads":true,"takes":false,"domains":true,"client_address":null}}"#
+);
 /// Where a segment of the log says how long it is.
 const LENGTH_AT: usize = 44;
 /// The host whose certificate a cluster may have ordered.
@@ -199,9 +195,9 @@ async fn backups_are_restored_into_postgres() -> Result<()> {
     Ok(())
 }
 
-/// A member's disk and the database of its cluster are taken up; and a member that is still of then is served.
+/// A member starts on the Raft store and the database that a stopped member of each release has left.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn members_go_on_beside_those_of_then() -> Result<()> {
+async fn stopped_clusters_are_upgraded() -> Result<()> {
     let database = Postgres::start(&["fsync=off"])?;
     let clusters = releases()?.into_iter().map(|folder| folder.join("cluster"));
     let clusters: Vec<PathBuf> = clusters.filter(|kept| kept.exists()).collect();
@@ -215,10 +211,7 @@ async fn members_go_on_beside_those_of_then() -> Result<()> {
         let config = format!("{}\n{}", hosts(ordered.exists()), options(folder)?);
         let server = Server::start(Kind::Eider, &config)?;
         server.terminate()?;
-        server.change_config(&format!(
-            "[cluster]\njoin_secret = '{JOIN_SECRET}'\naddress = '127.0.0.1'\nport = {port}\n\
-             [storage]\nengine = 'postgres'\ndsn = '{url}'"
-        ))?;
+        server.change_config(&member_options(&url, port))?;
         copy(&kept.join("files"), &server.directory.join("data/cluster"))?;
         bring_files(folder, &server)?;
         server.change_config(&format!(
@@ -229,23 +222,17 @@ async fn members_go_on_beside_those_of_then() -> Result<()> {
         find(&server, folder).await?;
         check_token(&server, kept).await?;
         shows(&server, &ordered).await?;
-        if kept.join("link").exists() {
-            let peer = Peer::join((Ipv4Addr::LOCALHOST, port).into(), JOIN_SECRET).await?;
-            let answered = answered(&peer, &kept.join("link")).await;
-            answered.with_context(|| format!("{}", kept.display()))?;
-            peer.end().await;
-        }
     }
     Ok(())
 }
 
-/// The hosts of a released cluster. Anyone may register, because `link` contains a registration.
+/// The hosts of a released cluster.
 fn hosts(has_ordered: bool) -> String {
     let ordered = match has_ordered {
         true => format!(", {{ name = '{ORDERED}' }}"),
         false => String::new(),
     };
-    format!("hosts = [{{ name = 'localhost', registration = true }}{ordered}]")
+    format!("hosts = [{{ name = 'localhost' }}{ordered}]")
 }
 
 /// Puts what users had uploaded where the server has it.
@@ -271,29 +258,55 @@ async fn shows(server: &Server, ordered: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Says what a member of then said to the home, for a client, for who registers and for an administrator: each is answered.
-async fn answered(peer: &Peer, said: &Path) -> Result<()> {
-    let mut link = peer.link().await?;
-    let mut said = Bytes::from(std::fs::read(said)?);
-    while said.has_remaining() {
-        let length = said.get_u32() as usize;
-        link.sender.send(&said.split_to(length)).await?;
-    }
-    let mut wires: BTreeMap<u32, String> = BTreeMap::new();
-    let is_missing = |wires: &BTreeMap<u32, String>, answer: &str| {
-        !wires.values().any(|text| text.contains(answer))
-    };
-    while let Some(missing) = ANSWERS.iter().find(|answer| is_missing(&wires, answer)) {
-        let frame = tokio::time::timeout(PATIENCE, link.receiver.receive()).await;
-        let frame = frame.with_context(|| format!("no {missing} in {wires:?}"))??;
-        let text = match frame[0] {
-            BYTES => String::from_utf8_lossy(&frame[5..]),
-            CLOSE => "(end of wire)".into(),
-            _ => continue,
-        };
-        let wire = (&frame[1..]).get_u32();
-        wires.entry(wire).or_default().push_str(&text);
-    }
+fn member_options(url: &str, port: u16) -> String {
+    format!(
+        "[cluster]\njoin_secret = '{JOIN_SECRET}'\naddress = '127.0.0.1'\nport = {port}\n\
+         [storage]\nengine = 'postgres'\ndsn = '{url}'"
+    )
+}
+
+/// The database is already migrated, as in a cluster whose previous upgrade is unfinished.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_refuses_to_start_beside_an_unsupported_one() -> Result<()> {
+    let database = Postgres::start(&["fsync=off"])?;
+    let url = database.database("unsupported")?;
+    let old = Peer::start(None, JOIN_SECRET).await?;
+    old.publish(UNSUPPORTED_RECORD).await?;
+    let mut config = PostgresConfig::new(&url);
+    let members = Members::open(&config).await?;
+    members.found(old.run.cluster, old.id).await?;
+    members
+        .announce(old.id, &old.address.to_string(), Some(old.run.cluster))
+        .await?;
+    config.run = Some(old.run);
+    let connected = eider_storage::open(&Config::Postgres(config)).await?;
+
+    let started = Server::start(Kind::Eider, &member_options(&url, free_port()?));
+    let refusal = format!("{:#}", started.err().context("the member has started")?);
+    ensure!(
+        refusal.contains("(deedcc91), or stop all members"),
+        "{refusal}"
+    );
+    connected.close().await;
+    old.end().await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_unsupported_member_that_starts_later_is_fenced() -> Result<()> {
+    let database = Postgres::start(&["fsync=off"])?;
+    let (url, port) = (database.database("unsupported")?, free_port()?);
+    let server = Server::start(Kind::Eider, &member_options(&url, port))?;
+    let members = Members::open(&PostgresConfig::new(&url)).await?;
+    let old = Peer::start(Some((Ipv4Addr::LOCALHOST, port).into()), JOIN_SECRET).await?;
+    members.register(old.run).await?;
+
+    old.publish(UNSUPPORTED_RECORD).await?;
+    let is_logged = async || Ok(server.log_of_run().contains("too old to run beside"));
+    until("the old member is fenced", is_logged).await?;
+    ensure!(members.register(old.run).await == Err(eider_storage::Error::Fenced));
+    ensure!(!server.has_ended()?, "the new member has exited");
+    old.end().await;
     Ok(())
 }
 

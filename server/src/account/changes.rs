@@ -295,16 +295,7 @@ impl AccountChanges {
     ) -> Result<usize, Error> {
         let (peers, jid) = (&self.sessions.peers, account.jid());
         let is_own = asking.as_ref().is_some_and(|one| one.bare.as_str() == jid);
-        // An older home knows neither `Create` nor `Update`. It learns of a new account when its cache entry is invalidated.
-        let is_here = match &change {
-            Change::Create(_) => is_own || peers.has_older_member(),
-            Change::Update(_) if peers.has_older_member() => {
-                let why = "this change is unavailable until all cluster members are upgraded";
-                return Err(Error::Failed(why.to_owned()));
-            }
-            _ => is_own,
-        };
-        let other_account = BareJid::parse(&jid).ok().filter(|_| !is_here);
+        let other_account = BareJid::parse(&jid).ok().filter(|_| !is_own);
         let Some((slot, jid)) =
             other_account.and_then(|jid| Some((peers.remote_slot(&jid.to_jid())?, jid)))
         else {

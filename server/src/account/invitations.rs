@@ -92,9 +92,6 @@ pub enum Error {
     /// A hook has refused the registration, or has not answered.
     #[error("{0}")]
     Filtered(StanzaError),
-    /// A cluster member cannot handle invitations yet.
-    #[error("invitations are unavailable until all cluster members are upgraded")]
-    Upgrading,
     /// The inviter does not exist, or the database or the account's home has failed.
     #[error(transparent)]
     Account(#[from] changes::Error),
@@ -191,7 +188,6 @@ impl Invitations {
         if !is_enabled(&config, new.host, new.kind) {
             return Err(Error::NotAllowed);
         }
-        self.check_members()?;
         let named = new.name.map(|name| address(name, new.host)).transpose()?;
         if let Some(named) = &named {
             Account::of(named).check_is_local(&config)?;
@@ -291,7 +287,6 @@ impl Invitations {
         password: &str,
         peer: IpAddr,
     ) -> Result<BareJid, Error> {
-        self.check_members()?;
         let config = self.config();
         let jid = address(invitation.name.as_deref().unwrap_or(name), &invitation.host)?;
         if invitation.name.is_none() && !self.is_free(&config, &jid).await? {
@@ -390,14 +385,6 @@ impl Invitations {
         let name = jid.localpart().unwrap_or_default();
         Ok(self.storage.account_id(jid.domain(), name).await?.is_some())
     }
-
-    /// An older member has no invitation pages, and does not know the peer messages that redeem a token.
-    fn check_members(&self) -> Result<(), Error> {
-        match self.changes.sessions.peers.has_older_member() {
-            true => Err(Error::Upgrading),
-            false => Ok(()),
-        }
-    }
 }
 
 fn inviters(config: &Config, host: &str) -> Inviters {
@@ -426,51 +413,5 @@ fn with_token(config: &Config, record: InvitationRecord, token: &str) -> Invitat
         host: record.host,
         name: record.localpart,
         expires: record.expires_at,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::atomic::{AtomicBool, Ordering};
-
-    use super::*;
-    use crate::cluster::peers::Peers;
-    use crate::sessions::Sessions;
-    use crate::stream::tests::client::{PASSWORD, Server};
-
-    #[tokio::test]
-    async fn links_are_neither_created_nor_used_up_while_an_older_member_runs() {
-        let server = Server::start(|_| {}).await;
-        let (parts, has_older) = (&server.parts, Arc::new(AtomicBool::new(false)));
-        let (config, storage) = (parts.config.clone(), parts.storage.clone());
-        let peers = Peers::new(
-            1,
-            0,
-            config.clone(),
-            parts.metrics.clone(),
-            Box::new(|_| None),
-        );
-        let flag = has_older.clone();
-        peers.set_version_check(move || flag.load(Ordering::Relaxed));
-        let mut changes = AccountChanges::of_no_server(storage.clone(), config.borrow().clone());
-        changes.sessions = Arc::new(Sessions::new(Arc::default(), peers));
-        let invitations = Invitations::new(config, storage, changes, parts.policy.clone());
-        let new = || NewInvitation {
-            kind: Kind::Account,
-            host: "localhost",
-            name: None,
-            inviter: None,
-            valid_for: None,
-        };
-        let token = invitations.create(new()).await.expect("created").token;
-
-        has_older.store(true, Ordering::Relaxed);
-        let created = invitations.create(new()).await;
-        assert!(matches!(created, Err(Error::Upgrading)));
-        let redeemed = invitations
-            .redeem(&token, "romeo", PASSWORD, [192, 0, 2, 1].into())
-            .await;
-        assert!(matches!(redeemed, Err(Error::Upgrading)));
-        assert!(invitations.find(&token).await.is_ok());
     }
 }

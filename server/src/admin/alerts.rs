@@ -67,19 +67,14 @@ pub async fn run(answers: Starting, metrics: Arc<Metrics>, lifecycle: Lifecycle)
     lifecycle.soft_stop().run_until_cancelled(evaluating).await;
 }
 
-/// The report of each other member, by its run. None is asked while a member of the previous release is in the cluster.
+/// The report of each other member, by its run.
 pub async fn ask_others(live: &Live) -> Vec<(u64, Option<Report>)> {
     let peers = &live.accounts.sessions.peers;
-    if !peers.has_older_member() {
-        let replies = peers.ask_all_by_run(&AlertReport {}).await.into_iter();
-        let parse = |reply: Value| serde_json::from_value(reply).ok();
-        return replies
-            .map(|(run, reply)| (run, reply.and_then(parse)))
-            .collect();
-    }
-    let runs = peers.views().map(|view| view.borrow().runs.clone());
-    let others = runs.into_iter().flatten().filter(|run| !peers.is_own(*run));
-    others.map(|run| (run, None)).collect()
+    let replies = peers.ask_all_by_run(&AlertReport {}).await.into_iter();
+    let parse = |reply: Value| serde_json::from_value(reply).ok();
+    replies
+        .map(|(run, reply)| (run, reply.and_then(parse)))
+        .collect()
 }
 
 /// This member's reply to [`ask_others`]. While it starts or stops, its report is empty.

@@ -13,7 +13,7 @@ use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 
 use super::operations::retraction::{Retracted, Retraction};
-use super::protocol::{Failure, FailureKind};
+use super::protocol::Failure;
 use crate::account::changes::{self, Account, AccountChanges, Change};
 use crate::config::{Config, ConfigWatch};
 use crate::muc::Rooms;
@@ -77,11 +77,6 @@ impl Eraser {
                 .rooms
                 .as_ref()
                 .ok_or_else(super::commands::not_running)?;
-            if self.changes.sessions.peers.has_older_member() {
-                let what =
-                    "room messages cannot be erased until all members of the cluster are upgraded";
-                return Err(Failure::new(FailureKind::Failed, what));
-            }
             let sender = BareJid::parse(&account.jid())
                 .map_err(|error| Failure::usage(error.to_string()))?;
             // It sends nothing more, but still exists, so the search after a restore finds it again if this is interrupted.

@@ -14,7 +14,7 @@ use eider_xmpp::jid::BareJid;
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::protocol::{Failure, FailureKind};
+use super::protocol::Failure;
 use crate::account::changes::AccountChanges;
 use crate::account::shared_contacts::Wanted;
 use crate::account::sourced::SourcedAccounts;
@@ -138,9 +138,7 @@ impl SharedGroups {
         let mut requested = self.requested.subscribe();
         loop {
             let number = *requested.borrow_and_update();
-            if !self.changes.sessions.peers.has_older_member()
-                && let Err(error) = self.round().await
-            {
+            if let Err(error) = self.round().await {
                 tracing::debug!(%error, "cannot read the changes of shared groups");
             }
             self.finished.send_replace(number);
@@ -224,16 +222,4 @@ impl SharedGroups {
             .group_progress_put(id, progress.changed, &rooms)
             .await?)
     }
-}
-
-/// Refuses a change of groups during a rolling upgrade. An older member would let users remove shared contacts.
-///
-/// # Errors
-/// If there is an older member.
-pub fn require_upgraded(changes: &AccountChanges) -> Result<(), Failure> {
-    if changes.sessions.peers.has_older_member() {
-        let what = "shared groups are available once all cluster members have been upgraded";
-        return Err(Failure::new(FailureKind::Failed, what).hint("eider cluster status"));
-    }
-    Ok(())
 }

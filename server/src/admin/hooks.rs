@@ -109,7 +109,7 @@ pub(super) fn find(
 async fn ask_members(context: &Context, reload: bool) -> Result<Vec<HookState>, Failure> {
     let peers = &context.live()?.accounts.sessions.peers;
     let message = messages::HookStates { reload };
-    let outcomes = peers.ask_all_once_upgraded(&message).await;
+    let outcomes = peers.ask_all_by_run(&message).await;
     Ok(context.answers(outcomes).await.concat())
 }
 
@@ -224,10 +224,6 @@ fn prepare(context: &Context, new: HookAdd) -> Result<Added, Failure> {
 
 pub(super) async fn add(context: &Context, new: HookAdd) -> Result<HookAdded, Failure> {
     let (live, mut added) = (context.live()?, prepare(context, new)?);
-    if live.accounts.sessions.peers.has_older_member() {
-        let what = "hooks cannot be added until all cluster members are upgraded";
-        return Err(Failure::new(FailureKind::Failed, what));
-    }
     let (name, secret) = (added.name.clone(), added.secret.clone().map(Password));
     let stored = live.hooks.change(context.storage(), |all| {
         let configured = context

@@ -28,7 +28,6 @@ use super::erasure::lookup::ErasedAccounts;
 use super::operations::Context;
 use super::operations::import::{ImportBatch, ImportOutcome, ImportSkip};
 use super::protocol::{Failure, FailureKind};
-use crate::account::changes::AccountChanges;
 use crate::cluster::peers::FeatureLevel;
 
 /// The limit on the records of one batch.
@@ -107,40 +106,27 @@ impl ImportOutcome {
     }
 }
 
-/// An older member would deliver imported messages with two stanza-ids.
-fn check_upgraded(accounts: &AccountChanges) -> Result<(), Failure> {
-    if !accounts.sessions.peers.has_older_member() {
-        return Ok(());
-    }
-    Err(not_upgraded())
-}
-
-fn not_upgraded() -> Failure {
-    let what = "nothing can be imported until all members of the cluster are upgraded";
-    Failure::new(FailureKind::Failed, what)
-        .hint("`eider cluster status` lists them; start or remove those that are down")
-}
-
 /// Checks that an import can start.
 ///
 /// # Errors
 /// If a member may run version 0.1, which would delete the password of an account whose record has none.
 pub async fn start(context: &Context) -> Result<(), Failure> {
     let accounts = context.accounts();
-    check_upgraded(&accounts)?;
     for _ in 0..VERSION_ATTEMPTS {
         if accounts.sessions.peers.all_support(FeatureLevel::V0_2) {
             return Ok(());
         }
         tokio::time::sleep(VERSION_INTERVAL).await;
     }
-    Err(not_upgraded())
+    let what = "nothing can be imported until all members of the cluster are upgraded";
+    Err(Failure::new(FailureKind::Failed, what)
+        .hint("`eider cluster status` lists them; start or remove those that are down"))
 }
 
 /// Stores a batch at its owner's home.
 ///
 /// # Errors
-/// If the database fails, the owner is moving to another member, or an older member runs.
+/// If the database fails, or the owner is moving to another member.
 pub async fn batch(context: &Context, batch: ImportBatch) -> Result<ImportOutcome, Failure> {
     if batch.records.len() > RECORDS_MAX {
         return Err(Failure::usage(format!(
@@ -148,7 +134,6 @@ pub async fn batch(context: &Context, batch: ImportBatch) -> Result<ImportOutcom
         )));
     }
     let accounts = context.accounts();
-    check_upgraded(&accounts)?;
     let peers = &accounts.sessions.peers;
     let Some(_stay) = peers.stay(peers.slot(&batch.owner)) else {
         let what = format!("{} is moving to another member", batch.owner);

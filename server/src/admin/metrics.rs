@@ -37,7 +37,7 @@ pub struct MetricValue {
 
 /// The current values of the other members, each with its run. `None` means that the member did not answer.
 pub async fn ask_members(peers: &Peers) -> Vec<(u64, Option<Values>)> {
-    let outcomes = peers.ask_all_once_upgraded(&messages::Scrape {}).await;
+    let outcomes = peers.ask_all_by_run(&messages::Scrape {}).await;
     let parse = |(member, text): (Option<String>, String)| Values::parse(member, &text);
     let outcomes = outcomes.into_iter();
     outcomes

@@ -26,16 +26,9 @@ pub async fn of_account(context: &Context, sessions: &Sessions, account: &str) -
 
 /// One page of the sessions on all members that answer, ordered by JID.
 pub async fn page(context: &Context, sessions: &Sessions, page: &SessionPage) -> Vec<SessionInfo> {
-    let peers = &sessions.peers;
-    let outcomes = if peers.has_older_member() {
-        let all = messages::Sessions { account: None };
-        peers.ask_all_by_run(&all).await
-    } else {
-        peers.ask_all_by_run(page).await
-    };
+    let outcomes = sessions.peers.ask_all_by_run(page).await;
     let mut infos = local_page(sessions, page);
-    let others = context.answers(outcomes).await.into_iter().flatten();
-    infos.extend(others.filter(|info| includes(page, &info.jid)));
+    infos.extend(context.answers(outcomes).await.into_iter().flatten());
     infos.sort_by(|a, b| a.jid.cmp(&b.jid));
     // A session that is moving can be on two members.
     infos.dedup_by(|a, b| a.jid == b.jid);

@@ -14,12 +14,12 @@ mod failed_logins;
 mod joining;
 mod local_ca;
 mod lost_cluster;
-mod node_placement;
 mod record;
 pub mod recovery;
 mod removal;
 mod requests;
 pub mod server_streams;
+mod unsupported;
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -113,7 +113,8 @@ pub(crate) async fn run(begun: Begun) -> Result<(), Error> {
     let (member, streams, bound) = compose(begun, &joined).await?;
     member.answer();
     record::keep(&member, &members, &streams);
-    node_placement::keep(&member);
+    let fencing = unsupported::fence(joined.store.clone(), members.clone(), joined.run);
+    tokio::spawn(streams.stop.clone().run_until_cancelled_owned(fencing));
     let (store, home) = (joined.store.clone(), member.clone());
     let started = async move {
         let election = KeeperElection::start(store, members, joined.run, home.clone());
@@ -190,14 +191,13 @@ async fn compose(
     let revocations = Arc::<Revocations>::default();
     let election = Arc::new(OnceCell::new());
     let peers = duties::peers(&begun, joined.run, &election);
-    peers.set_version_check(record::older_member_check(joined.store.clone()));
-    peers.set_common_level(record::common_level(joined.store.clone()));
     let files = open_files(&begun, &storage).await;
     let (shown, ended, uploads) = ((&tls, &policy), revocations.clone(), files.as_ref());
     let built = server::build(&begun, &storage, uploads, shown, ended, peers.clone());
     let core = built.await?;
     listeners.extend(listeners::start_file_proxy(&begun, &core)?);
     core.look_after().await;
+    core.parts.router.pubsub().start();
     let mirrors = core.dispatcher.mirrors.clone();
     let operating = operating(&begun, joined, (&election, &peers), mirrors);
     let invitations = core.extensions.invitations.clone();
@@ -214,9 +214,6 @@ async fn compose(
     let held = cluster::Held::new(joined.store.lease());
     let (shown, signup) = ((tls, policy), (registrations as _, invitations));
     let mut streams = begun.streams(shown, storage.clone(), revocations, keys, signup, sourced);
-    streams.features = begun.host_features(peers.clone());
-    let versions = peers.clone();
-    streams.all_have_sasl2 = Some(Arc::new(move || !versions.has_older_member()));
     streams.may_speak = Some(Arc::new(move || held.is_held()));
     let streams = Arc::new(streams);
     begun.internal.open(&streams);

@@ -13,8 +13,6 @@ use crate::cluster::slots::{NOBODY, Run, Slot, View, mixed};
 pub enum Standing {
     /// It has not published a record yet.
     Unknown,
-    /// Its version does not support slots.
-    Older,
     /// It has `cluster.spread` off, so the keeper must have all slots.
     Together,
     /// It cannot reach another member, so it gets slots only if no connected member can take them.
@@ -48,16 +46,10 @@ pub struct Sight {
 }
 
 impl Sight {
-    /// Whether slots are spread, which requires that no member is too old for it or has it turned off.
+    /// Whether slots are spread, which requires that no member has it turned off.
     pub fn is_spread(&self) -> bool {
-        let is_against =
-            |one: &Living| matches!(one.standing, Standing::Older | Standing::Together);
+        let is_against = |one: &Living| one.standing == Standing::Together;
         !self.living.values().any(is_against)
-    }
-
-    fn has_older_keeper(&self) -> bool {
-        let keeper = self.living.get(&self.keeper);
-        keeper.is_some_and(|keeper| keeper.standing == Standing::Older)
     }
 
     /// Whether a run is alive but has not published its record.
@@ -73,11 +65,11 @@ impl Sight {
         before.map(|(run, _)| *run)
     }
 
-    /// The run that serves a slot. A keeper from before slots also serves the slots of dead runs.
+    /// The run that serves a slot.
     pub fn home(&self, slot: Slot) -> Run {
         match self.table.entry(slot) {
             run if self.living.contains_key(&run) => run,
-            run if run == KEEPERS || self.has_older_keeper() => self.keeper,
+            KEEPERS => self.keeper,
             _ => NOBODY,
         }
     }
@@ -108,7 +100,7 @@ impl Sight {
         // The next keeper, in the same order as in `keeper/order.rs`.
         let next = others.max_by_key(|(run, one)| (&one.version, **run));
         let next = next.map_or(NOBODY, |(run, _)| *run);
-        let knows = |one: &Living| !matches!(one.standing, Standing::Unknown | Standing::Older);
+        let knows = |one: &Living| one.standing != Standing::Unknown;
         let runs = self.living.iter().filter(|(_, one)| knows(one));
         let choice = self.choice();
         View {
@@ -262,16 +254,6 @@ mod tests {
                 .into_iter()
                 .all(|slot| view.heir(slot) == two.home(slot))
         );
-    }
-
-    #[test]
-    fn an_older_member_keeps_all_slots_at_the_keeper() {
-        let mut sight = settled(&[Standing::Takes; 3]);
-        let oldest = sight.living.get_mut(&1).expect("it lives");
-        oldest.standing = Standing::Older;
-        assert!(Slot::of_names().all(|slot| sight.choice().wanted(slot) == KEEPERS));
-        sight.living.retain(|run, _| *run == 1);
-        assert!(Slot::all().all(|slot| sight.home(slot) == 1));
     }
 
     #[test]

@@ -515,15 +515,14 @@ impl Rebalancer {
         Some(!closed.is_empty())
     }
 
-    /// The run that a table entry stands for, if it is reachable and supports slots.
+    /// The run that a table entry stands for, if it is alive and reachable.
     fn target(&self, sight: &Sight, entry: Run) -> Option<Run> {
         let target = match entry {
             KEEPERS => sight.keeper,
             run => run,
         };
-        let is_older = sight.living.get(&target)?.standing == Standing::Older;
         let is_reached = target == self.run || self.election.link(target).is_some();
-        (is_reached && !is_older).then_some(target)
+        (is_reached && sight.living.contains_key(&target)).then_some(target)
     }
 
     /// This run's slots whose table entry should change, each with the desired entry.

@@ -100,7 +100,7 @@ impl FileProxy {
             return here;
         }
         let message = messages::ActivateBytestream { stream };
-        let replies = self.peers.ask_all_once_upgraded(&message).await;
+        let replies = self.peers.ask_all_by_run(&message).await;
         let replies = replies
             .into_iter()
             .map(|(_, reply)| reply.unwrap_or(Activation::Failed));

@@ -114,7 +114,7 @@ impl Hooks {
         let removed = removed.await?;
         if let Some(shared) = &self.0 {
             let message = messages::HookStates { reload: true };
-            shared.peers.ask_all_once_upgraded(&message).await;
+            shared.peers.ask_all_by_run(&message).await;
         }
         for hook in removed {
             discard(storage, &hook.queue).await;

@@ -11,9 +11,7 @@ use super::affiliation::{Affiliations, Entry, check_holder};
 use super::change::{Change, Lasting, Ranks};
 use super::config::RoomConfig;
 use super::room::{Effect, Effects, Room};
-use super::storing::check_upgraded;
 use crate::account::presence::RoomChange;
-use crate::cluster::peers::Peers;
 
 fn refuse(text: impl Into<String>) -> StanzaError {
     StanzaError::new(StanzaCondition::NotAcceptable).text(text)
@@ -91,13 +89,11 @@ pub fn change_stored(
     known: &[RoomAffiliation],
     change: &RoomChange,
     archives: bool,
-    peers: &Peers,
 ) -> Result<(RoomSettings, Vec<RoomAffiliation>), String> {
     let text = |error: StanzaError| error.text.unwrap_or_default();
     let before = serde_json::from_slice(&settings.config).unwrap_or_default();
     let result = result(&before, &Affiliations::new(known), change, archives);
     let (config, affiliations) = result.map_err(text)?;
-    check_upgraded(&before, &config, peers).map_err(text)?;
     let subject = Stanza::parse_stored(settings.subject.clone()).ok();
     Ok((config.stored(subject.as_ref()), affiliations))
 }

@@ -89,7 +89,6 @@ impl Task {
         if (is_arrival || is_farewell(stanza))
             && let Heir::Prompt(heir) | Heir::Slow(heir) = peers.heir(peers.slot(self.jid.as_str()))
             && let Some(address) = stanza.from().cloned()
-            && !peers.has_older_member()
         {
             peers.tell_run(heir, &messages::OccupantChanged { address });
         }

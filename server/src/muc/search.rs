@@ -142,7 +142,7 @@ impl Rooms {
         let message = messages::OccupantCounts {
             service: service.to_owned(),
         };
-        let answers = self.0.sessions.peers.ask_all_once_upgraded(&message).await;
+        let answers = self.0.sessions.peers.ask_all_by_run(&message).await;
         let is_complete = answers.iter().all(|(_, answer)| answer.is_some());
         let others = answers
             .into_iter()

@@ -2,54 +2,23 @@
 //! without an archive no longer needs for its history.
 
 use eider_storage::Keep;
-use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::hints;
 use eider_xmpp::stanza::Stanza;
 use tokio::sync::oneshot;
 
 use super::change::{Change, Lasting};
-use super::config::RoomConfig;
 use super::moderation::Burial;
 use super::room::{Effects, Event, Room};
 use super::task::{Committing, Known, Task};
 use crate::account::message::{Message, Row};
 use crate::account::writer::{SERVICE_WEIGHT, Stored};
-use crate::cluster::peers::Peers;
 use crate::errors::storage_error;
 use crate::fault::{self, Point};
 
 /// Rows deleted in one step.
 const TRIM_ROWS: u32 = 500;
-
-/// Refuses a change that an older member of the cluster would neither enforce nor keep if the room moved there. That member
-/// would show the senders of anonymous messages, or let strangers read the archive.
-pub(super) fn check_upgraded(
-    before: &RoomConfig,
-    after: &RoomConfig,
-    peers: &Peers,
-) -> Result<(), StanzaError> {
-    let hides_archive = |config: &RoomConfig| {
-        config.is_open
-            && config.archived
-            && !config.public_log
-            && !config.members_only
-            && config.password.is_none()
-    };
-    let text = if before.is_open && after.shows_jids && !before.shows_jids {
-        "a room cannot be made non-anonymous until all members of the cluster are upgraded"
-    } else if hides_archive(after) && !hides_archive(before) {
-        "an open room must have a public log until all members of the cluster are upgraded"
-    } else {
-        return Ok(());
-    };
-    if !peers.has_older_member() {
-        return Ok(());
-    }
-    Err(StanzaError::new(StanzaCondition::ResourceConstraint)
-        .kind(ErrorType::Wait)
-        .text(text))
-}
 
 impl Task {
     /// Submits a message, with the tombstones of what it retracts, to the archive writer. The writer commits the messages of all
@@ -104,9 +73,6 @@ impl Task {
 
     /// Checks a user's change against state that the room does not have.
     async fn check_change(&self, room: &Room, lasting: &Lasting) -> Result<(), StanzaError> {
-        if let Lasting::Config(config, _) = lasting {
-            check_upgraded(&room.config, config, &self.shared.sessions.peers)?;
-        }
         if let Lasting::Ranks(ranks) | Lasting::Config(_, ranks) = lasting {
             self.shared.check_new_members(room, ranks).await?;
         }

@@ -10,7 +10,6 @@ use super::{Begun, extensions};
 use crate::access::{Admission, Attempts, Policy};
 use crate::account::invitations::Invitations;
 use crate::account::sourced::SourcedAccounts;
-use crate::cluster::peers::Peers;
 use crate::stream::{self, BeforeLogin, PasswordWorkers, Revocations, StreamParts};
 use crate::tls::TlsContext;
 use crate::uploads;
@@ -82,9 +81,8 @@ impl Begun {
             passwords,
             keys,
             withheld: self.withheld.clone(),
-            all_have_sasl2: None,
             random: Arc::new(SystemRandom::new()),
-            features: self.host_features(Peers::default()),
+            features: self.host_features(),
             before_login: Some(Arc::new(TokenRegistration {
                 config: self.reloader.watch(),
                 invitations,
@@ -97,13 +95,12 @@ impl Begun {
     }
 
     /// The stream features that depend on the host: its entity capabilities (XEP-0115 §6.3).
-    pub(crate) fn host_features(&self, peers: Peers) -> Arc<dyn Fn(&str) -> String + Send + Sync> {
+    fn host_features(&self) -> Arc<dyn Fn(&str) -> String + Send + Sync> {
         let config = self.reloader.watch();
         Arc::new(move |host| {
-            let has_older_member = peers.has_older_member();
             let config = config.borrow();
             let caps = config.host(host);
-            let caps = caps.and_then(|host| disco::host_caps(&config, host, has_older_member));
+            let caps = caps.and_then(|host| disco::host_caps(&config, host));
             caps.map(|caps| caps.to_xml()).unwrap_or_default()
         })
     }

@@ -29,7 +29,7 @@ use crate::c2s::session::SessionParts;
 use crate::calls::Calls;
 use crate::cluster::member::dispatch::Dispatcher;
 use crate::cluster::member::server_streams::Hosts;
-use crate::cluster::peers::{FeatureLevel, Peers, Taker};
+use crate::cluster::peers::{Peers, Taker};
 use crate::cluster::slots::{Slot, Slots};
 use crate::config::ConfigWatch;
 use crate::gateways::{self, Components, ComponentsParts, OutboundRouter};
@@ -277,10 +277,9 @@ fn archive_writer(ground: &Ground, delivery: &Arc<LocalDelivery>) -> (Writer, Wr
         limits.archive_queue_stanzas as usize,
         limits.archive_queue_bytes,
     );
-    let (config, peers) = (ground.config.clone(), ground.peers.clone());
-    task.is_member = peers.is_member();
-    task.is_compact =
-        Box::new(move || peers.all_support(FeatureLevel::V0_1) && config.borrow().archive.compact);
+    let config = ground.config.clone();
+    task.is_member = ground.peers.is_member();
+    task.is_compact = Box::new(move || config.borrow().archive.compact);
     (writer, task)
 }
 

@@ -130,8 +130,8 @@ impl Extensions {
             entries: limits.facts_cache_entries as usize,
         }));
         let (registration, invitations) = registration(parts);
-        let (peers, push) = (parts.sessions.peers.clone(), parts.changes.push().clone());
-        let bookmarks = Arc::new(Bookmarks::new(storage.clone(), pep.clone(), peers, push));
+        let push = parts.changes.push().clone();
+        let bookmarks = Arc::new(Bookmarks::new(storage.clone(), pep.clone(), push));
         let mut routes = plain_routes(parts);
         routes.extend(Pep::routes(&bookmarks, &avatars));
         routes.extend(xep::private::routes(&storage, &bookmarks));

@@ -5,9 +5,8 @@ use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use aws_lc_rs::digest::{Context, SHA256};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use eider_storage::{Credentials, LoginRecord, Storage};
+use eider_storage::{LoginRecord, Storage};
 use eider_xmpp::framing::Framer;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
@@ -39,7 +38,8 @@ pub struct HandedOn {
     /// The fingerprint of the password. The login is not valid if that has changed meanwhile.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     fingerprint: Option<i64>,
-    /// What members of release 5b4d526 send and check instead of `fingerprint`.
+    /// Unused, but members of version 0.1 require the field.
+    #[serde(default)]
     credentials: Vec<u8>,
     peer: SocketAddr,
     /// Until the client has to have bound or resumed.
@@ -109,7 +109,7 @@ impl Authenticated {
             mechanism: self.identity.mechanism.as_str().to_owned(),
             anonymous: self.identity.anonymous,
             fingerprint: keys.map(password_fingerprint),
-            credentials: keys.map(digest).unwrap_or_default(),
+            credentials: Vec::new(),
             peer: self.peer,
             left_ms: left.as_millis() as u64,
             stream_id: self.stream_id,
@@ -198,10 +198,7 @@ impl HandedOn {
                 return None;
             }
         };
-        let is_same = match self.fingerprint {
-            Some(fingerprint) => is_same_password(&login.credentials, fingerprint),
-            None => digest(&login.credentials) == self.credentials,
-        };
+        let is_same = is_same_password(&login.credentials, self.fingerprint?);
         let is_kept = self
             .device_password
             .is_none_or(|id| has_device_password(&login, id));
@@ -247,19 +244,6 @@ impl TlsFacts {
             by_starttls: false,
         }
     }
-}
-
-/// The released form of a password's fingerprint. It also changes with a SCRAM upgrade.
-fn digest(credentials: &Credentials) -> Vec<u8> {
-    let mut digest = Context::new(&SHA256);
-    for keys in [&credentials.sha1, &credentials.sha256, &credentials.sha512]
-        .into_iter()
-        .flatten()
-    {
-        digest.update(&keys.salt);
-        digest.update(&keys.stored_key);
-    }
-    digest.finish().as_ref().to_vec()
 }
 
 #[cfg(test)]

@@ -204,8 +204,6 @@ pub struct StreamParts {
     pub keys: LoginKeys,
     /// The SCRAM keys that the accounts of each host lack.
     pub withheld: Arc<Withheld>,
-    /// Whether all members of the cluster support SASL2. `None` on a single server.
-    pub all_have_sasl2: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
     /// Generates nonces, stream ids and anonymous names.
     pub random: Arc<dyn SecureRandom + Send + Sync>,
     /// Returns a host's additional stream features after login, as XML in `jabber:client`: its entity capabilities (XEP-0115).

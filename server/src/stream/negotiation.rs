@@ -199,7 +199,6 @@ impl<'a> Negotiation<'a> {
         if !missing.is_empty() {
             offer.keep_scram(&super::offered_hashes(&config, missing));
         }
-        offer.sasl2 &= self.parts.all_have_sasl2.as_ref().is_none_or(|all| all());
         let register = self.offers_registration(host);
         self.connection
             .send(&features::before_login(&offer, &config, host, register));

@@ -21,7 +21,6 @@ use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
 use crate::account::push::Push;
-use crate::cluster::peers::Peers;
 use crate::config::Feature;
 use crate::sessions::SessionHandle;
 use crate::xep::pep::Pep;
@@ -50,7 +49,6 @@ pub const PRIVATE_SPEC: Spec = Spec {
 pub struct Bookmarks {
     storage: Arc<dyn Storage>,
     pep: Arc<Pep>,
-    peers: Peers,
     push: Arc<Push>,
     /// One request at a time for each account, because a change is several writes.
     locks: Mutex<HashMap<AccountId, Weak<tokio::sync::Mutex<()>>>>,
@@ -68,16 +66,10 @@ struct Locked<'a> {
 
 impl Bookmarks {
     /// Creates the service.
-    pub fn new(
-        storage: Arc<dyn Storage>,
-        pep: Arc<Pep>,
-        peers: Peers,
-        push: Arc<Push>,
-    ) -> Bookmarks {
+    pub fn new(storage: Arc<dyn Storage>, pep: Arc<Pep>, push: Arc<Push>) -> Bookmarks {
         Bookmarks {
             storage,
             pep,
-            peers,
             push,
             locks: Mutex::default(),
         }
@@ -85,12 +77,8 @@ impl Bookmarks {
 
     /// Locks and merges the requester's own bookmarks. Returns `None` if the stores cannot be unified: for another account's
     /// request, without PEP, and while the merged list exceeds a limit. Each store then works by itself, and nothing is lost.
-    ///
-    /// The same holds beside an older member of the cluster. It would delete a bookmark from one store only, and the next merge
-    /// would restore it from a copy.
     async fn lock<'a>(&'a self, request: &'a Request) -> Result<Option<Locked<'a>>, StanzaError> {
-        let applies =
-            request.is_own() && request.host().has(Feature::Pep) && !self.peers.has_older_member();
+        let applies = request.is_own() && request.host().has(Feature::Pep);
         let session = request.session.as_deref().filter(|_| applies);
         let Some((session, account)) = session.and_then(|one| Some((one, one.account?))) else {
             return Ok(None);

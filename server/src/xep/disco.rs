@@ -88,25 +88,13 @@ pub struct Disco {
     pub remote_domains: Arc<RemoteDomains>,
 }
 
-/// The prefixes of features that are not offered while a member of the previous release runs, because it could be the home of a
-/// session or of a message's recipient.
-const AFTER_UPGRADE: &[&str] = &[
-    ns::AMP,
-    ns::CAPS_OPTIMIZE,
-    ns::INVISIBLE,
-    ns::INVISIBLE_0,
-    ns::PRIVACY,
-];
-
 /// The service discovery information of a host.
-pub fn host_info(config: &Config, host: &Host, has_older_member: bool) -> Info {
-    let is_new = |feature: &str| AFTER_UPGRADE.iter().any(|new| feature.starts_with(new));
+pub fn host_info(config: &Config, host: &Host) -> Info {
     Info {
         node: None,
         identities: vec![Identity::new("server", "im").named("Eider")],
         features: features(config, host, Target::Server)
             .into_iter()
-            .filter(|feature| !(has_older_member && is_new(feature)))
             .map(Into::into)
             .collect(),
         forms: contacts(host).into_iter().chain(software(host)).collect(),
@@ -114,17 +102,12 @@ pub fn host_info(config: &Config, host: &Host, has_older_member: bool) -> Info {
 }
 
 /// The host's capabilities, for stream features (XEP-0115 §6.3).
-pub fn host_caps(config: &Config, host: &Host, has_older_member: bool) -> Option<Element> {
+pub fn host_caps(config: &Config, host: &Host) -> Option<Element> {
     // The features that components add are known only by querying them.
     if is_delegating(config, host) {
         return None;
     }
-    let caps = Caps::new(
-        CAPS_NODE,
-        Hash::Sha1,
-        &host_info(config, host, has_older_member),
-    )
-    .ok()?;
+    let caps = Caps::new(CAPS_NODE, Hash::Sha1, &host_info(config, host)).ok()?;
     Some(caps.to_element())
 }
 
@@ -247,8 +230,7 @@ impl Disco {
     }
 
     async fn host_info(&self, request: &Request) -> Result<Element, StanzaError> {
-        let has_older_member = self.accounts.sessions.peers.has_older_member();
-        let info = host_info(&request.config, request.host(), has_older_member);
+        let info = host_info(&request.config, request.host());
         let Some(node) = request.payload.attr("node") else {
             return Ok(nested(&self.remote_domains, request, "::", info).await);
         };

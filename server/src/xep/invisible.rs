@@ -7,7 +7,6 @@ use eider_xmpp::ns;
 
 use crate::config::Feature;
 use crate::xep::blocking::Blocking;
-use crate::xep::privacy::refuse_during_upgrade;
 use crate::xep::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
 /// Declares support for XEP-0186.
@@ -55,7 +54,6 @@ async fn answer(parts: &Blocking, request: &Request) -> Answer {
         parts.presence.become_visible(session);
         return Ok(None);
     }
-    refuse_during_upgrade(parts)?;
     let probes = match request.payload.attr("probe") {
         // The earlier version has no such attribute, and its clients expect the presence of their contacts.
         None => request.payload.ns() == ns::INVISIBLE_0,

@@ -191,9 +191,6 @@ pub(super) fn stanza_error(error: &Error) -> StanzaError {
         Error::BadName | Error::ShortPassword(_) | Error::BadPassword(_) => {
             StanzaError::new(StanzaCondition::NotAcceptable)
         }
-        Error::Upgrading => {
-            StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait)
-        }
         Error::Filtered(error) => return error.clone(),
         Error::Account(error) => return super::register::failure(error),
     };

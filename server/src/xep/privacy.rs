@@ -53,7 +53,6 @@ pub fn routes(parts: &Arc<Blocking>) -> Vec<Route> {
         switch: Some(Feature::PrivacyLists),
         handler: handler(parts, |parts, request| async move {
             let session = request.own_session()?;
-            refuse_during_upgrade(&parts)?;
             if request.set {
                 set(&parts, &request, session).await
             } else {
@@ -61,16 +60,6 @@ pub fn routes(parts: &Arc<Blocking>) -> Vec<Route> {
             }
         }),
     }]
-}
-
-/// Refuses a request while a member of the previous release runs, because the session could move there.
-pub fn refuse_during_upgrade(parts: &Blocking) -> Result<(), StanzaError> {
-    if parts.sessions.peers.has_older_member() {
-        Err(StanzaError::new(StanzaCondition::ServiceUnavailable)
-            .text("this feature is available once all cluster members are upgraded"))
-    } else {
-        Ok(())
-    }
 }
 
 /// XEP-0191 §5: a change to the block list changes the default list. Only clients that read their lists get the push.

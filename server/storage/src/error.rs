@@ -37,6 +37,12 @@ pub enum Error {
         "another server uses this database ({0}): stop that server, or give this one its own database"
     )]
     InUse(String),
+    /// A running cluster member, named by its id or address, is too old for a rolling upgrade to this version.
+    #[error(
+        "a running cluster member ({0}) is too old to run beside this version: first upgrade one member at a time to the last \
+         build of 0.1.0 (deedcc91), or stop all members and then start this version"
+    )]
+    UnsupportedMember(String),
     /// Surely not done: anything else (disk full, a refused statement, a bad path).
     #[error("storage failure: {0}")]
     Other(String),

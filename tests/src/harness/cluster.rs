@@ -35,12 +35,6 @@ const MEMBER_DIGITS: usize = 16;
 const HERE: &str = "this member is the keeper";
 const ELSEWHERE: &str = "another member is the keeper";
 const NOWHERE: &str = "no keeper is available";
-/// The same three lines in release 5b4d526.
-const OLD_LINES: [(&str, &str); 3] = [
-    ("this member serves the accounts", HERE),
-    ("another member serves the accounts", ELSEWHERE),
-    ("no member serves the accounts", NOWHERE),
-];
 
 /// A running cluster. It is killed, and all it kept removed, when this value goes.
 pub struct Cluster {
@@ -316,11 +310,9 @@ fn view(member: &Server) -> Option<&'static str> {
         return None;
     }
     let log = member.log_of_run();
-    let told = |(text, view): (&str, &'static str)| log.rfind(text).map(|at| (at, view));
+    let told = |text: &'static str| log.rfind(text).map(|at| (at, text));
     let last = [HERE, ELSEWHERE, NOWHERE]
-        .map(|text| (text, text))
         .into_iter()
-        .chain(OLD_LINES)
         .filter_map(told)
         .max();
     Some(last.map_or(NOWHERE, |(_, text)| text))

@@ -1,4 +1,4 @@
-//! A member without a server: it has its place in a cluster, and says on its link what a test wants it to say.
+//! A member without a server: it has its place in a cluster, and publishes the record that a test gives it.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use eider_storage::Run;
 use raft_store::clock::SystemClock;
 use raft_store::discovery::{Discovery, Fixed};
 use raft_store::disk::FileDisk;
@@ -14,7 +15,7 @@ use raft_store::gate::Tasks;
 use raft_store::random::SystemRandom;
 use raft_store::spawner::Threads;
 use raft_store::transport::{JoinSecret, TcpParts, TcpSettings, TcpTransport};
-use raft_store::{Channel, Parts, Settings, Store};
+use raft_store::{Expect, Parts, Settings, Store};
 use tokio::time::Instant;
 
 use super::temporary_directory;
@@ -22,15 +23,21 @@ use super::temporary_directory;
 /// How long a step of joining may take, on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A cluster member without a server, whose messages a test controls.
+/// A cluster member without a server, whose record a test controls.
 pub struct Peer {
     store: Store,
     directory: PathBuf,
+    /// Its cluster port.
+    pub address: SocketAddr,
+    /// Its member id.
+    pub id: u64,
+    /// The identity under which it would write to the database.
+    pub run: Run,
 }
 
 impl Peer {
-    /// Joins the cluster of the member that has its port there.
-    pub async fn join(member: SocketAddr, secret: &str) -> Result<Peer> {
+    /// Joins the cluster of the member that has its port there, or creates a cluster.
+    pub async fn start(member: Option<SocketAddr>, secret: &str) -> Result<Peer> {
         let directory = temporary_directory()?;
         let disk = Arc::new(FileDisk::open(&directory)?);
         let tcp = TcpSettings {
@@ -47,9 +54,11 @@ impl Peer {
         };
         let port = TcpTransport::bind(tcp, parts).await?;
         let mut settings = Settings::new("member");
-        settings.may_found = false;
-        settings.info.addresses = vec![port.local_address().to_string()];
-        let fixed: Box<dyn Discovery> = Box::new(Fixed(vec![member.to_string()]));
+        settings.may_found = member.is_none();
+        let (address, id) = (port.local_address(), port.member().0);
+        settings.info.addresses = vec![address.to_string()];
+        let fixed: Box<dyn Discovery> =
+            Box::new(Fixed(member.iter().map(ToString::to_string).collect()));
         let parts = Parts {
             founding: Arc::new(Alone::new(disk.clone(), "member")),
             disk,
@@ -61,20 +70,35 @@ impl Peer {
             tasks: Tasks::system(),
         };
         let (store, _) = raft_store::open(settings, parts).await?;
-        store.ready(Instant::now() + PATIENCE).await?;
-        Ok(Peer { store, directory })
+        let incarnation = store.ready(Instant::now() + PATIENCE).await?.0;
+        let cluster = store.belonging().cluster.context("no cluster")?.0;
+        let run = Run {
+            cluster,
+            incarnation,
+        };
+        Ok(Peer {
+            store,
+            directory,
+            address,
+            id,
+            run,
+        })
     }
 
-    /// The link to the only other member.
-    pub async fn link(&self) -> Result<Channel> {
-        let mut peers = self.store.peers();
-        loop {
-            let found = tokio::time::timeout(PATIENCE, peers.next()).await?;
-            if let raft_store::Peer::Up { member, .. } = found.context("the store has ended")? {
-                let deadline = Instant::now() + PATIENCE;
-                return Ok(self.store.channel("wires", member, deadline).await?);
-            }
-        }
+    /// Publishes its member record.
+    pub async fn publish(&self, record: &'static str) -> Result<()> {
+        let own = self.store.status()?;
+        let (key, deadline) = (format!("m/{}", own.member), Instant::now() + PATIENCE);
+        self.store
+            .put_if(
+                key.as_bytes(),
+                record.into(),
+                Expect::Any,
+                own.incarnation,
+                deadline,
+            )
+            .await?;
+        Ok(())
     }
 
     /// Leaves without a word.

@@ -1,4 +1,4 @@
-//! Pubsub nodes during a rolling upgrade, which moves them from the keeper to the homes of their slots.
+//! Pubsub nodes during a rolling upgrade.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

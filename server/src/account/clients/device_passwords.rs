@@ -27,16 +27,12 @@ impl Clients {
     /// Stores a new device password. Returns false if the account has too many.
     ///
     /// # Errors
-    /// If the database fails, or a member of the cluster would not know the password.
+    /// If the database fails.
     pub async fn add_password(
         &self,
         account: AccountId,
         password: &DevicePassword,
     ) -> Result<bool, Error> {
-        if self.0.sessions.peers.has_older_member() {
-            let why = "device passwords cannot be created until all members are upgraded";
-            return Err(Error::Unavailable(why.into()));
-        }
         change_passwords(&*self.0.storage, account, |all| {
             let has_room = all.len() < DEVICE_PASSWORDS_MAX;
             all.extend(has_room.then(|| password.clone()));

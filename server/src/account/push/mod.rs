@@ -248,8 +248,7 @@ impl Push {
         is_marked: bool,
     ) -> bool {
         let (peers, slot) = (&self.sessions.peers, self.slot(account));
-        // An older member does not know the message. Without the sessions, connected devices are woken too.
-        if peers.serves(slot) || peers.has_older_member() {
+        if peers.serves(slot) {
             return false;
         }
         // An older home would send it as a visible notification, and without checking that there is one to clear.

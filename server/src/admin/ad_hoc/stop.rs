@@ -56,10 +56,6 @@ impl Submission<'_> {
         if !peers.is_member() {
             return Ok(vec![None]);
         }
-        if peers.has_older_member() {
-            let text = "this command is available once all cluster members have been upgraded";
-            return Err(Outcome::Failed(text.to_owned()));
-        }
         let status = self.client.ask(ClusterShow { seen_here: true }).await?;
         let mut members = status.members;
         members.retain(|one| one.up && one.role != "removed");

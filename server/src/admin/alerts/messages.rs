@@ -122,5 +122,5 @@ async fn send_headline(live: &Live, to: &str, text: &str) -> bool {
         account: to.to_owned(),
         text: text.to_owned(),
     };
-    !peers.has_older_member() && peers.ask_all(&message).await.contains(&Some(true))
+    peers.ask_all(&message).await.contains(&Some(true))
 }

@@ -33,11 +33,7 @@ pub(super) async fn fetch(
     if after.is_null() {
         return Ok(page);
     }
-    // A keeper of the previous release ignores `after`, and a client would follow `next` forever.
-    if arguments.insert("after".to_owned(), after.clone()) == Some(after) {
-        let what = "this list has pages once all cluster members have been upgraded";
-        return Err(Failure::new(FailureKind::Failed, what).hint("eider cluster status"));
-    }
+    arguments.insert("after".to_owned(), after);
     page.next = Some(url(call.endpoint, &arguments));
     Ok(page)
 }

@@ -19,7 +19,7 @@ use crate::trace::TraceEvent;
 
 pub(super) const JSON_LINES: &str = "application/x-ndjson";
 
-/// How long the response waits for the operation's first reply. A member of the previous release does not report the start.
+/// How long the response waits for the operation's first reply.
 const START_TIMEOUT: Duration = Duration::from_secs(5);
 /// The longest silence, so that proxies keep the connection open.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);

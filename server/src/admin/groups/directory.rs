@@ -7,10 +7,7 @@ use eider_storage::SharedGroup;
 use eider_xmpp::jid::BareJid;
 use tokio::time::{Instant, sleep};
 
-use super::{
-    EDITING, GROUPS_MAX, MEMBERS_MAX, POLL_INTERVAL, SharedGroups, find, is_name, list,
-    require_upgraded,
-};
+use super::{EDITING, GROUPS_MAX, MEMBERS_MAX, POLL_INTERVAL, SharedGroups, find, is_name, list};
 use crate::admin::protocol::{Failure, FailureKind};
 use crate::sources::{HostSource, SourceGroup, Steps};
 
@@ -61,9 +58,7 @@ impl SharedGroups {
                 let interval =
                     Duration::from_secs(host.source.recheck_seconds.into()).min(INTERVAL_MAX);
                 let host = host.name.as_str();
-                if read_at.get(host).is_some_and(|at| at.elapsed() < interval)
-                    || require_upgraded(&self.changes).is_err()
-                {
+                if read_at.get(host).is_some_and(|at| at.elapsed() < interval) {
                     continue;
                 }
                 read_at.insert(host.to_owned(), Instant::now());
@@ -89,7 +84,6 @@ impl SharedGroups {
         let Some(found) = source.groups(&Steps::default()).await.map_err(unchanged)? else {
             return Ok(None);
         };
-        require_upgraded(&self.changes)?;
         let stored = list(&*self.storage, host, "", usize::MAX).await?;
         let (stored, managed): (Vec<_>, Vec<_>) =
             stored.into_iter().partition(|group| group.from_directory);

@@ -254,10 +254,6 @@ pub(super) async fn change(
     edit: &(dyn Fn(&Snapshot) -> Result<Row, Failure> + Sync),
 ) -> Result<Applied, Failure> {
     let live = context.commands.live.as_ref();
-    if live.is_some_and(|live| live.accounts.sessions.peers.has_older_member()) {
-        let what = "hosts can be changed by command once all cluster members have been upgraded";
-        return Err(Failure::new(FailureKind::Failed, what).hint("eider cluster status"));
-    }
     for _ in 0..ATTEMPTS {
         let before = Snapshot::read(context).await?;
         if before.is_in_file(name) {

@@ -8,7 +8,7 @@ use eider_storage::{AccountId, Error, ImportMark, NO_OWNER, Upload, UploadLimits
 use eider_xmpp::payload::upload::Purpose;
 use tokio::io::AsyncReadExt as _;
 
-use super::{Problem, check_upgraded, convert, failure, owner};
+use super::{Problem, convert, failure, owner};
 use crate::admin::operations::Context;
 use crate::admin::operations::import::{ImportFile, ImportOutcome};
 use crate::admin::protocol::{Failure, FailureKind};
@@ -126,7 +126,6 @@ async fn record(context: &Context, upload: &Upload) -> Result<(), Error> {
 /// # Errors
 /// `NotFound` if the server cannot open the file. Others if the store or the database fails.
 pub async fn file(context: &Context, request: ImportFile) -> Result<ImportOutcome, Failure> {
-    check_upgraded(&context.accounts())?;
     let (storage, path) = (context.storage(), &request.upload.file);
     let mut outcome = ImportOutcome::default();
     let mut upload = match describe(context, &request.owner, &request.upload).await {

@@ -79,7 +79,7 @@ pub async fn history(
     let series: Vec<&Series> = charts.iter().flat_map(|chart| chart.series).collect();
     let keys: Vec<String> = series.iter().map(|series| series.key.to_owned()).collect();
     let request = messages::RecentMetrics { keys, period };
-    let asking = live.accounts.sessions.peers.ask_all_once_upgraded(&request);
+    let asking = live.accounts.sessions.peers.ask_all_by_run(&request);
     let (others, (stored, database_problem)) = tokio::join!(asking, read(context, period));
 
     let own = live.metrics.recent.rows(&request.keys, period);

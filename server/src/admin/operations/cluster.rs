@@ -143,7 +143,7 @@ impl Operation for ClusterTraffic {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         cluster(context)?;
         let peers = &context.live()?.accounts.sessions.peers;
-        let outcomes = peers.ask_all_once_upgraded(&messages::HostTraffic {}).await;
+        let outcomes = peers.ask_all_by_run(&messages::HostTraffic {}).await;
         let mut sums = peers.host_traffic();
         for (host, rates) in context.answers(outcomes).await.into_iter().flatten() {
             sums.entry(host).or_default().merge(rates);

@@ -164,7 +164,6 @@ async fn store(
     mut group: SharedGroup,
     change: &GroupSet,
 ) -> Result<(), Failure> {
-    groups::require_upgraded(&context.accounts())?;
     let refuse = |what: String| Err(Failure::new(FailureKind::Usage, what));
     if group.from_directory && change.add.len() + change.remove.len() > 0 {
         return refuse(format!(

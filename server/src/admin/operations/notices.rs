@@ -137,10 +137,7 @@ fn check(context: &Context, host: &str, text: Option<&str>) -> Result<(), Failur
         let what = format!("the text must not be empty or longer than {TEXT_BYTES} bytes");
         return Err(Failure::new(FailureKind::Usage, what));
     }
-    if context.live()?.accounts.sessions.peers.has_older_member() {
-        let what = "this command is available once all cluster members have been upgraded";
-        return Err(Failure::new(FailureKind::Failed, what).hint("eider cluster status"));
-    }
+    context.live()?;
     Ok(())
 }
 

@@ -54,10 +54,7 @@ impl RoomRetract {
             );
             return Err(Failure::new(FailureKind::Usage, what));
         }
-        if context.live()?.accounts.sessions.peers.has_older_member() {
-            let what = "messages cannot be retracted until all members of the cluster are upgraded";
-            return Err(Failure::new(FailureKind::Failed, what));
-        }
+        context.live()?;
         let sender = BareJid::parse(&self.sender).ok();
         sender
             .filter(|jid| jid.localpart().is_some())

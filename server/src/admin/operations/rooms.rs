@@ -345,8 +345,7 @@ pub async fn set(
         storage.room_find(room.domain(), name, now).await?
     {
         let archives = host_of(config, room).archives();
-        let peers = &accounts.sessions.peers;
-        let stored = muc::change_stored(&found.settings, &known, &change, archives, peers);
+        let stored = muc::change_stored(&found.settings, &known, &change, archives);
         let stored = stored.map_err(|what| Failure::new(FailureKind::Usage, what))?;
         accounts.change_room(room, found.id, change, stored).await?;
     }

@@ -282,12 +282,10 @@ impl Serving for Member {
             return Standing::Unknown;
         };
         match about.part {
-            None => Standing::Older,
+            None => Standing::Unknown,
             Some(part) if !part.spreads => Standing::Together,
             // Members that cannot reach each other cannot deliver messages between their users.
-            Some(_) if !about.unheard.is_empty() && record::all_avoid_gaps(&self.store) => {
-                Standing::Partitioned
-            }
+            Some(_) if !about.unheard.is_empty() => Standing::Partitioned,
             Some(part) if part.takes && about.unheard.is_empty() => Standing::Takes,
             Some(_) => Standing::Waits,
         }

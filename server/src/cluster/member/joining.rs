@@ -5,7 +5,7 @@ use std::sync::Arc;
 use eider_storage::Members;
 
 use super::lost_cluster::LostCluster;
-use super::{EXIT_FENCED, autoscaling};
+use super::{EXIT_FENCED, autoscaling, unsupported};
 use crate::admin::commands::Answers;
 use crate::cluster::{self, Joined};
 use crate::lifecycle;
@@ -22,7 +22,10 @@ pub(super) async fn join(begun: &Begun) -> Result<Option<(Arc<Members>, Joined)>
             tracing::warn!("this member is exiting: {removed}");
             std::process::exit(EXIT_FENCED);
         }
-        Ok((members, joined?))
+        let joined = joined?;
+        lifecycle.begin("checking the versions of the other members".to_owned());
+        unsupported::refuse(&joined, &members).await?;
+        Ok((members, joined))
     };
     tokio::select! {
         joined = lifecycle::patiently(joining) => joined.map(Some),

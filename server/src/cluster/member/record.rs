@@ -43,7 +43,6 @@ const CLOCK_TOLERANCE_MS: u64 = 100;
 /// The sources of this member's record.
 struct OwnRecord {
     store: Store,
-    peers: Peers,
     /// The database's clock is the reference for the clock offset.
     members: Arc<Members>,
     config: ConfigWatch,
@@ -61,7 +60,6 @@ pub(super) fn keep(member: &Member, members: &Arc<Members>, streams: &StreamPart
     calls.join(move || all(&store).filter_map(|about| about.turn).collect());
     let mut record = OwnRecord {
         store: member.store.clone(),
-        peers: member.peers.clone(),
         calls,
         members: members.clone(),
         config: streams.config.clone(),
@@ -72,13 +70,15 @@ pub(super) fn keep(member: &Member, members: &Arc<Members>, streams: &StreamPart
             + Duration::from_secs(streams.config.borrow().cluster.settle_seconds.into()),
     };
     let stop = streams.stop.clone();
+    let polling = poll_common_level(member.store.clone(), member.peers.clone());
+    tokio::spawn(stop.clone().run_until_cancelled_owned(polling));
     tokio::spawn(async move {
         stop.run_until_cancelled(record.keep()).await;
         record.withdraw().await;
     });
 }
 
-fn key(member: MemberId) -> Vec<u8> {
+pub(super) fn key(member: MemberId) -> Vec<u8> {
     format!("m/{member}").into_bytes()
 }
 
@@ -95,53 +95,27 @@ fn all(store: &Store) -> impl Iterator<Item = About> {
     members.filter_map(|one| of(store, one.member))
 }
 
-/// Whether every member that has published its record places slots by [`Part::avoids_gaps`].
-pub fn all_avoid_gaps(store: &Store) -> bool {
-    all(store).all(|about| about.part.is_some_and(|part| part.avoids_gaps))
-}
-
-/// Whether a member has published a record without [`Part::sasl2`].
-pub fn any_is_older(store: &Store) -> bool {
-    !all(store).all(|about| about.part.is_some_and(|part| part.sasl2))
-}
-
-/// Returns the function behind `Peers::has_older_member`, which calls [`any_is_older`].
-/// It runs for each connection and each push event, so the answer "no" is reused for a moment.
-pub fn older_member_check(store: Store) -> impl Fn() -> bool + Send + Sync + 'static {
-    let upgraded_at = parking_lot::Mutex::new(None::<Instant>);
-    move || {
-        let mut upgraded_at = upgraded_at.lock();
-        if upgraded_at.is_none_or(|at| at.elapsed() >= LINK_POLL_INTERVAL) {
-            *upgraded_at = (!any_is_older(&store)).then(Instant::now);
-        }
-        upgraded_at.is_none()
-    }
-}
-
-/// Returns the function behind `Peers::all_support`.
-pub fn common_level(store: Store) -> impl Fn() -> FeatureLevel + Send + Sync + 'static {
-    let known = parking_lot::Mutex::new((None::<Instant>, FeatureLevel::default()));
-    move || {
-        let (checked_at, common) = &mut *known.lock();
-        if checked_at.is_none_or(|at| at.elapsed() >= LINK_POLL_INTERVAL) {
-            *checked_at = Some(Instant::now());
-            let members = store.status().into_iter().flat_map(|status| status.members);
+/// Keeps the level behind [`Peers::all_support`] up to date.
+async fn poll_common_level(store: Store, peers: Peers) {
+    let mut common = FeatureLevel::V0_1;
+    loop {
+        if let Ok(status) = store.status() {
+            let others = status
+                .members
+                .iter()
+                .filter(|one| one.member != status.member);
             // A member without a record may be an older one that is restarting, so it keeps the level from rising.
-            let levels = members.map(|one| of(&store, one.member).map_or(*common, level_of));
-            *common = levels.min().unwrap_or(*common);
+            let levels = others.map(|one| of(&store, one.member).map_or(common, level_of));
+            common = levels.fold(FeatureLevel::CURRENT, Ord::min);
+            peers.set_common_level(common);
         }
-        *common
+        sleep(LINK_POLL_INTERVAL).await;
     }
 }
 
 fn level_of(about: About) -> FeatureLevel {
-    match about.part.unwrap_or_default() {
-        Part {
-            level: Some(level), ..
-        } => FeatureLevel(level),
-        Part { sasl2: true, .. } => FeatureLevel::V0_1,
-        _ => FeatureLevel::default(),
-    }
+    let level = about.part.and_then(|part| part.level);
+    level.map_or(FeatureLevel::V0_1, FeatureLevel)
 }
 
 /// Ids of the members to which this one has had no link for a while. Members that are still starting have no record.
@@ -180,8 +154,6 @@ impl OwnRecord {
             let links_change = async {
                 loop {
                     sleep(LINK_POLL_INTERVAL).await;
-                    // The common level rises only if it is read while all members are up.
-                    let _ = self.peers.all_support(FeatureLevel::default());
                     if unreachable(&self.store, &self.election) != told.unheard {
                         break;
                     }

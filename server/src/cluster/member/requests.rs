@@ -228,13 +228,11 @@ pub async fn command(mut member: WireEnd, request: &Request, replies: &Replies) 
 
 /// Replaces the reply of a member that does not know an operation. Such a member has done nothing.
 fn explain_older(reply: Reply) -> Reply {
-    const UNKNOWN: [&str; 2] = [
-        "the server does not understand this",
-        "the server cannot parse the request",
-    ];
     let is_unknown = |failure: &Failure| {
         failure.kind == FailureKind::Usage
-            && UNKNOWN.iter().any(|text| failure.what.starts_with(text))
+            && failure
+                .what
+                .starts_with("the server cannot parse the request")
     };
     match reply {
         Reply::Failed { failure } if is_unknown(&failure) => {
@@ -307,8 +305,8 @@ mod tests {
             let failure = Failure::new(FailureKind::Usage, what);
             format!("{:?}", explain_older(Reply::Failed { failure }))
         };
-        // The reply of 5b4d526.
-        let unknown = "the server does not understand this: unknown variant `message-send`";
+        // The reply of deedcc91.
+        let unknown = "the server cannot parse the request: unknown variant `message-send`";
         assert!(explained(unknown).contains("finish the upgrade"));
         assert!(explained("the message is empty").contains("the message is empty"));
     }

@@ -29,7 +29,7 @@ mod wire_tests;
 
 use std::collections::{HashMap, VecDeque};
 use std::marker::PhantomData;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -109,10 +109,8 @@ struct Shared {
     talkers: Mutex<Talkers>,
     rejections: Mutex<Rejections>,
     taker: OnceLock<Weak<dyn Taker>>,
-    /// See [`Peers::has_older_member`].
-    version_check: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
     /// See [`Peers::all_support`].
-    common_level: OnceLock<Box<dyn Fn() -> FeatureLevel + Send + Sync>>,
+    common_level: AtomicU32,
     /// See [`Source::repeated`].
     repeated: AtomicI64,
     /// See [`Peers::inherited`].
@@ -241,8 +239,7 @@ impl Peers {
             talkers: Mutex::new(Talkers::new(Instant::now())),
             rejections: Mutex::default(),
             taker: OnceLock::new(),
-            version_check: OnceLock::new(),
-            common_level: OnceLock::new(),
+            common_level: AtomicU32::new(FeatureLevel::V0_1.0),
             repeated: AtomicI64::new(0),
             inherited: Mutex::default(),
             ending: CancellationToken::new(),
@@ -300,10 +297,6 @@ impl Peers {
     fn slot_at(&self, to: &Jid) -> Option<Slot> {
         let shared = self.0.as_ref()?;
         match Destination::of(&shared.config.borrow(), to) {
-            // The keeper of an older member learns of a change only by making it.
-            Destination::Component(Component::Pubsub, _) => {
-                self.has_older_member().then_some(Slot::KEEPER)
-            }
             Destination::Account(_) | Destination::Component(Component::Rooms, _) => {
                 to.localpart().map(|_| self.slot(to.bare_str()))
             }

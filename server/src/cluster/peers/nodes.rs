@@ -14,17 +14,14 @@ impl Peers {
         self.slot(&format!("{service}/{node}"))
     }
 
-    /// The slot that currently serves a node, if `name` has the form `service/node`.
+    /// The slot that serves a node, if `name` has the form `service/node`.
     pub fn named_node(&self, name: &str) -> Option<Slot> {
         let (service, node) = name.split_once('/')?;
         let config = self.0.as_ref()?.config.borrow().clone();
         let (Component::Pubsub, _) = Component::of(&config, service)? else {
             return None;
         };
-        Some(match self.has_older_member() {
-            true => Slot::KEEPER,
-            false => self.slot_of_node(service, node),
-        })
+        Some(self.slot_of_node(service, node))
     }
 
     /// The other run that serves a slot. `None` also if the slot's gate has messages, which [`Peers::ask_directly`] could

@@ -54,10 +54,10 @@ pub enum Change {
     Remove,
     /// Enables or disables its logins.
     Enable(bool),
-    /// Creates it with more than a password. Older members do not know this variant.
+    /// Creates it with more than a password.
     Create(NewAccount),
     /// Changes its status. If the condition of `DisabledBySource` does not hold, nothing happens; if the account has another
-    /// `Subject`, the result is `Exists`. Older members do not know this variant.
+    /// `Subject`, the result is `Exists`.
     Update(StatusUpdate),
 }
 

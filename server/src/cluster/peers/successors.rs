@@ -73,8 +73,7 @@ impl Peers {
             _ => peer.channel.send(&Frame::Tell(number, message.encode())),
         };
         let may_repeat = !news.is_whole && news.sent.iter().any(|(_, debt, _)| debt.is_none());
-        // During an upgrade, `has_older_member` would read the Raft store for each delivery.
-        if may_repeat && self.all_support(super::FeatureLevel::V0_1) {
+        if may_repeat {
             // The lock keeps the updates in the order in which they were packed.
             let mut repeats = peer.repeats.lock();
             send(&repeats.pack(news));

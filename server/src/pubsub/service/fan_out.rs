@@ -47,7 +47,7 @@ fn divide(batch: &Batch<'_>, indices: Vec<usize>) -> (Vec<usize>, Vec<(Run, Part
     let peers = &batch.shared.sessions.peers;
     // A failed home may have sent this page before, and only single messages are checked for duplicates.
     let may_repeat = !batch.is_transient && peers.inherited().is_some();
-    if !peers.is_member() || may_repeat || peers.has_older_member() {
+    if !peers.is_member() || may_repeat {
         return (indices, Vec::new());
     }
     let (mut own, mut parts) = (Vec::new(), Vec::new());

@@ -13,31 +13,17 @@ use crate::cluster::slots::{Slot, Slots};
 use crate::pubsub::Queued;
 use crate::tasks::until;
 
-/// The nodes whose notifications this process sends.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum NodePlacement {
-    /// None.
-    Nowhere,
-    /// All, because it is the keeper of a cluster that has a member of release 5b4d526.
-    Keeper,
-    /// Those in its slots. On a single server, that is all.
-    Slots,
-}
-
 /// A page of notifications that is being sent. Its node stays on this member until this is dropped.
 pub(super) struct Page<'a> {
     pub shared: &'a Shared,
     slot: Slot,
-    placement: NodePlacement,
 }
 
 impl Page<'_> {
     /// Whether the page should end soon, because its node is about to get another home or the server is stopping.
     pub fn must_end(&self) -> bool {
         let shared = self.shared;
-        shared.closing.is_cancelled()
-            || *shared.placement.borrow() != self.placement
-            || !shared.sessions.peers.admits(self.slot)
+        shared.closing.is_cancelled() || !shared.sessions.peers.admits(self.slot)
     }
 }
 
@@ -52,28 +38,19 @@ impl Drop for Page<'_> {
 
 impl Shared {
     /// The slot of a node, if this process is its home and the slot is not about to move.
-    pub(super) fn own_slot(&self, node: &PubsubUntold, placement: NodePlacement) -> Option<Slot> {
+    pub(super) fn own_slot(&self, node: &PubsubUntold) -> Option<Slot> {
         let peers = &self.sessions.peers;
-        let slot = match placement {
-            NodePlacement::Nowhere => return None,
-            NodePlacement::Keeper => Slot::KEEPER,
-            NodePlacement::Slots => peers.slot_of_node(&node.service, &node.node),
-        };
+        let slot = peers.slot_of_node(&node.service, &node.node);
         peers.admits(slot).then_some(slot)
     }
 
     /// Begins a page of a node's notifications, if this process is its home.
     pub(super) fn begin_page(&self, node: &PubsubUntold) -> Option<Page<'_>> {
-        // A handover first changes the placement or the slot's state, and then looks at the pages.
+        // A handover first changes the slot's state, and then looks at the pages.
         let mut pages = self.pages.lock();
-        let placement = *self.placement.borrow();
-        let slot = self.own_slot(node, placement)?;
+        let slot = self.own_slot(node)?;
         pages.push(slot);
-        Some(Page {
-            shared: self,
-            slot,
-            placement,
-        })
+        Some(Page { shared: self, slot })
     }
 
     /// Wakes the homes of the nodes at which a change may have stored notifications.
@@ -81,8 +58,6 @@ impl Shared {
         let peers = &self.sessions.peers;
         match queued {
             Queued::Nowhere => {}
-            // Changes then run on the keeper, which has all nodes.
-            _ if peers.has_older_member() => self.news.notify_one(),
             Queued::At(node) => {
                 let slot = peers.slot_of_node(service, node);
                 if peers.serves(slot) {
@@ -108,18 +83,6 @@ impl PubsubServices {
     /// Looks for pending notifications of this process's nodes.
     pub fn wake_here(&self) {
         self.0.news.notify_one();
-    }
-
-    /// Stops sending notifications, and waits for the pages that have begun.
-    pub async fn suspend(&self) {
-        self.0.placement.send_replace(NodePlacement::Nowhere);
-        let is_idle = || self.0.pages.lock().is_empty();
-        while !until(Duration::from_secs(1), is_idle).await {}
-    }
-
-    /// Begins to send the notifications of these nodes.
-    pub fn resume(&self, placement: NodePlacement) {
-        self.0.placement.send_replace(placement);
     }
 
     /// Waits for the pages that have begun in slots that are about to move. Returns the slots that still have one after

@@ -16,7 +16,6 @@ mod homes;
 mod notifier;
 mod requests;
 
-pub use homes::NodePlacement;
 pub use requests::{PubsubParts, PubsubServices};
 
 /// The title in a node's stored configuration.

@@ -10,7 +10,6 @@ use tokio::sync::watch;
 use tokio::task::{Id, JoinSet};
 use tokio::time::{Instant, sleep_until};
 
-use super::homes::NodePlacement;
 use super::requests::{PubsubServices, Shared};
 use crate::cluster::slots::{Slot, View};
 use crate::xep::pep::token;
@@ -27,7 +26,7 @@ const RECOVERY_DELAY: Duration = Duration::from_secs(10);
 pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// How often pending notifications are checked for if nothing wakes the task.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
-/// The same after a failed query, and on the keeper of older members, which a member that has not noticed them yet does not wake.
+/// The same after a failed query.
 const SHORT_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 impl PubsubServices {
@@ -85,11 +84,7 @@ impl Schedule {
     }
 
     /// Fills the empty queue of due nodes from the database.
-    async fn search(
-        &mut self,
-        shared: &Shared,
-        placement: NodePlacement,
-    ) -> Result<(), eider_storage::Error> {
+    async fn search(&mut self, shared: &Shared) -> Result<(), eider_storage::Error> {
         let mut may_wrap = self.after > 0;
         loop {
             let pending = shared
@@ -108,7 +103,7 @@ impl Schedule {
             for node in pending {
                 let is_known = self.paused.contains_key(&node.id)
                     || self.busy.values().any(|busy| *busy == node.id);
-                let Some(slot) = shared.own_slot(&node, placement).filter(|_| !is_known) else {
+                let Some(slot) = shared.own_slot(&node).filter(|_| !is_known) else {
                     continue;
                 };
                 if self.paused.len() < NODES_PER_QUERY && self.is_inherited(shared, &view, slot) {
@@ -128,17 +123,13 @@ impl Schedule {
 
 async fn run(shared: Arc<Shared>) {
     let mut schedule = Schedule::default();
-    let (mut views, mut placements) = (shared.sessions.peers.views(), shared.placement.subscribe());
+    let mut views = shared.sessions.peers.views();
     while !shared.closing.is_cancelled() {
-        let placement = *placements.borrow_and_update();
-        let mut interval = match placement {
-            NodePlacement::Keeper => SHORT_POLL_INTERVAL,
-            NodePlacement::Slots | NodePlacement::Nowhere => POLL_INTERVAL,
-        };
+        let mut interval = POLL_INTERVAL;
         let now = Instant::now();
         schedule.paused.retain(|_, end| *end > now);
-        if schedule.start_turns(&shared) && placement != NodePlacement::Nowhere {
-            if let Err(error) = schedule.search(&shared, placement).await {
+        if schedule.start_turns(&shared) {
+            if let Err(error) = schedule.search(&shared).await {
                 tracing::warn!(%error, "cannot read pending pubsub notifications; will retry");
                 interval = SHORT_POLL_INTERVAL;
             }
@@ -154,7 +145,6 @@ async fn run(shared: Arc<Shared>) {
             }
             // Slots may have come here, or a member may have died before it could wake this one.
             () = view_changed(&mut views) => {}
-            Ok(()) = placements.changed() => {}
             () = sleep_until(next) => {}
             () = shared.closing.cancelled() => {}
         }

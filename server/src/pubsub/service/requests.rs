@@ -11,12 +11,11 @@ use eider_xmpp::payload::disco::{Identity, Info};
 use eider_xmpp::stanza::{Stanza, error_reply};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::sync::{Notify, watch};
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::commands::command_info;
-use super::homes::NodePlacement;
 use crate::account::cache::AccountCache;
 use crate::account::delivery::LocalDelivery;
 use crate::account::federation::RemoteDomains;
@@ -74,7 +73,6 @@ pub struct Shared {
     pub(super) rooms: Rooms,
     /// Wakes the notifier when notifications have been queued.
     pub(super) news: Notify,
-    pub(super) placement: watch::Sender<NodePlacement>,
     /// The slot of each page of notifications that is being sent.
     pub(super) pages: Mutex<Vec<Slot>>,
     /// Cancelled at shutdown.
@@ -125,9 +123,7 @@ impl PubsubServices {
             writer,
             peers: sessions.peers.clone(),
         };
-        let mut placement = NodePlacement::Slots;
         if sessions.peers.is_member() {
-            placement = NodePlacement::Nowhere;
             pep.engine().share_quotas();
         }
         PubsubServices(Arc::new(Shared {
@@ -139,7 +135,6 @@ impl PubsubServices {
             post,
             rooms,
             news: Notify::new(),
-            placement: watch::Sender::new(placement),
             pages: Mutex::default(),
             closing: CancellationToken::new(),
             tasks: TaskTracker::new(),

@@ -101,7 +101,6 @@ impl Server {
             passwords: PasswordWorkers::new(2),
             keys: LoginKeys::in_directory(&directory, &*random).expect("written"),
             withheld: Arc::default(),
-            all_have_sasl2: None,
             random,
             features: Arc::new(|host| format!("<c host='{host}'/>")),
             before_login: None,

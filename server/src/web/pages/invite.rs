@@ -78,7 +78,6 @@ pub fn explain(texts: &Texts, error: Error) -> Problem {
         Error::Filtered(error) => {
             Problem::new(StatusCode::FORBIDDEN, error.text.unwrap_or_default())
         }
-        Error::Upgrading => Problem::unavailable(texts, &Error::Upgrading),
         Error::Account(error) => Problem::unavailable(texts, &error),
     }
 }

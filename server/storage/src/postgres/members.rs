@@ -21,6 +21,8 @@ const PAUSE: Duration = Duration::from_millis(50);
 const LATELY: &str = "2 minutes";
 /// Whoever announced itself is among so many of the last.
 const NEWEST: i64 = 100;
+/// The schema of the oldest version that can run beside this one.
+const OLDEST_RUNNING_SCHEMA: i64 = 32;
 
 /// The members' own records in a database of PostgreSQL: which cluster it is, who lives, where they are.
 ///
@@ -52,7 +54,8 @@ impl Members {
     /// Connects, and brings the tables up to date. Members of an older version go on meanwhile.
     ///
     /// # Errors
-    /// [`Error::InUse`] where a server of its own has the database.
+    /// [`Error::InUse`] where a server of its own has the database, and [`Error::UnsupportedMember`] beside a member that is
+    /// too old.
     pub async fn open(config: &PostgresConfig) -> Result<Members, Error> {
         migrate_beside_others(config).await?;
         let setup = Setup::new(config, &config.url, config.deadline, true)?;
@@ -296,7 +299,21 @@ pub(super) async fn migrate_beside_others(config: &PostgresConfig) -> Result<(),
     let setup = setup.of(Some(Membership::new(None)));
     let pool = Pool::new("members", setup, 1, config.deadline);
     let mut lease = enter(&pool, config.deadline).await?;
+    refuse_unsupported(&mut lease).await?;
     migrate::run(&mut lease).await
+}
+
+/// Every member migrates before it connects as a run, so one that is connected to an old schema is at least as old.
+async fn refuse_unsupported(lease: &mut Lease) -> Result<(), Error> {
+    // In this order, because a supported member may migrate and connect between the two queries.
+    let connected = fence::connected(lease).await?;
+    if connected.is_empty() || migrate::version(lease).await? >= OLDEST_RUNNING_SCHEMA {
+        return Ok(());
+    }
+    let addresses = connected.join(", ");
+    Err(Error::UnsupportedMember(format!(
+        "connected from {addresses}"
+    )))
 }
 
 /// A connection for long work. A server that was ended a moment ago may still have the database.

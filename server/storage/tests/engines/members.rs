@@ -323,6 +323,26 @@ async fn a_copy_belongs_to_no_cluster() {
     first.close().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_old_schema_is_migrated_only_once_its_members_have_stopped() {
+    let server = server();
+    let (observer, old) = (members(&server).await, open(&server, FIRST).await);
+    server.sql("eider", VERSION_5).expect("is older");
+    let refused = Members::open(&config(&server, "eider")).await.err();
+    assert!(
+        matches!(refused, Some(Error::UnsupportedMember(_))),
+        "{refused:?}"
+    );
+    let schema = server.sql("eider", "SELECT max(version) FROM schema_migration");
+    assert_eq!(schema.expect("reads").trim(), "5");
+
+    old.close().await;
+    let has_stopped = async || observer.connected().await == Ok(vec![]);
+    until("the old member has disconnected", has_stopped).await;
+    let new = members(&server).await;
+    new.register(SECOND).await.expect("the tables are new");
+}
+
 /// Who reads tables for long, as a backup does, keeps a newer version waiting, and not the members that serve.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_serve_while_tables_change() {
