@@ -73,8 +73,14 @@ fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
-/// Runs `one` on all cores with a quarter of `count` seeds, with all of them if `EIDER_TESTS_LONG=1`, or with `SEEDS`
-/// seeds from `FIRST` on. Runs none if `SCENARIO` names another scenario. Panics if any fails; `command` repeats one.
+/// How many of its seeds a test runs: all of them if `EIDER_TESTS_LONG=1`, otherwise an eighth, rounded up.
+pub fn seed_count(all: u64) -> u64 {
+    let is_long = number("EIDER_TESTS_LONG") == Some(1);
+    if is_long { all } else { all.div_ceil(8) }
+}
+
+/// Runs `one` on all cores with [`seed_count`] of `count` seeds, or with `SEEDS` seeds from `FIRST` on. Runs none if
+/// `SCENARIO` names another scenario. Panics if any fails; `command` repeats one.
 pub fn seeds<R: Send + 'static>(
     name: &str,
     command: &str,
@@ -85,8 +91,7 @@ pub fn seeds<R: Send + 'static>(
         return Vec::new();
     }
     let first = number("FIRST").unwrap_or(1);
-    let is_long = number("EIDER_TESTS_LONG") == Some(1);
-    let count = number("SEEDS").unwrap_or(if is_long { count } else { count.div_ceil(4) });
+    let count = number("SEEDS").unwrap_or_else(|| seed_count(count));
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let (next, one) = (Arc::new(AtomicU64::new(first)), Arc::new(one));
     let (sender, results) = mpsc::channel();

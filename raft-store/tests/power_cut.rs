@@ -11,6 +11,7 @@ use model::{Call, Model, make};
 use raft_store::disk::{Fault, Keep, SimDisk};
 use raft_store::log::{LogId, Settings};
 use raft_store::random::{Random, Seeded};
+use raft_store::simulation::seed_count;
 use std::time::Duration;
 use support::{Member, Outcome, disk, entry, id, is_durable, small, vote};
 
@@ -333,11 +334,13 @@ fn some_call(random: &Seeded, model: &Model) -> Call {
     }
 }
 
-/// `SEEDS` says how many lives, 300 without it.
+/// `SEEDS` overrides the number of lives.
 #[test]
 fn random_lives() {
     let seeds = std::env::var("SEEDS").ok();
-    let seeds: u64 = seeds.map_or(300, |seeds| seeds.parse().expect("SEEDS is a number"));
+    let seeds: u64 = seeds.map_or(seed_count(300), |seeds| {
+        seeds.parse().expect("SEEDS is a number")
+    });
     let ends: usize = (0..seeds)
         .map(|seed| life(seed, 250, false).unwrap_or_else(|what| panic!("seed {seed}: {what}")))
         .sum();

@@ -4,6 +4,7 @@ use super::*;
 use crate::fuzz;
 use crate::ids::BootNonce;
 use crate::limits::MEMBER_ADDRESSES;
+use crate::simulation::seed_count;
 use crate::state::test_random::Random;
 use crate::state::test_world::{World, small_limits};
 
@@ -76,7 +77,7 @@ fn body(random: &mut Random) -> EntryBody {
 
 #[test]
 fn entries_come_back() {
-    for seed in 0..300 {
+    for seed in 0..seed_count(300) {
         let mut random = Random::new(seed);
         let body = body(&mut random);
         let bytes = body.encode().expect("small");

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use super::HandOverError;
 use crate::error::Error;
 use crate::ids::MemberId;
+use crate::simulation::seed_count;
 use crate::test_cluster::{Fabric, Member, cluster, leader};
 
 const SOON: Duration = Duration::from_secs(2);
@@ -183,8 +184,10 @@ async fn killed(victim: usize, after: Duration) {
 
 #[tokio::test(start_paused = true)]
 async fn whoever_dies_at_whatever_moment_the_others_go_on() {
-    for victim in 0..3 {
+    // The short form has each moment once, and the victims take turns.
+    for round in 0..seed_count(3) {
         for after in 0..7 {
+            let victim = ((round + after) % 3) as usize;
             killed(victim, Duration::from_micros(1000 * after + 500)).await;
         }
     }

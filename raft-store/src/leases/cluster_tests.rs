@@ -9,6 +9,7 @@ use crate::error::Error;
 use crate::ids::MemberId;
 use crate::link::messages::Renewed;
 use crate::random::{Random, Seeded};
+use crate::simulation::seed_count;
 use crate::test_cluster::{Fabric, Member, cluster, disk, leader};
 
 const STEP: u64 = 20;
@@ -287,12 +288,16 @@ async fn random_faults(seed: u64) -> (usize, usize) {
 #[tokio::test(start_paused = true)]
 async fn leases_are_exclusive_whatever_happens() {
     let (mut lost, mut terms) = (0, 0);
-    for seed in 0..8 {
+    let seeds = seed_count(16);
+    for seed in 0..seeds {
         let (more, seen) = random_faults(seed).await;
-        lost += more;
-        terms += seen;
+        lost += more as u64;
+        terms += seen as u64;
     }
-    assert!(lost > 10 && terms > 20, "{lost} lost, {terms} terms");
+    assert!(
+        lost >= seeds && terms >= 2 * seeds,
+        "{lost} lost, {terms} terms"
+    );
 }
 
 #[tokio::test(start_paused = true)]

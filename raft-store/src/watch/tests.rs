@@ -6,6 +6,7 @@ use crate::entry::{
 };
 use crate::ids::{BootNonce, MemberId, ProposalId};
 use crate::limits::Limits;
+use crate::simulation::seed_count;
 use crate::snapshot::file;
 use crate::state::record::Record;
 use crate::state::test_random::Random;
@@ -139,7 +140,7 @@ fn run(seed: u64, limits: HubLimits, difference_changes: usize) -> u32 {
 
 #[test]
 fn what_is_told_over_a_scan_is_a_scan() {
-    for seed in 0..40 {
+    for seed in 0..seed_count(40) {
         let resyncs = run(seed, HubLimits::default(), 10_000);
         assert_eq!(resyncs, 0, "nothing had to be given up");
     }

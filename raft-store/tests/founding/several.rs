@@ -10,6 +10,7 @@ use raft_store::founding::Founding;
 use raft_store::ids::{ClusterId, MemberId};
 use raft_store::offline::recover;
 use raft_store::random::{Random, Seeded};
+use raft_store::simulation::seed_count;
 use raft_store::transport::sim::Network;
 use raft_store::{Error, Expect, Parts, Role, open};
 use tokio::time::{Instant, sleep};
@@ -145,14 +146,14 @@ async fn ten_found_one(seed: u64, prepare: impl Fn(&Record)) {
 
 #[tokio::test(start_paused = true)]
 async fn ten_at_once_found_one_cluster() {
-    for seed in 0..10 {
+    for seed in 0..seed_count(10) {
         ten_found_one(seed, |_| {}).await;
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn ten_at_once_over_a_bad_record() {
-    for seed in 10..20 {
+    for seed in 10..10 + seed_count(10) {
         let spoil = |record: &Record| {
             record.lose_replies(1 + seed as u32 % 5);
             record.read_old(seed as u32 % 3);
@@ -190,7 +191,7 @@ async fn voters(members: &[Member], count: usize) {
 
 #[tokio::test(start_paused = true)]
 async fn a_wiped_disk_comes_back_as_a_stranger_under_its_address() {
-    for seed in 30..34 {
+    for seed in 30..30 + seed_count(4) {
         let (world, machines, mut members) = three(seed).await;
         let cluster = members[0].cluster();
         members[0].put_all(0..20).await;
@@ -225,7 +226,7 @@ async fn the_founders_wiped_disk_founds_nothing_even_if_the_record_forgets() {
 
 #[tokio::test(start_paused = true)]
 async fn an_old_backup_is_found_out() {
-    for seed in 50..54 {
+    for seed in 50..50 + seed_count(4) {
         let (world, mut machines, mut members) = three(seed).await;
         members[0].put_all(0..20).await;
         let leads = |member: &Member| member.store.inspect().leading;

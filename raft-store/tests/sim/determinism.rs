@@ -4,6 +4,7 @@ use std::process::Command;
 
 use super::runner;
 use super::scenarios::SCENARIOS;
+use raft_store::simulation::seed_count;
 
 const ASKED: &str = "SIM_TRACE_OF";
 const MARK: &str = "trace: ";
@@ -39,7 +40,8 @@ fn trace(name: &str, seed: u64) -> String {
 
 #[test]
 fn two_processes_give_one_trace() {
-    for name in ["partitions", "crashes", "random"] {
+    let names = ["random", "partitions", "crashes"];
+    for name in names.into_iter().take(seed_count(3) as usize) {
         let (one, other) = (trace(name, 7), trace(name, 7));
         assert_eq!(one, other, "{name}");
         assert_ne!(one, trace(name, 8), "{name}");

@@ -30,7 +30,7 @@ macro_rules! scenarios {
     )*};
 }
 
-// Seeds of the long form; a quarter of them run by default. They are the same each time, so run more after a change.
+// Seeds of the long form; an eighth of them run by default. They are the same each time, so run more after a change.
 scenarios! {
     alone ALONE 5
     calm CALM 2

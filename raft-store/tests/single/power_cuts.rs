@@ -1,22 +1,24 @@
 //! Power cuts at seeded operations of the disk, among writes, snapshots and purges.
 
 use super::lives::World;
+use raft_store::simulation::seed_count;
 
 const SEEDS: u64 = 40;
 
 #[tokio::test(start_paused = true)]
 async fn what_was_acknowledged_survives_power_cuts() {
     let (mut writes, mut snapshots) = (0, 0);
-    for seed in 0..SEEDS {
+    let seeds = seed_count(SEEDS);
+    for seed in 0..seeds {
         let world = World::new(seed);
         let lived = world.lives(seed).await;
         lived.unwrap_or_else(|lost| panic!("seed {seed}: {lost}"));
         let ledger = world.ledger.lock();
         (writes, snapshots) = (writes + ledger.writes, snapshots + ledger.snapshots);
     }
-    println!("{SEEDS} seeds, {writes} batches, {snapshots} lives with a snapshot");
-    assert!(writes > 20 * SEEDS, "they wrote: {writes}");
-    assert!(snapshots > SEEDS, "they built snapshots: {snapshots}");
+    println!("{seeds} seeds, {writes} batches, {snapshots} lives with a snapshot");
+    assert!(writes > 20 * seeds, "they wrote: {writes}");
+    assert!(snapshots > seeds, "they built snapshots: {snapshots}");
 }
 
 #[tokio::test(start_paused = true)]

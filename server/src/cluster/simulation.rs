@@ -83,6 +83,7 @@ macro_rules! scenarios {
     )*};
 }
 
+// The numbers are the seeds of the long form. With 16, the short form runs two, and the second has five members.
 // The keeper has all slots.
 scenarios! {
     false:
@@ -93,7 +94,7 @@ scenarios! {
     database 4 Plan::Database;
     freezes 6 Plan::Trouble(&[Fault::Freeze, Fault::Kill, Fault::NoDatabase]);
     cuts 5 Plan::Trouble(&[Fault::Isolate, Fault::CutOff, Fault::Partition, Fault::OneWay, Fault::Reset]);
-    random 8 Plan::Trouble(faults::ALL);
+    random 16 Plan::Trouble(faults::ALL);
 }
 
 // Slots are spread.
@@ -103,7 +104,7 @@ scenarios! {
     spread_coming_and_going 8 Plan::Trouble(&[Fault::Stop, Fault::Kill, Fault::PowerCut]);
     spread_freezes 8 Plan::Trouble(&[Fault::Freeze, Fault::Kill, Fault::NoDatabase]);
     spread_cuts 8 Plan::Trouble(&[Fault::Isolate, Fault::CutOff, Fault::Partition, Fault::OneWay, Fault::Reset]);
-    spread_random 8 Plan::Trouble(faults::ALL);
+    spread_random 16 Plan::Trouble(faults::ALL);
 }
 
 fn seeds(name: &str, count: u64, plan: Plan, spreads: bool) {

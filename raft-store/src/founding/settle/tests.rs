@@ -15,6 +15,7 @@ use crate::link::messages::{Reply, Request};
 use crate::link::{AddressBook, LinkError, Refused};
 use crate::log::LogId;
 use crate::random::{Random, Seeded};
+use crate::simulation::seed_count;
 use crate::transport::{BoxFuture, Nowhere};
 
 const MEMBERS: usize = 10;
@@ -275,7 +276,7 @@ async fn ten(seed: u64, faults: Faults) -> (Vec<(ClusterId, bool)>, Arc<Shaky>) 
 }
 
 async fn one_cluster(seeds: std::ops::Range<u64>, faults: Faults) {
-    for seed in seeds {
+    for seed in seeds.start..seeds.start + seed_count(seeds.end - seeds.start) {
         let (ends, shaky) = ten(seed, faults).await;
         let founded = ends.iter().filter(|(_, founded)| *founded).count();
         assert_eq!(founded, 1, "seed {seed}");

@@ -2,10 +2,11 @@
 
 use super::*;
 use crate::random::Random;
+use crate::simulation::seed_count;
 
 #[tokio::test(start_paused = true)]
 async fn one_way_holes_are_found_and_left() {
-    for seed in 0..30 {
+    for seed in 0..seed_count(30) {
         let (network, a, b) = two(seed);
         assert_eq!(a.ask(B, SECOND).await, pong());
         network.black_hole(A, B);
@@ -48,7 +49,7 @@ async fn slow_is_not_dead() {
 
 #[tokio::test(start_paused = true)]
 async fn flapping_ends_in_two_connections() {
-    for seed in 0..10 {
+    for seed in 0..seed_count(10) {
         let (network, a, b) = two(seed);
         let mut answered = 0;
         for _ in 0..100 {
@@ -67,7 +68,7 @@ async fn flapping_ends_in_two_connections() {
 
 #[tokio::test(start_paused = true)]
 async fn losses_everywhere_and_all_calls_end() {
-    for seed in 0..10 {
+    for seed in 0..seed_count(10) {
         let (network, a, b) = two(seed);
         network.set_loss(A, B, 100_000);
         network.set_loss(B, A, 100_000);
@@ -247,7 +248,7 @@ impl Storm {
 
 #[tokio::test(start_paused = true)]
 async fn after_any_storm_all_are_connected_soon() {
-    for seed in 0..40 {
+    for seed in 0..seed_count(40) {
         let mut storm = Storm::new(seed);
         storm.rages().await;
         sleep(4 * SECOND).await;

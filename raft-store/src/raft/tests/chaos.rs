@@ -9,6 +9,7 @@ use tokio::time::timeout;
 use super::world::{World, pass};
 use crate::ids::MemberId;
 use crate::random::{Random, Seeded};
+use crate::simulation::seed_count;
 
 struct Chaos {
     world: World,
@@ -119,7 +120,7 @@ impl Chaos {
 async fn faults_by_seed() {
     let read = |name: &str| std::env::var(name).ok()?.parse().ok();
     let first = read("CHAOS_FIRST").unwrap_or(0);
-    for seed in first..first + read("CHAOS_SEEDS").unwrap_or(20) {
+    for seed in first..first + read("CHAOS_SEEDS").unwrap_or(seed_count(20)) {
         let chaos = Chaos::new(seed).await;
         let run = tokio::spawn(chaos.run(seed));
         assert!(run.await.is_ok(), "CHAOS_FIRST={seed} CHAOS_SEEDS=1");

@@ -10,6 +10,7 @@ use crate::ids::MemberId;
 use crate::link::messages::Request;
 use crate::log::Vote;
 use crate::random::{Random, Seeded};
+use crate::simulation::seed_count;
 
 const SOON: Duration = Duration::from_secs(4);
 
@@ -34,7 +35,7 @@ async fn two_members_have_one_state() {
 
 #[tokio::test(start_paused = true)]
 async fn the_leader_is_killed_and_another_follows_within_two_seconds() {
-    for seed in 0..10 {
+    for seed in 0..seed_count(10) {
         let mut world = World::of(seed, 3).await;
         world.set_delay(Duration::from_millis(2));
         for _ in 0..5 {
@@ -118,7 +119,7 @@ async fn cut_off_and_replaced(seed: u64, count: u64) -> Duration {
 async fn a_leader_that_is_cut_off_is_replaced_soon() {
     for count in [3, 5] {
         let mut longest = (Duration::ZERO, 0);
-        for seed in 0..25 {
+        for seed in 0..seed_count(25) {
             longest = longest.max((cut_off_and_replaced(seed, count).await, seed));
         }
         let (time, seed) = longest;

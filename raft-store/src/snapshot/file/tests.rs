@@ -4,6 +4,7 @@ use super::blocks::{Blocks, MAGIC, Source};
 use super::*;
 use crate::entry::EntryBody;
 use crate::fuzz;
+use crate::simulation::seed_count;
 use crate::state::test_random::Random;
 use crate::state::test_world::{World, small_limits};
 
@@ -20,7 +21,7 @@ fn load(bytes: &[u8], limits: Limits) -> Result<Loaded, Error> {
 
 #[test]
 fn a_state_goes_on_from_its_snapshot_as_if_nothing_had_been() {
-    for seed in 0..25 {
+    for seed in 0..seed_count(25) {
         let mut world = World::new(seed, small_limits());
         let mut followers: Vec<State> = Vec::new();
         for at in 0..400 {

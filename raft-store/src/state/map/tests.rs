@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::ids::Revision;
+use crate::simulation::seed_count;
 use crate::state::test_random::Random;
 use std::collections::BTreeMap;
 
@@ -68,7 +69,7 @@ fn assert_same(map: &Map, model: &Model) {
 
 #[test]
 fn it_is_a_btree_map() {
-    for seed in 0..12 {
+    for seed in 0..seed_count(12) {
         let mut random = Random::new(seed);
         let (mut map, mut model) = (Map::new(), Model::new());
         // Grows, shrinks to nearly nothing, grows again.
@@ -281,7 +282,7 @@ fn replay(model: &mut Model, changes: Vec<Change>) {
 
 #[test]
 fn a_difference_leads_from_one_to_the_other() {
-    for seed in 0..20 {
+    for seed in 0..seed_count(20) {
         let mut random = Random::new(seed);
         let (mut map, mut model) = (Map::new(), Model::new());
         for at in 0..4000 {

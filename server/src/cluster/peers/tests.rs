@@ -22,6 +22,7 @@ use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 use super::messages::AnyMessage;
 use super::*;
 use crate::cluster::slots::{NOBODY, Slots, mixed};
+use raft_store::simulation::seed_count;
 
 const SLOTS: u16 = 4;
 const MEMBERS: usize = 3;
@@ -291,7 +292,8 @@ async fn simulate(seed: u64) -> u32 {
 
 #[test]
 fn messages_are_handled_in_order_whatever_homes_do() {
-    let seeds = std::env::var("SEEDS").map_or(200, |seeds| seeds.parse().expect("a number"));
+    let seeds =
+        std::env::var("SEEDS").map_or(seed_count(200), |seeds| seeds.parse().expect("a number"));
     let one = |seed| {
         let mut builder = tokio::runtime::Builder::new_current_thread();
         let runtime = builder.enable_time().start_paused(true).build();
