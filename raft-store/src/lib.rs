@@ -28,7 +28,7 @@ mod store;
 mod test_cluster;
 mod waiters;
 
-// Hidden modules are not a stable API. They are public only for this crate's tests, benchmark and fuzz targets.
+// Hidden modules are not a stable API. They are public only for this crate's tests and fuzz targets.
 #[doc(hidden)]
 pub mod codec;
 pub mod disk;

@@ -109,7 +109,7 @@ fn sections_that_comments_name_are_there() {
         .lines()
         .filter_map(|line| line.strip_prefix("## "))
         .collect();
-    let mut files = all(&["src", "examples", "tests", "benches"]);
+    let mut files = all(&["src", "examples", "tests"]);
     files.push(root().join("../Cargo.toml"));
     let mut named = 0;
     for path in files {
@@ -136,7 +136,7 @@ fn openraft_is_pinned_and_named_in_one_place() {
     assert!(workspace.contains("openraft = { version = \"=0.9.25\""));
     let lock = read(&root().join("../Cargo.lock"));
     assert!(lock.contains("name = \"openraft\"\nversion = \"0.9.25\"\n"));
-    for path in all(&["src", "examples", "tests", "benches"]) {
+    for path in all(&["src", "examples", "tests"]) {
         let inside = path.starts_with(root().join("src/raft"));
         let code = read(&path);
         let mut lines = code.lines().map(|line| {

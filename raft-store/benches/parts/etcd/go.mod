@@ -1,5 +1,0 @@
-module client
-
-go 1.16
-
-require go.etcd.io/etcd/client/v3 v3.5.9
