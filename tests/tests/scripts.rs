@@ -28,12 +28,22 @@ const CANDIDATES: usize = 90;
 const CANDIDATE_STEP: usize = 10_000;
 /// The time limit of one script.
 const SCRIPT_TIMEOUT: Duration = Duration::from_secs(120);
+/// The longest reason in the final summary.
+const REASON_CHARS: usize = 600;
 
 /// A script, and the number that keeps its accounts and domains apart from those of other scripts. The number does not
 /// depend on filters, so a script that is run alone uses the same names.
 struct Case {
     number: usize,
     script: Script,
+}
+
+/// The line about a failed script in the final summary.
+fn failure(name: &str, why: &anyhow::Error) -> String {
+    let why = format!("{why:#}");
+    let reason = why.split(run::TRANSCRIPT_HEADING).next();
+    let reason = reason.unwrap_or_default().replace('\n', " ");
+    format!("{name}: {reason:.REASON_CHARS$}")
 }
 
 /// What a pass starts for each group of scripts.
@@ -155,14 +165,15 @@ fn groups(cases: Vec<Case>) -> Vec<Vec<Case>> {
     groups
 }
 
-/// Runs a group and returns the names of the scripts that failed. Its server starts only now: a server that connects to
+/// Runs a group and returns a line for each failed script. Its server starts only now: a server that connects to
 /// a component does so at once, and gives up if the script does not answer in time.
 async fn run_group(target: Target, group: Vec<Case>) -> Vec<String> {
     let service = match Service::start(target, group[0].script.config.clone()).await {
         Ok(service) => Arc::new(service),
         Err(why) => {
             println!("FAILED  {}\n    no server: {why:#}", group[0].script.name);
-            return group.into_iter().map(|case| case.script.name).collect();
+            let names = group.iter().map(|case| &case.script.name);
+            return names.map(|name| failure(name, &why)).collect();
         }
     };
     let start = |case| tokio::spawn(run_case(service.clone(), case));
@@ -175,7 +186,7 @@ async fn run_group(target: Target, group: Vec<Case>) -> Vec<String> {
         .collect()
 }
 
-/// Runs a script and returns its name if it failed.
+/// Runs a script and returns its name and the reason if it failed.
 async fn run_case(service: Arc<Service>, case: Case) -> Option<String> {
     let began = Instant::now();
     let outcome = tokio::time::timeout(SCRIPT_TIMEOUT, service.run(&case)).await;
@@ -187,13 +198,13 @@ async fn run_case(service: Arc<Service>, case: Case) -> Option<String> {
         }
         Err(why) => {
             println!("FAILED  {name} ({seconds:.1} s)\n    {why:#}");
-            Some(name)
+            Some(failure(&name, &why))
         }
     }
 }
 
-/// Runs a pass and returns whether all its scripts passed.
-async fn run_pass(pass: Pass, cases: Vec<Case>, options: &Options) -> Result<bool> {
+/// Runs a pass and returns a line for each failed script.
+async fn run_pass(pass: Pass, cases: Vec<Case>, options: &Options) -> Result<Vec<String>> {
     let (began, total) = (Instant::now(), cases.len());
     let (target, at_once) = match pass {
         Pass::Cluster => {
@@ -208,19 +219,17 @@ async fn run_pass(pass: Pass, cases: Vec<Case>, options: &Options) -> Result<boo
         .map(start)
         .buffer_unordered(at_once);
     let mut failed = Vec::new();
-    while let Some(names) = running.next().await {
-        failed.extend(names?);
+    while let Some(lines) = running.next().await {
+        failed.extend(lines?);
     }
     println!(
-        "\nprotocol scripts, {}: {} passed, {} failed ({} s)",
+        "\nprotocol scripts, {}: {} passed, {} failed ({} s)\n",
         pass.name(),
         total - failed.len(),
         failed.len(),
         began.elapsed().as_secs()
     );
-    failed.iter().for_each(|name| println!("    {name}"));
-    println!();
-    Ok(failed.is_empty())
+    Ok(failed)
 }
 
 /// The passes that have scripts to run. A selection that would test nothing is an error.
@@ -257,16 +266,21 @@ async fn main() -> Result<ExitCode> {
     if options.only_ignored {
         return Ok(ExitCode::SUCCESS);
     }
-    let mut all_passed = true;
+    let mut failures = Vec::new();
     for (pass, cases) in plan(&parse::load_all()?, &options)? {
         if options.list {
             println!("{}: test", pass.name());
         } else {
-            all_passed &= run_pass(pass, cases, &options).await?;
+            let outcome = run_pass(pass, cases, &options).await;
+            for line in outcome.unwrap_or_else(|why| vec![failure("all scripts", &why)]) {
+                failures.push(format!("FAILED  {} {line}", pass.name()));
+            }
         }
     }
-    Ok(match all_passed {
-        true => ExitCode::SUCCESS,
-        false => ExitCode::FAILURE,
-    })
+    if failures.is_empty() {
+        return Ok(ExitCode::SUCCESS);
+    }
+    // Last, because CI may keep only the end of the output.
+    println!("{}", failures.join("\n"));
+    Ok(ExitCode::FAILURE)
 }

@@ -16,6 +16,8 @@ use std::fmt::Write as _;
 
 /// Every account's password.
 pub const PASSWORD: &str = "pencil";
+/// Starts each client's transcript in the message of a failure.
+pub const TRANSCRIPT_HEADING: &str = "\n    -- ";
 
 /// What a script's clients sent and what of the answers was looked at, in short: for tables.
 #[derive(Debug, Default)]
@@ -280,7 +282,7 @@ impl<'a> Run<'a> {
     fn story(&self) -> String {
         let mut story = String::new();
         for (name, client) in &self.clients {
-            let _ = write!(story, "\n    -- {name}");
+            let _ = write!(story, "{TRANSCRIPT_HEADING}{name}");
             let told = client
                 .log
                 .iter()
