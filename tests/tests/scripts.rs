@@ -30,6 +30,38 @@ const CANDIDATE_STEP: usize = 10_000;
 const SCRIPT_TIMEOUT: Duration = Duration::from_secs(120);
 /// The longest reason in the final summary.
 const REASON_CHARS: usize = 600;
+/// A sample has the first row of a file, and then rows at this distance.
+const ROW_STEP: usize = 5;
+/// Prefixes of the scripts about framing, logins and resumption, which depend on the transport.
+const ABOUT_TRANSPORT: [&str; 8] = [
+    "bad-input-resume",
+    "bad-input-sasl",
+    "bad-input-stanza",
+    "session-not-bound",
+    "xep-0198",
+    "xep-0386-resume",
+    "xep-0388",
+    "xep-0478",
+];
+/// The files that stand for all other features by WebSocket and BOSH.
+const TRANSPORT_SAMPLE: [&str; 16] = [
+    "order",
+    "resends",
+    "rfc6120-from",
+    "rfc6121-presence-end",
+    "rfc6121-roster",
+    "session-away",
+    "session-end",
+    "xep-0045-talk",
+    "xep-0060-service",
+    "xep-0077",
+    "xep-0160",
+    "xep-0280",
+    "xep-0313",
+    "xep-0352",
+    "xep-0386",
+    "xep-0484",
+];
 
 /// A script, and the number that keeps its accounts and domains apart from those of other scripts. The number does not
 /// depend on filters, so a script that is run alone uses the same names.
@@ -124,10 +156,27 @@ fn needs_connection(script: &Script) -> bool {
         || script.name.starts_with("bad-input-sasl")
 }
 
+/// Whether the default run has the script in this pass.
+fn is_in_sample(pass: Pass, script: &Script) -> bool {
+    let file = script.name.split(':').next().unwrap_or_default();
+    let is_sampled_row = script.row.is_multiple_of(ROW_STEP);
+    match pass {
+        Pass::Tcp => true,
+        Pass::Cluster => is_sampled_row,
+        Pass::WebSocket | Pass::Bosh => {
+            ABOUT_TRANSPORT.iter().any(|start| file.starts_with(start))
+                || (is_sampled_row && TRANSPORT_SAMPLE.contains(&file))
+        }
+    }
+}
+
 /// The cases of a pass.
 fn select(pass: Pass, scripts: &[Script], options: &Options) -> Vec<Case> {
     let mut cases = Vec::new();
     for (number, script) in scripts.iter().enumerate() {
+        if options.samples() && !is_in_sample(pass, script) {
+            continue;
+        }
         let (way, applies) = match pass {
             Pass::Tcp => (Way::Starttls, true),
             Pass::Cluster => (Way::Starttls, !restarts(script)),

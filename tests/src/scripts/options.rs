@@ -57,6 +57,7 @@ pub struct Options {
     pub only_ignored: bool,
     skipped: Vec<String>,
     exact: bool,
+    names_passes: bool,
 }
 
 impl Options {
@@ -104,7 +105,13 @@ impl Options {
                 && !options.skipped.iter().any(|name| name == pass.name())
         };
         options.passes = Pass::ALL.into_iter().filter(is_selected).collect();
+        options.names_passes = !named.is_empty();
         Ok(options)
+    }
+
+    /// Whether the passes other than TCP run only a sample. Passes and scripts that are named run in full.
+    pub fn samples(&self) -> bool {
+        !self.long && !self.names_passes && self.filters.is_empty()
     }
 
     /// Whether a filter from the command line matches a script's name.
@@ -157,6 +164,14 @@ mod tests {
 
         let options = parse("--members").unwrap();
         assert!(options.passes == [Pass::Cluster] && options.long);
+    }
+
+    #[test]
+    fn only_the_default_run_samples() {
+        assert!(parse("--quiet").unwrap().samples());
+        for line in ["bosh", "xep-0045", "--members"] {
+            assert!(!parse(line).unwrap().samples(), "{line}");
+        }
     }
 
     #[test]

@@ -12,6 +12,8 @@ use std::path::Path;
 pub struct Script {
     /// File name, and the row's label where the file has rows.
     pub name: String,
+    /// Its position among the rows of its file, counted from 0.
+    pub row: usize,
     /// TOML for the server's configuration; scripts with equal text share a server.
     pub config: String,
     pub steps: Vec<Step>,
@@ -85,7 +87,7 @@ pub fn parse(name: &str, text: &str) -> Result<Vec<Script>> {
         return Ok(vec![script(name.to_owned(), &file, file.common.clone())?]);
     }
     let mut scripts = Vec::new();
-    for row in &file.rows {
+    for (at, row) in file.rows.iter().enumerate() {
         let mut cells = row.text.split('|').map(str::trim);
         let label = cells.next().context("row without a label")?;
         let mut lines = file.common.clone();
@@ -97,7 +99,8 @@ pub fn parse(name: &str, text: &str) -> Result<Vec<Script>> {
                 text,
             });
         }
-        scripts.push(script(format!("{name}: {label}"), &file, lines)?);
+        let case = script(format!("{name}: {label}"), &file, lines)?;
+        scripts.push(Script { row: at, ..case });
     }
     Ok(scripts)
 }
@@ -196,6 +199,7 @@ fn script(name: String, file: &File, lines: Vec<Line>) -> Result<Script> {
     }
     Ok(Script {
         name,
+        row: 0,
         config,
         steps,
         accounts,
@@ -262,6 +266,7 @@ mod tests {
         let scripts = parse("f", text).unwrap();
         assert_eq!(scripts.len(), 2);
         assert_eq!(scripts[1].name, "f: two");
+        assert_eq!(scripts[1].row, 1);
         assert_eq!(scripts[1].config, "a = 1\n");
         assert_eq!(scripts[1].steps.len(), 3);
         assert_eq!(scripts[1].steps[1].body, "<iq/>");
