@@ -191,7 +191,7 @@ async fn voters(members: &[Member], count: usize) {
 
 #[tokio::test(start_paused = true)]
 async fn a_wiped_disk_comes_back_as_a_stranger_under_its_address() {
-    for seed in 30..30 + seed_count(4) {
+    for seed in 30..34 {
         let (world, machines, mut members) = three(seed).await;
         let cluster = members[0].cluster();
         members[0].put_all(0..20).await;
