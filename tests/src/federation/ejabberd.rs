@@ -81,6 +81,8 @@ pub fn prepare(ground: &Ground, directory: &Path) -> Result<(Command, Option<Pat
     }
     let records = directory.join("accounts.term");
     std::fs::write(&records, accounts)?;
-    let (command, marker) = ejabberd_command(directory, &file, &records)?;
+    let (mut command, marker) = ejabberd_command(directory, &file, &records)?;
+    // Idle Erlang schedulers would otherwise spin.
+    command.env("ERL_FLAGS", "+sbwt none +sbwtdcpu none +sbwtdio none");
     Ok((command, Some(marker)))
 }

@@ -198,8 +198,14 @@ impl Cluster {
                     return Ok(shares);
                 }
                 ensure!(began.elapsed() < SPREAD, "slots are not spread: {shares:?}");
+                // Each query starts a process, which takes CPU time from the members that are moving slots.
+                let pause = if shares.is_some() {
+                    10 * LOOK
+                } else {
+                    25 * LOOK
+                };
                 last = shares;
-                tokio::time::sleep(10 * LOOK).await;
+                tokio::time::sleep(pause).await;
             }
         };
         let runtime = || {
