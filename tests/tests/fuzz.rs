@@ -1,10 +1,12 @@
-//! Every fuzz target for a moment: the examples, and some thousand damaged ones.
+//! Every fuzz target for a moment: the examples, and some hundred damaged ones.
 
 use eider_tests::fuzz::{TARGETS, run_briefly};
+use eider_tests::harness::is_long;
 
 #[test]
 fn every_target_briefly() {
+    let inputs = if is_long() { 3000 } else { 400 };
     for target in TARGETS {
-        run_briefly(target, 3000, 1).unwrap_or_else(|failure| panic!("{failure:#}"));
+        run_briefly(target, inputs, 1).unwrap_or_else(|failure| panic!("{failure:#}"));
     }
 }

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use eider_tests::harness::{Cluster, Kind, Server, Slapd};
+use eider_tests::harness::{Cluster, Kind, Server, Slapd, is_long};
 use eider_tests::scripts::client::{Client, PATIENCE, Way};
 use eider_tests::scripts::control;
 use tokio::task::block_in_place;
@@ -199,10 +199,7 @@ async fn is_complete(server: &Server, names: &[String]) -> Result<()> {
 
 /// The long form uses the largest group.
 fn size() -> usize {
-    match std::env::var_os("EIDER_TESTS_LONG").is_some_and(|value| value == "1") {
-        true => 500,
-        false => 18,
-    }
+    if is_long() { 500 } else { 18 }
 }
 
 #[tokio::test]

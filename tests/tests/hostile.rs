@@ -1,5 +1,6 @@
 //! Every quick case of bad input, with one test for each part, so that their waits overlap.
 
+use eider_tests::harness::is_long;
 use eider_tests::hostile::{Options, Part, run};
 
 /// What the main thread of the program `hostile` has; the test's own would be a quarter of it, too little unoptimised.
@@ -31,7 +32,10 @@ parts! {
 }
 
 fn quick_cases(part: Part) {
+    // The protocol tests run all of these scripts too. This replay only adds the checks of memory and health.
+    let is_sample = part == Part::Scripts && !is_long();
     let options = Options {
+        words: Vec::from_iter(is_sample.then(|| "bad-input-stanza".to_owned())),
         part: Some(part),
         ..Options::default()
     };

@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Parser as _;
-use eider_tests::harness::{Cluster, Front, eider};
+use eider_tests::harness::{Cluster, Front, eider, is_long};
 use eider_tests::loss::{BrokenPromise, Options, run};
 use tokio::task::block_in_place;
 
@@ -30,6 +30,11 @@ async fn loses(arguments: &[&str]) -> Result<()> {
         "the run failed, but not because acknowledged messages were missing: {error:#}"
     );
     Ok(())
+}
+
+/// The second kill at a point hits clients that have just reconnected. The short form has it in one test only.
+fn hits() -> &'static str {
+    if is_long() { "--hits=2" } else { "--hits=1" }
 }
 
 fn block_on(run: impl Future<Output = Result<()>>) {
@@ -58,7 +63,7 @@ fn nothing_is_lost_on_sqlite_without_archive() {
         "--engine=sqlite",
         "--bind2",
         "--no-archive",
-        "--hits=2",
+        hits(),
         "--blind=2",
         "--power-cuts=2",
         "--drains=1",
@@ -71,7 +76,7 @@ fn nothing_is_lost_on_postgres() {
         "--engine=postgres",
         "--bind2",
         "--rooms",
-        "--hits=2",
+        hits(),
         "--blind=3",
         "--drains=1",
         "--database-kills=1",

@@ -1,13 +1,15 @@
 //! Runs the real clients of `tests/clients/` against a server: `real_clients [--against-prosody | WAY] [NAME…]`.
 //!
-//! Each comes by all ways that are listed for it, or by the one that is named: `--directly`, `--nginx`, where that stands in
-//! front as the manual says, or `--members`, three of a cluster behind a haproxy that gives each connection to the next one.
+//! Each client connects by the first way that is listed for it, or with `EIDER_TESTS_LONG=1` by all of them. WAY overrides that:
+//! `--directly`, `--nginx` (configured as in the manual), or `--members` (three members behind a round-robin HAProxy).
 //!
 //! Each `tests/clients/NAME/run` gets the server's address, its authority and two accounts in the environment, and ends
 //! with a line `N passed, N failed`.
 
 use anyhow::{Context, Result};
-use eider_tests::harness::{Cluster, Front, Kind, OidcProvider, Server, free_port, repository};
+use eider_tests::harness::{
+    Cluster, Front, Kind, OidcProvider, Server, free_port, is_long, repository,
+};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode, Stdio};
@@ -34,17 +36,17 @@ const WAYS: [(Way, &str, &str); 3] = [
 
 /// The clients, in the order they run, the seconds each may take, and the ways it comes by.
 const CLIENTS: [(&str, u64, &[Way]); 15] = [
-    ("slixmpp", 180, &[Directly, Members]),
+    ("slixmpp", 180, &[Members, Directly]),
     ("aioxmpp", 180, &[Directly]),
     ("nbxmpp", 180, &[Directly]),
     ("nbxmpp7", 180, &[Directly, Members]),
-    ("xmppjs", 180, &[Directly, Members]),
+    ("xmppjs", 180, &[Members, Directly]),
     ("goxmpp", 180, &[Directly, Members]),
     ("gosendxmpp", 180, &[Directly, Members]),
     ("sendxmpp", 180, &[Directly]),
     ("profanity", 300, &[Directly]),
     ("smack", 900, &[Directly]),
-    ("converse", 180, &[Directly, Nginx, Members]),
+    ("converse", 180, &[Nginx, Directly, Members]),
     ("pages", 180, &[Directly]),
     // These change the configuration, so they are the last.
     ("omemo", 180, &[Directly]),
@@ -207,7 +209,11 @@ async fn main() -> Result<ExitCode> {
     }
     let (mut lines, mut all) = (Vec::new(), true);
     for (way, _, told) in WAYS {
-        let comes = |ways: &[Way]| only.map_or_else(|| ways.contains(&way), |only| only == way);
+        let comes = |ways: &[Way]| match only {
+            Some(only) => only == way,
+            None if is_long() => ways.contains(&way),
+            None => ways[0] == way,
+        };
         let is_named = |name: &str| names.is_empty() || names.iter().any(|wanted| wanted == name);
         let clients = CLIENTS
             .iter()

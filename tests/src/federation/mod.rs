@@ -17,6 +17,7 @@ use std::net::Ipv4Addr;
 use anyhow::Result;
 use clap::{Parser, ValueEnum};
 
+use crate::harness::is_long;
 use certificates::Certificate;
 use ground::Ground;
 use service::Service;
@@ -196,7 +197,9 @@ impl Host {
 pub async fn run(options: &Options) -> Result<bool> {
     let is_wanted = |pair: &[Place; 2]| {
         let has_servers = options.servers.iter().all(|place| pair.contains(place));
-        has_servers && (!options.push || *pair == PUSH_PAIR)
+        // The pair without Eider only validates the table's expectations.
+        let is_in_form = pair[0] == Place::Eider || is_long() || !options.servers.is_empty();
+        has_servers && is_in_form && (!options.push || *pair == PUSH_PAIR)
     };
     let runs_all = !(options.table || options.people || options.push);
     let pairs: Vec<[Place; 2]> = PAIRS.into_iter().filter(is_wanted).collect();

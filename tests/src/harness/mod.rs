@@ -29,7 +29,7 @@ pub use environment::isolated;
 pub use front::{Front, ProxyPorts};
 pub use oidc::OidcProvider;
 pub use peer::Peer;
-pub use places::{NAMED, eider, older, repository, require_root, temporary_directory};
+pub use places::{NAMED, eider, is_long, older, repository, require_root, temporary_directory};
 pub use postgres::free_port;
 pub use prometheus::Prometheus;
 pub use relay::Relay;

@@ -46,6 +46,11 @@ pub fn temporary_directory() -> Result<PathBuf> {
     Ok(new_directory(&std::env::temp_dir(), "eider-test")?)
 }
 
+/// Whether `EIDER_TESTS_LONG=1` selects the long forms of the tests, which have more rounds and combinations.
+pub fn is_long() -> bool {
+    std::env::var_os("EIDER_TESTS_LONG").is_some_and(|value| value == "1")
+}
+
 /// Fails unless this process runs as root. A test that calls it has a name ending in `_as_root`, by which `tests/run`
 /// skips it for other users.
 pub fn require_root(reason: &str) -> Result<()> {

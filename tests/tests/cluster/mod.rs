@@ -21,7 +21,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use clap::Parser as _;
 use eider_tests::harness::postgres::Postgres;
-use eider_tests::harness::{Cluster, Server};
+use eider_tests::harness::{Cluster, Server, is_long};
 use eider_tests::loss;
 use eider_tests::scripts::client::{Client, PATIENCE, SASL};
 use eider_tests::scripts::run::PASSWORD;
@@ -385,10 +385,19 @@ async fn is_shut_out(server: &Server, user: &str) -> Result<bool> {
 /// Members are killed, restarted and frozen under clients that talk; `loss --help` says how.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nothing_is_lost_when_members_end() -> Result<()> {
+    // Each kill point restarts all members twice, so the short form has only one. `loss.rs` has all, with a single server.
+    let runs: &[&str] = if is_long() {
+        &["--hits=1"]
+    } else {
+        &["--hits=0", "--hits=1 --only=committed"]
+    };
     // Three members that are not optimised share two cores with another test.
-    let arguments =
-        "loss --members=3 --rooms --together --rate=80 --hits=1 --blind=1 --drains=1 --freezes=1";
-    loss::run(loss::Options::try_parse_from(arguments.split(' '))?).await
+    let common = "loss --members=3 --rooms --together --rate=80 --blind=1 --drains=1 --freezes=1";
+    for points in runs {
+        let arguments = common.split(' ').chain(points.split(' '));
+        loss::run(loss::Options::try_parse_from(arguments)?).await?;
+    }
+    Ok(())
 }
 
 /// The same with people of another server, which is killed too.
