@@ -343,6 +343,12 @@ impl Server {
     /// Waits until it accepts connections.
     pub fn await_readiness(&self) -> Result<()> {
         let began = Instant::now();
+        // Reading the table of sockets costs milliseconds of CPU time, so most of the wait is spent on the log.
+        let logs_readiness = self.kind == Kind::Eider && self.process().kill_at.is_empty();
+        let is_starting = || began.elapsed() < START && !self.log_of_run().contains(READY);
+        while logs_readiness && is_starting() && !self.has_ended()? {
+            std::thread::sleep(Duration::from_millis(20));
+        }
         for port in [self.port, self.direct_port] {
             // Whoever else listens there is not this server.
             while !self.process_id().is_some_and(|id| listens(id, port)) {
