@@ -14,8 +14,15 @@ let failed = 0;
 
 const browser = await puppeteer.launch({
   executablePath: "/usr/bin/chromium",
-  // The sandbox does not start for root, nor in a namespace without users.
-  args: ["--no-sandbox", "--host-resolver-rules=MAP localhost 127.0.0.1"],
+  args: [
+    // The sandbox does not start for root, nor in a namespace without users.
+    "--no-sandbox",
+    "--host-resolver-rules=MAP localhost 127.0.0.1",
+    // Saves the CPU time of an emulated GPU, and of rendering each window's address bar as a web page.
+    "--disable-gpu",
+    "--disable-software-rasterizer",
+    "--disable-features=InitialWebUI,WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,PreloadTopChromeWebUI",
+  ],
 });
 
 /**
