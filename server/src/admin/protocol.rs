@@ -439,6 +439,20 @@ impl From<eider_storage::Description> for DatabaseInfo {
     }
 }
 
+/// Converts the result of a request to its type.
+///
+/// # Errors
+/// If it has another type.
+pub fn parse_reply<T: serde::de::DeserializeOwned>(value: serde_json::Value) -> Result<T, Failure> {
+    serde_json::from_value(value).map_err(|e| {
+        Failure::new(
+            FailureKind::Failed,
+            format!("cannot parse the server's reply: {e}"),
+        )
+        .hint("check that this binary has the same version as the running server")
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

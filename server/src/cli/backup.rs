@@ -17,12 +17,12 @@ use parking_lot::Mutex;
 use serde::Serialize;
 
 use super::progress_bar::ProgressBar;
-use super::request::{ask_with, parse_reply};
+use super::request::ask_with;
 use super::{Global, output};
 use crate::admin::commands::{new_file, running};
 use crate::admin::operations::Request;
 use crate::admin::operations::server::{BackupWrite, ServerStatus};
-use crate::admin::protocol::{Failure, FailureKind, Reply, Table, Tables};
+use crate::admin::protocol::{Failure, FailureKind, Reply, Table, Tables, parse_reply};
 use crate::admin::socket::ControlClient;
 use crate::config::{Config, Engine, UploadPlace};
 use crate::uploads::store::{BlobStore as _, Folder, new_id};

@@ -3,13 +3,15 @@
 use std::net::{IpAddr, SocketAddr};
 
 use clap::Args;
+use futures_util::future::LocalBoxFuture;
+use serde_json::Value;
 
 use super::member::OnMember;
-use super::request::ask;
+use super::request::{ask, ask_untyped};
 use super::{Global, output};
 use crate::admin::check::run::{Options, Server, all};
 use crate::admin::check::{FindingInfo, Severity, configuration, page};
-use crate::admin::operations::{self, Operation};
+use crate::admin::operations::{self, Request};
 use crate::admin::protocol::{Failure, FailureKind};
 use crate::config::Error;
 
@@ -35,8 +37,8 @@ pub struct Check {
 }
 
 impl Server for Global {
-    async fn ask<O: Operation>(&self, operation: O) -> Result<O::Output, Failure> {
-        ask(self, operation).await
+    fn send(&self, request: Request) -> LocalBoxFuture<'_, Result<Value, Failure>> {
+        ask_untyped(self, request)
     }
 }
 

@@ -18,7 +18,7 @@ use super::output::{self, Progress};
 use crate::admin::commands::{Commands, ConfigSource, not_running};
 use crate::admin::operations::server::Reload;
 use crate::admin::operations::{Caller, Needs, Operation, Request};
-use crate::admin::protocol::{Failure, FailureKind, Reply};
+use crate::admin::protocol::{Failure, FailureKind, Reply, parse_reply};
 use crate::admin::sessions::SILENT_MEMBERS;
 use crate::admin::socket::ControlClient;
 use crate::cluster::member::recovery;
@@ -58,20 +58,6 @@ pub(super) fn ask_untyped(
         let value = result.await;
         progress.end();
         value
-    })
-}
-
-/// Converts the result of [`ask_with`] to its type.
-///
-/// # Errors
-/// If it has another type.
-pub fn parse_reply<T: serde::de::DeserializeOwned>(value: Value) -> Result<T, Failure> {
-    serde_json::from_value(value).map_err(|e| {
-        Failure::new(
-            FailureKind::Failed,
-            format!("cannot parse the server's reply: {e}"),
-        )
-        .hint("check that this binary has the same version as the running server")
     })
 }
 

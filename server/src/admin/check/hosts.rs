@@ -49,7 +49,7 @@ const ERASING: Kind = Kind {
 pub const KINDS: &[&Kind] = &[&INVALID, &SHADOWED, &ERASING];
 
 /// Adds the server's stored hosts to a configuration that was read from the file, so that all checks cover them.
-pub(super) async fn complete(server: &impl Server, config: &Config) -> (Config, Vec<Finding>) {
+pub(super) async fn complete(server: &dyn Server, config: &Config) -> (Config, Vec<Finding>) {
     let (mut config, mut findings) = (config.clone(), Vec::new());
     let list = HostList {
         after: None,

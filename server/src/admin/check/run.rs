@@ -4,11 +4,13 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
+use futures_util::future::LocalBoxFuture;
+use serde_json::Value;
+
 use super::{
     Finding, acme, calls, certificates, cluster, configuration, database, dns, hooks, listeners,
     logins, services, sources, system, uploads, web,
 };
-use crate::admin::operations::Operation;
 use crate::admin::operations::certificates::CertificateList;
 use crate::admin::operations::cluster::ClusterShow;
 use crate::admin::operations::hooks::HookList;
@@ -16,15 +18,23 @@ use crate::admin::operations::mechanisms::MechanismList;
 use crate::admin::operations::server::{CallsShow, DatabaseShow, ServerStatus};
 use crate::admin::operations::uploads::UploadSlot;
 use crate::admin::operations::users::UserList;
-use crate::admin::protocol::{AccountInfo, DatabaseInfo, Failure, FailureKind};
+use crate::admin::operations::{Operation, Request};
+use crate::admin::protocol::{AccountInfo, DatabaseInfo, Failure, FailureKind, parse_reply};
 use crate::clock;
 use crate::config::Config;
 use crate::dns::Dns;
 
 /// The server that is checked. It may be stopped.
 pub(crate) trait Server {
-    /// Runs an operation on it.
-    async fn ask<O: Operation>(&self, operation: O) -> Result<O::Output, Failure>;
+    /// Sends a request, and returns its result.
+    fn send(&self, request: Request) -> LocalBoxFuture<'_, Result<Value, Failure>>;
+}
+
+impl dyn Server + '_ {
+    /// Runs an operation on the server.
+    pub(super) async fn ask<O: Operation>(&self, operation: O) -> Result<O::Output, Failure> {
+        parse_reply(self.send(Request::new(operation)).await?)
+    }
 }
 
 /// What is checked.
@@ -37,12 +47,16 @@ pub(crate) struct Options<'a> {
     pub dns_server: Option<SocketAddr>,
 }
 
-/// Runs every check.
-pub(crate) async fn all(
-    server: &impl Server,
-    config: &Config,
-    check: &Options<'_>,
-) -> Vec<Finding> {
+/// Runs every check. The future is boxed, so that the checks are not compiled into each caller.
+pub(crate) fn all<'a>(
+    server: &'a dyn Server,
+    config: &'a Config,
+    check: &'a Options<'_>,
+) -> LocalBoxFuture<'a, Vec<Finding>> {
+    Box::pin(all_findings(server, config, check))
+}
+
+async fn all_findings(server: &dyn Server, config: &Config, check: &Options<'_>) -> Vec<Finding> {
     let (config, mut findings) = super::hosts::complete(server, config).await;
     let config = &config;
     findings.extend(configuration::check(config, check.file));
@@ -111,7 +125,7 @@ pub(crate) async fn all(
 
 /// Checks the cluster, calls and hooks of a running server.
 async fn service_findings(
-    server: &impl Server,
+    server: &dyn Server,
     config: &Config,
     check: &Options<'_>,
 ) -> Vec<Finding> {
@@ -133,7 +147,7 @@ async fn service_findings(
     findings
 }
 
-async fn call_findings(server: &impl Server, config: &Config, check: &Options<'_>) -> Vec<Finding> {
+async fn call_findings(server: &dyn Server, config: &Config, check: &Options<'_>) -> Vec<Finding> {
     // Without an answer, the server has just stopped, or is of an older version.
     let Ok(info) = server.ask(CallsShow {}).await else {
         return Vec::new();
@@ -146,7 +160,7 @@ async fn call_findings(server: &impl Server, config: &Config, check: &Options<'_
 }
 
 /// Sends a file to each host that takes some and that the DNS knows.
-async fn file_findings(server: &impl Server, dns: &Dns, config: &Config, now: i64) -> Vec<Finding> {
+async fn file_findings(server: &dyn Server, dns: &Dns, config: &Config, now: i64) -> Vec<Finding> {
     let mut findings = Vec::new();
     let hosts = config
         .hosts
@@ -168,7 +182,7 @@ async fn file_findings(server: &impl Server, dns: &Dns, config: &Config, now: i6
     findings
 }
 
-async fn database_findings(server: &impl Server, config: &Config) -> Vec<Finding> {
+async fn database_findings(server: &dyn Server, config: &Config) -> Vec<Finding> {
     let info: DatabaseInfo = match server.ask(DatabaseShow {}).await {
         Ok(info) => info,
         // The server creates it when it starts.

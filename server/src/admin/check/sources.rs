@@ -42,7 +42,7 @@ const UNENCRYPTED: Kind = Kind {
 pub const KINDS: &[&Kind] = &[&FAILING, &GROUPS_FAILING, &UNENCRYPTED];
 
 /// Tests the sources of all hosts at the same time.
-pub(super) async fn check(server: &impl Server, config: &Config) -> Vec<Finding> {
+pub(super) async fn check(server: &dyn Server, config: &Config) -> Vec<Finding> {
     let mut tests = Vec::new();
     for host in &config.hosts {
         if host.source.kind.is_some() {
@@ -52,7 +52,7 @@ pub(super) async fn check(server: &impl Server, config: &Config) -> Vec<Finding>
     join_all(tests).await.concat()
 }
 
-async fn of_host(server: &impl Server, config: &Config, host: &Host) -> Vec<Finding> {
+async fn of_host(server: &dyn Server, config: &Config, host: &Host) -> Vec<Finding> {
     let test = SourceTest {
         host: host.name.clone(),
     };

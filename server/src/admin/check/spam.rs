@@ -18,7 +18,7 @@ const SHARED_LIMIT: Kind = Kind {
 pub const KINDS: &[&Kind] = &[&SHARED_LIMIT];
 
 /// Checks the hosts with open registration, which is where new accounts come from.
-pub(super) async fn check(server: &impl Server, config: &Config) -> Vec<Finding> {
+pub(super) async fn check(server: &dyn Server, config: &Config) -> Vec<Finding> {
     let limit = u64::from(config.spam.all_new_strangers_per_day);
     let mut findings = Vec::new();
     for host in &config.hosts {

@@ -3,11 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::LocalBoxFuture;
+use serde_json::Value;
 use tokio::runtime::Handle;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
-use super::{Caller, Context, Declaration, Entry, Operation, Placement};
+use super::{Caller, Context, Declaration, Entry, Operation, Placement, Request};
 use crate::admin::check::run::{Options, Server, all};
 use crate::admin::check::{FindingInfo, configuration};
 use crate::admin::commands::Commands;
@@ -34,8 +36,8 @@ inputs! {
 }
 
 impl Server for Arc<Commands> {
-    async fn ask<O: Operation>(&self, operation: O) -> Result<O::Output, Failure> {
-        self.call(Caller::MEMBER, operation, drop).await
+    fn send(&self, request: Request) -> LocalBoxFuture<'_, Result<Value, Failure>> {
+        self.call_json(Caller::MEMBER, request, Box::new(drop))
     }
 }
 

@@ -8,10 +8,10 @@ use crate::admin::commands::not_running;
 use crate::admin::hosts::HostState;
 use crate::admin::operations::hosts::HostShow;
 use crate::admin::operations::{Needs, Operation, Request};
-use crate::admin::protocol::{Failure, FailureKind};
+use crate::admin::protocol::{Failure, FailureKind, parse_reply};
 use crate::cli::Global;
 use crate::cli::backup::stopped;
-use crate::cli::request::{Offline, ask_running, parse_reply};
+use crate::cli::request::{Offline, ask_running};
 use crate::config::{Config, Host};
 
 /// It is chosen once, so that an import never takes the database from a server that is restarting.
