@@ -34,7 +34,7 @@ use crate::metrics::Metrics;
 use crate::sessions::control::Control;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::stream::Kick;
-use crate::tasks::to_its_end;
+use crate::tasks::{self, to_its_end};
 
 /// For so long nobody makes a room by the name of one that was destroyed.
 pub const ROOM_HELD_MICROS: i64 = 30 * 24 * 3_600 * 1_000_000;
@@ -351,7 +351,7 @@ impl AccountChanges {
         };
         match asking {
             None => forget.await,
-            Some(asking) => drop(tokio::spawn(async move {
+            Some(asking) => drop(tasks::spawn(async move {
                 asking.ended().cancelled().await;
                 forget.await;
             })),

@@ -19,9 +19,9 @@ use super::commands::{Commands, Replies};
 use super::operations::{Caller, Identity, Limit, Request, authorize, host_of};
 use super::protocol::{Failure, FailureKind, Reply};
 use crate::access::Windows;
-use crate::clock;
 use crate::config::Config;
 use crate::random;
+use crate::{clock, tasks};
 
 /// How long a change waits for each write of its entry.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -65,7 +65,7 @@ impl Backlog {
         waiting.push_back(entry);
         // The task runs for as long as there are entries.
         if waiting.len() == 1 {
-            tokio::spawn(self.clone().flush(storage.clone()));
+            tasks::spawn(self.clone().flush(storage.clone()));
         }
     }
 

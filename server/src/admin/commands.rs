@@ -35,6 +35,7 @@ use crate::muc::Rooms;
 use crate::pubsub::service::PubsubServices;
 use crate::s2s::Federation;
 use crate::services::acting::Actor;
+use crate::tasks;
 use crate::tls::TlsContext;
 use crate::trace::Tracer;
 use crate::uploads::store::Files;
@@ -226,7 +227,7 @@ impl Commands {
             return self.dispatch(caller, request, replies).await;
         }
         // In its own task, so that it is completed and recorded even if the caller stops waiting.
-        let recorded = tokio::spawn(audit::run(self.clone(), caller, request, replies.clone()));
+        let recorded = tasks::spawn(audit::run(self.clone(), caller, request, replies.clone()));
         if let Err(error) = recorded.await {
             let failure = Failure::new(
                 FailureKind::OutcomeUnknown,

@@ -13,6 +13,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::{Registry, reload};
 
 use crate::config::{Level, LogFormat, Logging};
+use crate::tasks;
 
 /// Changes levels of the running log. Cheap to clone.
 #[derive(Clone)]
@@ -78,7 +79,7 @@ impl LogControl {
         };
         if let Some(lasting) = lasting {
             let control = self.clone();
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 tokio::time::sleep(lasting).await;
                 control.revert(&module, number);
             });

@@ -14,6 +14,7 @@ use super::commands::Answers;
 use super::operations::{Caller, Request};
 use super::protocol::{Failure, FailureKind, LINE_BYTES, Reply};
 use crate::lifecycle::Lifecycle;
+use crate::tasks;
 
 /// Commands that run at once; further ones wait.
 const COMMANDS_AT_ONCE: usize = 32;
@@ -80,7 +81,7 @@ impl ControlSocket {
                 return;
             };
             let (answers, lifecycle) = (answers.clone(), lifecycle.clone());
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 tokio::select! {
                     () = connection(stream, Caller::CONTROL_SOCKET, answers, &lifecycle) => {}
                     () = lifecycle.hard_stop().cancelled() => {}

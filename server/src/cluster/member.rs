@@ -48,7 +48,6 @@ use crate::admin::commands::{Answers, ClusterCommands};
 use crate::admin::operations::Caller;
 use crate::admin::{health, socket};
 use crate::c2s::mirrors::Mirrors;
-use crate::clock;
 use crate::cluster::peers::Peers;
 use crate::cluster::{self, KeeperElection, Rebalancer, WireEnd};
 use crate::lifecycle::{self, Lifecycle, Readiness};
@@ -60,6 +59,7 @@ use crate::stream::{BeforeLogin, LoginKeys, Revocations, StreamParts};
 use crate::tls::TlsContext;
 use crate::uploads::store::{Files, Trouble};
 use crate::web::Bosh;
+use crate::{clock, tasks};
 
 /// The exit code of a member that has been, or will be, declared dead. Its service manager should restart it.
 pub const EXIT_FENCED: i32 = 75;
@@ -114,7 +114,7 @@ pub(crate) async fn run(begun: Begun) -> Result<(), Error> {
     member.answer();
     record::keep(&member, &members, &streams);
     let fencing = unsupported::fence(joined.store.clone(), members.clone(), joined.run);
-    tokio::spawn(streams.stop.clone().run_until_cancelled_owned(fencing));
+    tasks::spawn(streams.stop.clone().run_until_cancelled_owned(fencing));
     let (store, home) = (joined.store.clone(), member.clone());
     let started = async move {
         let election = KeeperElection::start(store, members, joined.run, home.clone());
@@ -154,8 +154,8 @@ pub(crate) async fn run(begun: Begun) -> Result<(), Error> {
         (serve, meet),
     );
     begun.lifecycle.set_readiness(Readiness::Ready);
-    tokio::spawn(member.clone().show_readiness(election.clone(), open));
-    tokio::spawn(failed_logins::tell(
+    tasks::spawn(member.clone().show_readiness(election.clone(), open));
+    tasks::spawn(failed_logins::tell(
         election.clone(),
         member.attempts.clone(),
     ));
@@ -261,7 +261,7 @@ fn operating(
 async fn open_files(begun: &Begun, storage: &Arc<dyn Storage>) -> Option<Arc<Files>> {
     let files = server::open_files(&begun.reloader.current(), storage, &begun.lifecycle).await;
     match &files {
-        Some(files) => drop(tokio::spawn(need(files.trouble(), begun.lifecycle.clone()))),
+        Some(files) => drop(tasks::spawn(need(files.trouble(), begun.lifecycle.clone()))),
         None => tracing::info!(
             "uploads are disabled: [uploads] names neither a bucket nor a directory that all members share"
         ),
@@ -411,7 +411,7 @@ impl Member {
         // If all members stop at once, the last ones have no majority, and every write would run into its timeout.
         let no_majority = CancellationToken::new();
         let (watched, cancel) = (store.clone(), no_majority.clone());
-        let watching = tokio::spawn(async move {
+        let watching = tasks::spawn(async move {
             watched.majority_lost().await;
             tracing::info!("no majority is left: this member is stopping without a handover");
             cancel.cancel();

@@ -12,8 +12,8 @@ use tokio::sync::oneshot;
 
 use super::service::Rooms;
 use super::task::{Job, Known, Task, What};
-use crate::clock;
 use crate::cluster::peers::messages::RetractPage;
+use crate::{clock, tasks};
 
 /// Archive rows per page. The room handles other jobs between two pages.
 const PAGE_ROWS: u32 = 100;
@@ -131,7 +131,7 @@ impl Task {
                 .await;
             commits.push(committed);
         }
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             let count = commits.len() as u32;
             for committed in commits {
                 if !matches!(committed.await, Ok(Ok(_))) {

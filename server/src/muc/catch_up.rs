@@ -16,6 +16,7 @@ use super::room::{Effects, Event, Frame};
 use super::task::{Job, Known, Task, What};
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::Refused;
+use crate::tasks;
 
 /// Maximum number of messages and bytes in one page read from the archive.
 const PAGE_MESSAGES: u32 = 100;
@@ -167,7 +168,7 @@ impl Task {
     /// Queues a job again after a delay, because the room cannot be loaded now.
     pub(super) fn later(&self, what: What) {
         let (shared, jid) = (self.shared.clone(), self.jid.clone());
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             let pause = tokio::time::sleep(RETRY);
             if shared.closing.run_until_cancelled(pause).await.is_some() {
                 shared.tell(&jid, Job { what, done: None }).await;
@@ -250,7 +251,7 @@ impl Task {
             return;
         };
         let (shared, jid, id) = (self.shared.clone(), self.jid.clone(), room.id());
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             let reading = async {
                 tokio::time::sleep(pause).await;
                 to.mailbox.half_empty().await;

@@ -18,6 +18,7 @@ use super::room::{Ask, Effect, Effects, Room};
 use super::task::{Committing, Known, Task};
 use crate::account::writer::Stored;
 use crate::errors::storage_error;
+use crate::tasks;
 
 /// Number and total size of a sender's later messages that are searched for corrections.
 pub(super) const CORRECTED_WITHIN: u32 = 1_000;
@@ -196,7 +197,7 @@ impl Task {
         if retraction.is_moderated {
             let (told, answer) = oneshot::channel();
             let handled = done.replace(told);
-            tokio::spawn(answer_moderator(retraction.ask, answer, handled));
+            tasks::spawn(answer_moderator(retraction.ask, answer, handled));
         }
         let (said, is_kept) = (retraction.said, retraction.is_kept);
         self.commit(said, from, is_kept, burial, done.take()).await;

@@ -23,6 +23,7 @@ use super::stored_occupants::Visitors;
 use super::task::{Job, Known, Task, What};
 use crate::cluster::slots::Slots;
 use crate::sessions::SessionHandle;
+use crate::tasks;
 
 /// How long an occupant stays in the room after its session's home has failed.
 const GRACE_PERIOD: Duration = Duration::from_secs(15);
@@ -235,7 +236,7 @@ impl Task {
 impl Shared {
     fn await_absent(self: &Arc<Self>, rooms: Vec<BareJid>) {
         let shared = self.clone();
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             let time = sleep(GRACE_PERIOD + TIMER_SLACK * 2);
             shared.closing.run_until_cancelled(time).await;
             for room in rooms {
@@ -268,7 +269,7 @@ impl Rooms {
     /// Tells all loaded rooms that the home of these slots has failed, and with it the stanzas queued for their remote domains.
     pub fn visitors_have_missed(&self, slots: Slots) {
         let (shared, slots) = (self.0.clone(), Arc::new(slots));
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             for room in shared.loaded(|_| true) {
                 let what = What::Missed(Visitors::In(slots.clone()));
                 shared.tell(&room, Job { what, done: None }).await;

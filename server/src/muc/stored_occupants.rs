@@ -19,6 +19,7 @@ use super::room::{Effects, Event};
 use super::task::{Job, Known, Task, What};
 use crate::cluster::slots::Slots;
 use crate::sessions::SessionHandle;
+use crate::tasks;
 
 /// Joins and leaves within this time are stored in one commit.
 const STORE_DELAY: Duration = Duration::from_secs(2);
@@ -182,7 +183,7 @@ impl Task {
         // This stops further broadcasts to it, and prevents a second removal.
         room.set_delivery_state(client.key, DeliveryState::Behind(room.now()));
         let (shared, jid, client) = (self.shared.clone(), self.jid.clone(), client.clone());
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             let room = shared
                 .closing
                 .run_until_cancelled(client.mailbox.half_empty());

@@ -50,6 +50,7 @@ use crate::sessions::federation::OutboundRoute;
 use crate::sessions::resends::Resends;
 use crate::sessions::resumable::Resumables;
 use crate::stream::Revocations;
+use crate::tasks;
 pub use crate::tls::TlsContext;
 use crate::trace::Tracer;
 use crate::uploads::store::Files;
@@ -138,17 +139,17 @@ impl Core {
         });
         remote_domains.open(&(outbound.clone() as Arc<dyn OutboundRoute>), &parts.writer);
         ground.peers.open(&(dispatcher.clone() as Arc<dyn Taker>));
-        tokio::spawn(reconfigure(parts.clone()));
-        tokio::spawn(parts.presence.push.clone().run(parts.draining.clone()));
+        tasks::spawn(reconfigure(parts.clone()));
+        tasks::spawn(parts.presence.push.clone().run(parts.draining.clone()));
         let sources = extensions.sourced.sources.clone().look_after();
-        tokio::spawn(parts.draining.clone().run_until_cancelled_owned(sources));
+        tasks::spawn(parts.draining.clone().run_until_cancelled_owned(sources));
         Ok(Core {
             parts,
             extensions: Arc::new(extensions),
             dispatcher,
             tls: ground.tls,
             outbound,
-            writer: Arc::new(tokio::sync::Mutex::new(tokio::spawn(task.run()))),
+            writer: Arc::new(tokio::sync::Mutex::new(tasks::spawn(task.run()))),
         })
     }
 
@@ -210,14 +211,14 @@ impl Core {
         let (presence, draining) = (self.parts.presence.clone(), self.parts.draining.clone());
         let due = tokio::time::Instant::now() + presence.return_time();
         let telling = async move { presence.tell_of_left(left, due).await };
-        tokio::spawn(draining.run_until_cancelled_owned(telling));
+        tasks::spawn(draining.run_until_cancelled_owned(telling));
     }
 
     /// Starts the background tasks for presence, ban lists and rooms.
     pub(crate) async fn look_after(&self) {
         // Stop this at the drain: presence of sessions that end then may not be delivered, so the next run must send it again.
         let (presence, draining) = (self.parts.presence.clone(), self.parts.draining.clone());
-        tokio::spawn(draining.run_until_cancelled_owned(presence.look_after()));
+        tasks::spawn(draining.run_until_cancelled_owned(presence.look_after()));
         self.parts.router.rooms().follow_ban_lists().await;
         self.parts.router.rooms().look_after();
     }

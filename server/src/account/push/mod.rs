@@ -46,6 +46,7 @@ use crate::config::{ConfigWatch, Feature};
 use crate::fault::{self, Point};
 use crate::metrics::Metrics;
 use crate::sessions::{SessionHandle, Sessions};
+use crate::tasks;
 use queue::{Added, Due, Queue};
 use sender::Sender;
 use silent::Shown;
@@ -194,7 +195,7 @@ impl Push {
                 }
             }
         };
-        tokio::spawn(self.stop.clone().run_until_cancelled_owned(loading));
+        tasks::spawn(self.stop.clone().run_until_cancelled_owned(loading));
     }
 
     fn enqueue(self: &Arc<Self>, wake: &Wake, is_marked: bool) {
@@ -217,7 +218,7 @@ impl Push {
                         events,
                         session: None,
                     };
-                    tokio::spawn(self.stop.clone().run_until_cancelled_owned(sender.run()));
+                    tasks::spawn(self.stop.clone().run_until_cancelled_owned(sender.run()));
                 }
                 Added::Merged => {}
                 Added::Full => self.metrics.push("dropped"),

@@ -19,6 +19,7 @@ use crate::admin::commands::Commands;
 use crate::admin::operations::Caller;
 use crate::admin::protocol::{Failure, FailureKind, Reply};
 use crate::admin::sessions::SILENT_MEMBERS;
+use crate::tasks;
 
 /// Operations that run at once on one member.
 const OPERATIONS_AT_ONCE: usize = 64;
@@ -113,7 +114,7 @@ async fn respond(
         false => None,
     };
     // In its own task, so that a client that disconnects cannot stop a change halfway.
-    let work = tokio::spawn(async move {
+    let work = tasks::spawn(async move {
         let _slot = slot;
         if let Some(key) = key {
             return Ok(key.once(&call, arguments).await);
@@ -137,7 +138,7 @@ impl Call {
         })?;
         let (commands, caller) = (self.commands.clone(), self.caller.clone());
         let (sender, replies) = mpsc::channel(REPLIES_WAITING);
-        tokio::spawn(async move { commands.run(caller, request, &sender).await });
+        tasks::spawn(async move { commands.run(caller, request, &sender).await });
         Ok(replies)
     }
 

@@ -15,6 +15,7 @@ use utoipa::ToSchema;
 use super::call::{Call, no_reply};
 use super::{Arguments, Problem};
 use crate::admin::protocol::{Failure, Reply};
+use crate::tasks;
 use crate::trace::TraceEvent;
 
 pub(super) const JSON_LINES: &str = "application/x-ndjson";
@@ -63,7 +64,7 @@ pub(super) async fn respond(
     };
     let (sender, mut lines) = mpsc::channel(1);
     let end = Instant::now() + duration;
-    tokio::spawn(async move {
+    tasks::spawn(async move {
         let _slot = slot;
         // A client that does not read must not keep the slot.
         let _ = timeout_at(

@@ -18,6 +18,7 @@ use super::visit::{self, Pairs, Visit};
 use super::{layout, result, tailor, wording};
 use crate::admin::operations::{Entry, Request};
 use crate::admin::protocol::{Failure, FailureKind, Reply};
+use crate::tasks;
 
 #[derive(Template)]
 #[template(path = "console/form.html")]
@@ -111,7 +112,7 @@ impl Offer {
 pub fn start(visit: &Visit, request: Request) -> mpsc::Receiver<Reply> {
     let (sender, replies) = mpsc::channel(16);
     let (commands, caller) = (visit.commands.clone(), visit.caller.clone());
-    tokio::spawn(async move { commands.run(caller, request, &sender).await });
+    tasks::spawn(async move { commands.run(caller, request, &sender).await });
     replies
 }
 

@@ -22,6 +22,7 @@ use super::{Internal, Peer, guard, probes};
 use crate::access::counted_address;
 use crate::metrics::Metrics;
 use crate::stream::{self, Bytes};
+use crate::tasks;
 use crate::tls::TlsKind;
 use crate::web::connection::{HEADER_TIME, close, http1_server};
 
@@ -104,7 +105,7 @@ pub async fn serve(listener: TcpListener, internal: Arc<Internal>, metrics: Arc<
         let serving = stop
             .clone()
             .run_until_cancelled_owned(service.clone().connection(socket, address));
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             serving.await;
             drop(permit);
         });

@@ -16,6 +16,7 @@ use crate::admin::protocol::{
 };
 use crate::config::{Config, Level};
 use crate::metrics::resident_bytes;
+use crate::tasks;
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<ServerStatus>(),
@@ -214,7 +215,7 @@ impl Operation for ServerStop {
             self.delay_seconds.clamp(1, STOP_DELAY_SECONDS_MAX),
         );
         tracing::warn!(restart, seconds, "stopping by command");
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             tokio::time::sleep(Duration::from_secs(seconds.into())).await;
             match restart {
                 true => lifecycle.restart(),

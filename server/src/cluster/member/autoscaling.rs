@@ -14,6 +14,7 @@ use crate::admin::commands::ClusterCommands;
 use crate::aws::group::{BEGINS, ENDS, Group};
 use crate::config::{Cloud, Cluster};
 use crate::lifecycle::{self, Lifecycle};
+use crate::tasks;
 
 /// Between two tries to reach the cloud, and two looks whether it wants the machine gone.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
@@ -40,7 +41,7 @@ impl Machine {
             let name = config.machine_group.clone().unwrap_or_default();
             let leave = Duration::from_secs(config.leave_seconds.into());
             let lifecycle = lifecycle.clone();
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 let group = until_told(|| Group::of_this_machine(&name)).await;
                 let launch = async {
                     // After a restart of only the server, the hook never opens.

@@ -11,6 +11,7 @@ use raft_store::{Expect, Store, WriteOutcome};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
+use crate::tasks;
 use crate::tls::acme::{Error, Records, Versioned};
 
 /// What all keys begin with.
@@ -40,7 +41,7 @@ impl SharedRecords {
     pub fn new(store: Store) -> Arc<Self> {
         let changes = watch::Sender::new(());
         let shared = Arc::new(SharedRecords { store, changes });
-        tokio::spawn(shared.clone().follow());
+        tasks::spawn(shared.clone().follow());
         shared
     }
 

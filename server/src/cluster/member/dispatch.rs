@@ -30,6 +30,7 @@ use crate::sessions::control::Control;
 use crate::sessions::federation::Outbound;
 use crate::sessions::mailbox::Origin;
 use crate::sessions::remote_sessions::origin;
+use crate::tasks;
 use crate::xep::pep::Pep;
 
 /// How long the mirrors of a dead run are kept. All its slots have a new home by then.
@@ -101,7 +102,7 @@ impl Taker for Dispatcher {
             // A room's home may have died before it told the accounts' homes whom to wake.
             self.parts.presence.push.recover(Slots::new());
             let (mirrors, dead) = (self.mirrors.clone(), dead.to_vec());
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 tokio::time::sleep(MIRRORS_KEPT).await;
                 dead.into_iter().for_each(|run| mirrors.forget(run));
             });
@@ -131,7 +132,7 @@ impl Dispatcher {
     fn repeat_presence(&self, failed: &Slots) {
         if !failed.is_empty() {
             let repeating = self.parts.presence.clone().repeat_recent(failed.clone());
-            tokio::spawn(
+            tasks::spawn(
                 self.parts
                     .draining
                     .clone()

@@ -20,6 +20,7 @@ use crate::cluster::{self, KeeperElection, Serving, Standing, Version, WireEnd};
 use crate::server::core::Core;
 use crate::server::{self, Begun, session_transfer};
 use crate::stream::Transport;
+use crate::tasks;
 
 /// Wire kind (the first byte of a wire): the channel of peer messages from another member.
 pub(super) const PEER_CHANNEL: u8 = b'p';
@@ -177,7 +178,7 @@ impl Member {
     /// Records the current time for later homes of the slots. If the write fails, they report absent clients early.
     fn note_takeover(&self) -> Timestamp {
         let (store, now) = (self.store.clone(), crate::clock::timestamp());
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             let value = Bytes::copy_from_slice(&now.0.to_be_bytes());
             let deadline = Instant::now() + TAKEOVER_TIMEOUT;
             if let Err(error) = store
@@ -228,7 +229,7 @@ impl Member {
             false => self.note_takeover(),
         };
         let telling = parts.presence.look_for_left(slots, is_given, takeover);
-        tokio::spawn(parts.draining.clone().run_until_cancelled_owned(telling));
+        tasks::spawn(parts.draining.clone().run_until_cancelled_owned(telling));
         Some(())
     }
 }

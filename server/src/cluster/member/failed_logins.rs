@@ -11,6 +11,7 @@ use super::requests::purpose;
 use crate::access::{AttemptLimits, Attempts};
 use crate::cluster::{KeeperElection, Link, WireEnd};
 use crate::config::ConfigWatch;
+use crate::tasks;
 
 /// What a wire is for, in its first byte: what becomes of tries to log in.
 pub const FAILED_LOGINS: u8 = b'f';
@@ -36,7 +37,7 @@ pub async fn tell(election: Arc<KeeperElection>, attempts: Arc<Attempts>) {
         let is_told = |link: &Arc<Link>| told.iter().any(|told| Arc::ptr_eq(told, link));
         for link in links.iter().filter(|link| !is_told(link)) {
             let wire = link.open(purpose(FAILED_LOGINS, &[]));
-            tokio::spawn(tell_one(wire, attempts.all(now), news.subscribe()));
+            tasks::spawn(tell_one(wire, attempts.all(now), news.subscribe()));
         }
         told = links;
     }

@@ -18,13 +18,13 @@ use super::Member;
 use crate::admin::about::{About, Certificate, Clock, Part};
 use crate::admin::accounts::date;
 use crate::calls::Calls;
-use crate::clock;
 use crate::cluster::KeeperElection;
 use crate::cluster::peers::{FeatureLevel, Peers};
 use crate::config::{Config, ConfigWatch};
 use crate::lifecycle::Readiness;
 use crate::stream::StreamParts;
 use crate::tls::{self, TlsContext};
+use crate::{clock, tasks};
 
 /// How often the certificates and the clock are checked.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
@@ -71,8 +71,8 @@ pub(super) fn keep(member: &Member, members: &Arc<Members>, streams: &StreamPart
     };
     let stop = streams.stop.clone();
     let polling = poll_common_level(member.store.clone(), member.peers.clone());
-    tokio::spawn(stop.clone().run_until_cancelled_owned(polling));
-    tokio::spawn(async move {
+    tasks::spawn(stop.clone().run_until_cancelled_owned(polling));
+    tasks::spawn(async move {
         stop.run_until_cancelled(record.keep()).await;
         record.withdraw().await;
     });

@@ -11,6 +11,7 @@ use super::commands::{MemberCommands, ask, failure};
 use crate::admin::operations::cluster::{ClusterDrain, ClusterRemove};
 use crate::admin::protocol::Failure;
 use crate::cluster::Link;
+use crate::tasks;
 
 /// A member that is told to stop has ended by then.
 const DRAIN: Duration = Duration::from_secs(30);
@@ -31,7 +32,7 @@ impl MemberCommands {
                 // This run has ended before it is done.
                 let member = Some(member.to_string());
                 let removing = async move { ask(&other, ClusterRemove { member }).await };
-                tokio::spawn(removing);
+                tasks::spawn(removing);
                 return Ok(());
             }
             if let Some(link) = found.and_then(|one| self.link(one)) {

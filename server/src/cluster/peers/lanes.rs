@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::protocol::Route;
+use crate::tasks;
 
 type Work = BoxFuture<'static, ()>;
 
@@ -68,7 +69,7 @@ impl Lanes {
             let mut work = AssertUnwindSafe(work).catch_unwind();
             if (&mut work).now_or_never().is_none() {
                 let lanes = self.clone();
-                return drop(tokio::spawn(async move {
+                return drop(tasks::spawn(async move {
                     let _ = work.await;
                     while let Some(work) = lanes.next(lane) {
                         let _ = AssertUnwindSafe(work).catch_unwind().await;

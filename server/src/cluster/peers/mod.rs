@@ -57,6 +57,7 @@ use crate::config::ConfigWatch;
 use crate::destination::{Destination, is_served};
 use crate::metrics::Metrics;
 use crate::spec::Component;
+use crate::tasks;
 use channel::Channel;
 use frame::Frame;
 use host_slots::HostSlots;
@@ -244,7 +245,7 @@ impl Peers {
             inherited: Mutex::default(),
             ending: CancellationToken::new(),
         });
-        tokio::spawn(slot_changes::sweep(Arc::downgrade(&shared)));
+        tasks::spawn(slot_changes::sweep(Arc::downgrade(&shared)));
         Peers(Some(shared))
     }
 

@@ -24,6 +24,7 @@ use super::reply::{Reply, ReplyKind, Verdict};
 use super::{Peer, Peers, Shared};
 use crate::cluster::slots::{Run, Slot, Slots};
 use crate::destination::is_served;
+use crate::tasks;
 
 /// Messages that cannot be decoded are logged at most once in this interval.
 pub(super) const REJECTION_LOG_INTERVAL: Duration = Duration::from_secs(60);
@@ -266,7 +267,7 @@ impl Shared {
         } else if let Some(ask) = self.admit(run, peer, ask) {
             early.insert(slot, VecDeque::from([ask]));
             let waiting = self.clone().admit_early(run, peer.clone(), slot);
-            tokio::spawn(peer.channel.over.clone().run_until_cancelled_owned(waiting));
+            tasks::spawn(peer.channel.over.clone().run_until_cancelled_owned(waiting));
         }
     }
 

@@ -13,7 +13,7 @@ use super::slot_queues::Waiting;
 use super::{PENDING_BYTES, Peer, Peers, Shared, messages};
 use crate::cluster::slots::{NOBODY, Run, Slot, Slots, View};
 use crate::metrics::Metrics;
-use crate::tasks::until;
+use crate::tasks::{self, until};
 
 /// How often waiting messages are checked for timeouts.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
@@ -189,7 +189,7 @@ impl Shared {
         let mut peers = self.peers.write();
         let peer = peers.entry(run).or_insert_with(|| {
             let peer = Arc::<Peer>::default();
-            tokio::spawn(carry(Arc::downgrade(self), run, peer.clone()));
+            tasks::spawn(carry(Arc::downgrade(self), run, peer.clone()));
             Some(peer)
         });
         peer.clone()
@@ -211,7 +211,7 @@ async fn carry(shared: Weak<Shared>, run: Run, peer: Arc<Peer>) {
                 true => {
                     let (here, there) = tokio::io::duplex(LOOP_BYTES);
                     let reader = shared.clone();
-                    tokio::spawn(async move { reader.read(run, Box::new(there)).await });
+                    tasks::spawn(async move { reader.read(run, Box::new(there)).await });
                     Some(Box::new(here) as _)
                 }
                 false => (shared.connect)(run),

@@ -31,6 +31,7 @@ use crate::services::messages::Post;
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::{SessionHandle, Sessions};
 use crate::spec::{Component, Target};
+use crate::tasks;
 use crate::xep::pep::{LAST_ITEMS_NODES, Pep, token};
 use crate::xep::{self, Access, Answer, Request, Route, handler};
 
@@ -337,7 +338,7 @@ struct Watcher(Weak<Shared>);
 impl Watcher {
     fn send_last_items(&self, session: &Arc<SessionHandle>) {
         let (shared, session) = (self.0.clone(), session.clone());
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             if let Some(shared) = shared.upgrade()
                 && let Err(error) = shared.last_items(&session).await
             {

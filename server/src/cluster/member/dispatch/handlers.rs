@@ -15,6 +15,7 @@ use crate::cluster::peers::{Handle, Receipt, ReplyKind, Source, messages};
 use crate::sessions::federation::OutboundRoute as _;
 use crate::sessions::resends::federation::doubt_of;
 use crate::stream::Kick;
+use crate::tasks;
 
 /// Runs work that may wait for other members or for clients in a separate task, so that it blocks neither the lane nor the
 /// sender's gate. `None` reports a failure.
@@ -23,7 +24,7 @@ fn spawn_handler<K: ReplyKind>(
     work: impl Future<Output = Option<K::Value>> + Send + 'static,
 ) {
     drop(receipt.begun());
-    tokio::spawn(async move {
+    tasks::spawn(async move {
         if let Some(value) = work.await {
             receipt.answer(value);
         }
@@ -72,7 +73,7 @@ impl Handle<Dispatcher> for messages::SessionStanza {
             );
         } else {
             let handled = router.rooms().presence_locally(&from, stanza).await;
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 let _ = handled.await;
                 receipt.done();
             });
