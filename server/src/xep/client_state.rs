@@ -6,21 +6,8 @@ use eider_xmpp::ns;
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
 
 use crate::account::push::{is_retraction, visible};
-use crate::config::Feature;
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::{Delivery, Origin};
-use crate::xep::{Spec, Status};
-
-/// Declares support for XEP-0352.
-pub const SPEC: Spec = Spec {
-    number: 352,
-    name: "Client State Indication",
-    version: "1.0.0",
-    status: Status::Complete,
-    note: "",
-    features: &[],
-    switch: Some(Feature::ClientState),
-};
 
 /// The most stanzas that are held back. One more wakes the client's connection.
 const HELD_MAX: usize = 512;

@@ -1,7 +1,6 @@
 //! XEP-0050: Ad-Hoc Commands. Lists and executes commands; the commands themselves are in `xep/commands/` and
 //! `admin/ad_hoc.rs`.
 
-mod administration;
 pub mod invitations;
 
 use std::collections::HashMap;
@@ -18,8 +17,6 @@ use eider_xmpp::payload::disco::{Identity, Info, Item};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
-
-pub use administration::SPEC as ADMINISTRATION_SPEC;
 
 use crate::config::Feature;
 use crate::xep::pep::token;

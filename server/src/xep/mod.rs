@@ -1,6 +1,7 @@
 //! Protocol extensions: the list of supported specifications, and the routes of IQ requests.
 //!
-//! Each extension has one file in this directory, whose `SPEC` declares what it supports. Service discovery, the table in
+//! Each extension has one file here, whose `SPEC` declares what it supports. Those that other crates implement are listed in
+//! `declarations.rs`. Service discovery, the table in
 //! `docs/reference/specifications.md` and the DOAP file are generated from these declarations.
 
 pub mod amp;
@@ -12,20 +13,16 @@ pub mod bytestreams;
 pub mod capabilities;
 pub mod captcha;
 pub mod carbons;
-pub mod channel_search;
 pub mod client_state;
 pub mod clients;
 pub mod commands;
 pub mod components;
+mod declarations;
 pub mod disco;
 pub mod error_codes;
 pub mod external_services;
-pub mod hats;
-pub mod hints;
 pub mod invisible;
 pub mod last_activity;
-pub mod mentions;
-pub mod offline;
 pub mod pep;
 pub mod ping;
 pub mod preauth;
@@ -36,13 +33,8 @@ pub mod push;
 pub mod received_reports;
 pub mod register;
 pub mod result_sets;
-pub mod retraction;
-pub mod room_avatars;
-pub mod rooms;
 pub mod roster;
-pub mod sasl2;
 pub mod session;
-pub mod slow_mode;
 pub mod stream_management;
 pub mod time;
 pub mod user_search;
@@ -73,7 +65,7 @@ pub const SPECS: &[&Spec] = &[
     &last_activity::SPEC,
     &privacy::SPEC,
     &disco::SPEC,
-    &rooms::SPEC,
+    &declarations::ROOMS,
     &private::SPEC,
     &commands::SPEC,
     &vcard::SPEC,
@@ -90,27 +82,27 @@ pub const SPECS: &[&Spec] = &[
     &components::SPEC,
     &privacy::INVISIBILITY_SPEC,
     &disco::EXTENSIONS_SPEC,
-    &commands::ADMINISTRATION_SPEC,
+    &declarations::ADMINISTRATION,
     &avatar::UPDATE_SPEC,
     &disco::CONTACT_SPEC,
     &disco::SOFTWARE_SPEC,
     &captcha::SPEC,
-    &offline::SPEC,
+    &declarations::OFFLINE,
     &pep::SPEC,
     &pep::NICK_SPEC,
     &invisible::SPEC,
     &blocking::SPEC,
     &ping::SPEC,
     &time::SPEC,
-    &stream_management::SPEC,
+    &declarations::STREAM_MANAGEMENT,
     &external_services::SPEC,
     &pep::COLLECTIONS_SPEC,
-    &rooms::INVITATIONS_SPEC,
+    &declarations::ROOM_INVITATIONS,
     &carbons::SPEC,
     &archive::SPEC,
-    &hats::SPEC,
-    &hints::SPEC,
-    &client_state::SPEC,
+    &declarations::HATS,
+    &declarations::HINTS,
+    &declarations::CLIENT_STATE,
     &components::DELEGATION_SPEC,
     &components::PRIVILEGE_SPEC,
     &push::SPEC,
@@ -119,29 +111,29 @@ pub const SPECS: &[&Spec] = &[
     &blocking::REPORTS_SPEC,
     &preauth::SUBSCRIPTION_SPEC,
     &pep::OMEMO_SPEC,
-    &sasl2::BIND_SPEC,
-    &sasl2::SPEC,
+    &declarations::BIND2,
+    &declarations::SASL2,
     &avatar::SPEC,
     &commands::invitations::SPEC,
     &bookmarks::SPEC,
     &bookmarks::PRIVATE_SPEC,
-    &rooms::SELF_PING_SPEC,
-    &rooms::OCCUPANT_ID_SPEC,
-    &retraction::SPEC,
-    &retraction::MODERATION_SPEC,
+    &declarations::SELF_PING,
+    &declarations::OCCUPANT_ID,
+    &declarations::RETRACTION,
+    &declarations::MODERATION,
     &archive::FULLTEXT_SPEC,
-    &channel_search::SPEC,
+    &declarations::CHANNEL_SEARCH,
     &archive::PREFERENCES_SPEC,
     &preauth::SPEC,
-    &mentions::SPEC,
-    &sasl2::UPGRADE_SPEC,
-    &sasl2::FAST_SPEC,
-    &room_avatars::SPEC,
+    &declarations::MENTIONS,
+    &declarations::SASL_UPGRADE,
+    &declarations::FAST,
+    &declarations::ROOM_AVATARS,
     &pep::DISPLAYED_SPEC,
     &push::SETTINGS_SPEC,
-    &sasl2::OAUTH_SPEC,
+    &declarations::OAUTH,
     &clients::SPEC,
-    &slow_mode::SPEC,
+    &declarations::SLOW_MODE,
 ];
 
 /// Whether a host offers a specification, according to its feature switch and the options that can disable it.

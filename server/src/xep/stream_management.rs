@@ -10,20 +10,7 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::delay::Delay;
 use eider_xmpp::stanza::{Kind, Stanza};
 
-use crate::config::Feature;
 use crate::sessions::mailbox::{Delivery, Origin, STANZA_OVERHEAD_BYTES};
-use crate::xep::{Spec, Status};
-
-/// Declares support for XEP-0198.
-pub const SPEC: Spec = Spec {
-    number: 198,
-    name: "Stream Management",
-    version: "1.6.3",
-    status: Status::Complete,
-    note: "",
-    features: &[],
-    switch: Some(Feature::StreamManagement),
-};
 
 /// The client's `h` is beyond what was sent (XEP-0198 §4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
