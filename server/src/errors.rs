@@ -65,7 +65,5 @@ mod tests {
         let told = storage_error(&Error::Unknown("commit".into()));
         assert_eq!(told.text.as_deref(), Some(UNKNOWN));
         assert_eq!(storage_error(&Error::Unavailable("gone".into())).text, None);
-        let problem = crate::pubsub::Problem::Storage(Error::Unknown("commit".into()));
-        assert_eq!(problem.to_error().text.as_deref(), Some(UNKNOWN));
     }
 }

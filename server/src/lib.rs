@@ -8,6 +8,7 @@ mod account;
 pub mod admin;
 mod aws;
 mod ban_lists;
+mod byte_stream;
 mod c2s;
 mod calls;
 pub mod cli;

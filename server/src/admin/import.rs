@@ -5,6 +5,7 @@
 
 mod account;
 mod convert;
+pub mod failure;
 mod files;
 mod merge;
 mod messages;

@@ -24,7 +24,7 @@ pub mod health;
 pub mod hooks;
 pub mod hosts;
 pub mod http;
-mod import;
+pub mod import;
 pub mod log;
 pub mod maintenance;
 pub mod metrics;

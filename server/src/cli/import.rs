@@ -71,23 +71,6 @@ impl Import {
     }
 }
 
-impl From<Error> for Failure {
-    fn from(error: Error) -> Self {
-        let what = report::printable(&error.to_string());
-        match error {
-            Error::Read { source, .. } if source.kind() == std::io::ErrorKind::NotFound => {
-                Failure::new(FailureKind::NotFound, what)
-            }
-            Error::Read { .. } | Error::Invalid { .. } => Failure::new(FailureKind::Failed, what)
-                .hint("nothing was imported; correct this, and run the same command again"),
-            Error::HostNeeded => Failure::usage(what),
-            Error::Sink(_) => Failure::new(FailureKind::Failed, what).hint(
-                "set TMPDIR to a writable directory with enough free space, and run the same command again",
-            ),
-        }
-    }
-}
-
 /// Runs the command.
 ///
 /// # Errors

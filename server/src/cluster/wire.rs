@@ -14,6 +14,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::link::Outbox;
 use super::wire_frame::{Frame, Name};
+use crate::byte_stream::Relayed;
 
 /// The flow control window: the bytes per direction that may be sent but not passed on yet.
 pub const WINDOW_BYTES: usize = 32 * 1024;
@@ -276,6 +277,24 @@ impl Drop for WireEnd {
     fn drop(&mut self) {
         let gone = self.0.state.lock().gone;
         self.0.outbox.forget(self.0.name, !gone);
+    }
+}
+
+impl Relayed for WireEnd {
+    fn confirm_writes(&self, is_wanted: bool) {
+        if is_wanted {
+            self.hurry();
+        } else {
+            self.relax();
+        }
+    }
+
+    fn unconfirmed_bytes(&self) -> usize {
+        WireEnd::unconfirmed_bytes(self)
+    }
+
+    fn give_back(&self) {
+        WireEnd::give_back(self);
     }
 }
 

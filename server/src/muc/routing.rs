@@ -2,7 +2,6 @@
 
 use std::sync::{Arc, Weak};
 
-use eider_storage::{RoomGone, Timestamp};
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
@@ -14,38 +13,12 @@ use super::delivery;
 use super::room::{Ask, Event};
 use super::service::{Rooms, Shared};
 use super::task::{Job, What};
-use crate::account::presence::{RoomChange, RoomOrder, RoomPresence};
+use crate::account::presence::{RoomOrder, RoomPresence};
 use crate::account::writer::Stored;
 use crate::cluster::peers::payload::Order;
 use crate::cluster::peers::{handled, messages};
 use crate::errors::unconfirmed;
 use crate::sessions::SessionHandle;
-
-impl From<RoomOrder> for Order {
-    fn from(order: RoomOrder) -> Order {
-        match order {
-            RoomOrder::End(gone) => Order::End(gone.until.0, gone.address, gone.reason),
-            RoomOrder::Set(change) => Order::Set(change.fields, change.affiliations),
-        }
-    }
-}
-
-impl From<Order> for RoomOrder {
-    fn from(order: Order) -> RoomOrder {
-        match order {
-            Order::End(until, address, reason) => RoomOrder::End(RoomGone {
-                until: Timestamp(until),
-                address,
-                reason,
-                owner: None,
-            }),
-            Order::Set(fields, affiliations) => RoomOrder::Set(RoomChange {
-                fields,
-                affiliations,
-            }),
-        }
-    }
-}
 
 impl Rooms {
     /// Queues a presence for a room whose home is this member. The receiver completes when the room has handled it.

@@ -219,3 +219,14 @@ impl Problem {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_outcome_is_not_reported_as_a_failure() {
+        let problem = Problem::Storage(eider_storage::Error::Unknown("commit".into()));
+        assert_eq!(problem.to_error().text.as_deref(), Some(UNKNOWN));
+    }
+}

@@ -467,7 +467,7 @@ async fn extend(
         delivery: delivery.clone(),
         writer: writer.clone(),
         remote_domains: remote_domains.clone(),
-        rooms: rooms.clone(),
+        ban_lists: rooms.ban_lists().clone(),
     });
     routes.extend(pubsub.routes());
     routes.extend(xep::roster::routes(&parts.rosters, presence));

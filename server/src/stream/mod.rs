@@ -53,6 +53,7 @@ use crate::config::{Config, ConfigWatch};
 use crate::metrics::Metrics;
 use crate::tls::{TlsContext, TlsFacts};
 
+pub use crate::byte_stream::Bytes;
 pub use client_record::{KnownClient, has_token};
 pub use fingerprint::{is_same_password, password_fingerprint};
 pub use handover::{GoesOn, Home};
@@ -62,7 +63,7 @@ pub use passwords::PasswordWorkers;
 pub use revocation::{Kick, LoginBasis, Revocations};
 pub use secret::LoginKeys;
 pub use source_login::{NoAccount, SourceAccounts};
-pub use transport::{Bytes, MaySpeak, Relayed, Secured, Transport};
+pub use transport::{MaySpeak, Secured, Transport};
 pub use web_login::{MAX_PASSWORD_BYTES, WebLogin, WebRefusal};
 pub use withheld::{Withheld, configured_hashes, hashes_in, lacking_keys, offered_hashes};
 

@@ -12,6 +12,7 @@ use tokio::time::{Sleep, sleep};
 use tokio_rustls::server::TlsStream;
 
 use crate::access::{ConnectionPermit, SessionPermit};
+use crate::byte_stream::{Bytes, Relayed};
 use crate::tls::ClientSocket;
 
 /// One pointer wide. Holds no buffer of its own: a session reads into memory that
@@ -26,22 +27,6 @@ pub type MaySpeak = Arc<dyn Fn() -> Option<bool> + Send + Sync>;
 const RECHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// An upper estimate of the bytes that TLS, WebSocket or BOSH has accepted after a stanza that it has not sent yet.
 const BUFFERED_BYTES: usize = 128 * 1024;
-
-/// Bytes both ways.
-pub trait Bytes: AsyncRead + AsyncWrite + std::fmt::Debug + Send + Sync + Unpin {}
-impl<T: AsyncRead + AsyncWrite + std::fmt::Debug + Send + Sync + Unpin> Bytes for T {}
-
-/// Bytes of a client whose socket is elsewhere.
-pub trait Relayed: Bytes {
-    /// Sets whether a flush waits until the member that has the socket has written everything.
-    fn confirm_writes(&self, is_wanted: bool);
-
-    /// The written bytes that the member that has the socket has not confirmed.
-    fn unconfirmed_bytes(&self) -> usize;
-
-    /// What is written from now on is for the member that has the socket, which passes on nothing more.
-    fn give_back(&self);
-}
 
 /// The socket of a client behind its TLS.
 #[derive(Debug)]

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use eider_storage::Timestamp;
 use eider_storage::{AccountId, RoomGone};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 
+use crate::cluster::peers::payload::Order;
 use crate::sessions::SessionHandle;
 
 /// Hears of presence: what is sent to resources because of what they are (XEP-0163 §4.3).
@@ -46,6 +48,32 @@ pub enum RoomOrder {
     End(RoomGone),
     /// It is another one from now on.
     Set(RoomChange),
+}
+
+impl From<RoomOrder> for Order {
+    fn from(order: RoomOrder) -> Order {
+        match order {
+            RoomOrder::End(gone) => Order::End(gone.until.0, gone.address, gone.reason),
+            RoomOrder::Set(change) => Order::Set(change.fields, change.affiliations),
+        }
+    }
+}
+
+impl From<Order> for RoomOrder {
+    fn from(order: Order) -> RoomOrder {
+        match order {
+            Order::End(until, address, reason) => RoomOrder::End(RoomGone {
+                until: Timestamp(until),
+                address,
+                reason,
+                owner: None,
+            }),
+            Order::Set(fields, affiliations) => RoomOrder::Set(RoomChange {
+                fields,
+                affiliations,
+            }),
+        }
+    }
 }
 
 /// Fields of a room's form with their values, and JIDs with their affiliations.

@@ -5,17 +5,13 @@ use eider_import::staging::{Note, Staging};
 use serde_json::json;
 
 use super::removals::Removals;
+pub use crate::admin::import::failure::printable;
 use crate::admin::protocol::{Failure, FailureKind};
 use crate::cli::{Global, output};
 use crate::text::is_printable;
 
 /// Without `--json`, at most this many warnings are printed at once, and this many skips for each host and kind.
 const LINES_MAX: u64 = 20;
-
-/// Names come from users, and must not control the terminal.
-pub fn printable(text: &str) -> String {
-    text.replace(|c| !is_printable(c), "\u{fffd}")
-}
 
 pub fn warn(global: &Global, text: &str) {
     match global.json {

@@ -22,7 +22,7 @@ use crate::cluster::slots::{NOBODY, Run, Slot, View};
 use crate::cluster::{self, Link, WireEnd};
 use crate::sessions::control::Onward;
 use crate::stream::wire::Wire;
-use crate::stream::{Authenticated, Home, Relayed, Transport};
+use crate::stream::{Authenticated, Home, Transport};
 
 /// Wire kind (the first byte of a wire): the stream of an authenticated client.
 pub(super) const CLIENT: u8 = b'c';
@@ -257,22 +257,5 @@ impl Onward for Member {
                 None => Next::Nowhere,
             }
         })));
-    }
-}
-
-impl Relayed for WireEnd {
-    fn confirm_writes(&self, is_wanted: bool) {
-        match is_wanted {
-            true => self.hurry(),
-            false => self.relax(),
-        }
-    }
-
-    fn unconfirmed_bytes(&self) -> usize {
-        WireEnd::unconfirmed_bytes(self)
-    }
-
-    fn give_back(&self) {
-        WireEnd::give_back(self);
     }
 }

@@ -124,19 +124,19 @@ pub struct SessionInfo {
 pub enum FederationRequest {
     /// Lists the streams; answered with a list of [`PairInfo`].
     List,
-    /// Tests each step of connecting to a domain; answered with a list of [`Step`](crate::s2s::status::Step).
+    /// Tests each step of connecting to a domain; answered with a list of `Step`.
     Test {
         /// The remote domain.
         domain: String,
         /// The local domain; the first host by default.
         from: Option<String>,
     },
-    /// Retries the queued stanzas for a domain now; answered with [`Count`](crate::admin::protocol::Count).
+    /// Retries the queued stanzas for a domain now; answered with `Count`.
     Retry {
         /// The remote domain.
         domain: String,
     },
-    /// Closes the streams to a domain; answered with [`Count`](crate::admin::protocol::Count).
+    /// Closes the streams to a domain; answered with `Count`.
     Close {
         /// The remote domain.
         domain: String,

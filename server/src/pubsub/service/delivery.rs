@@ -95,7 +95,7 @@ impl<'a> Batch<'a> {
     }
 
     fn is_for_ban_list(&self, to: &Jid) -> bool {
-        self.shared.rooms.ban_lists().is_notice(to, self.message)
+        self.shared.ban_lists.is_notice(to, self.message)
     }
 
     fn copy(&self, one: &Addressee) -> Stanza {
@@ -233,7 +233,7 @@ impl Shared {
         let Some(service) = message.from() else {
             return;
         };
-        if self.rooms.ban_lists().takes(to, message)
+        if self.ban_lists.takes(to, message)
             || self.sessions.with(to.bare_str(), |entry| entry.is_none())
         {
             return;

@@ -22,9 +22,9 @@ use crate::account::federation::RemoteDomains;
 use crate::account::presence::PresenceWatcher;
 use crate::account::roster::Rosters;
 use crate::account::writer::Writer;
+use crate::ban_lists::subscriber::BanLists;
 use crate::cluster::slots::Slot;
 use crate::config::{ConfigWatch, Host, NodeMakers};
-use crate::muc::Rooms;
 use crate::pipeline::Pipeline;
 use crate::pubsub::{self, Authority, Call, Limits, NodeConfig};
 use crate::services::messages::Post;
@@ -59,8 +59,8 @@ pub struct PubsubParts {
     pub writer: Writer,
     /// Federation.
     pub remote_domains: Arc<RemoteDomains>,
-    /// Group chats, which subscribe to ban lists.
-    pub rooms: Rooms,
+    /// The subscriber of ban lists.
+    pub ban_lists: Arc<BanLists>,
 }
 
 /// The state shared by the services of all hosts.
@@ -71,7 +71,7 @@ pub struct Shared {
     pub(super) facts: Arc<AccountCache>,
     pub(super) remote_domains: Arc<RemoteDomains>,
     pub(super) post: Post,
-    pub(super) rooms: Rooms,
+    pub(super) ban_lists: Arc<BanLists>,
     /// Wakes the notifier when notifications have been queued.
     pub(super) news: Notify,
     /// The slot of each page of notifications that is being sent.
@@ -107,7 +107,7 @@ impl PubsubServices {
             delivery,
             writer,
             remote_domains,
-            rooms,
+            ban_lists,
         } = parts;
         let pipeline = Pipeline::new(
             sessions.clone(),
@@ -134,7 +134,7 @@ impl PubsubServices {
             sessions,
             facts,
             post,
-            rooms,
+            ban_lists,
             news: Notify::new(),
             pages: Mutex::default(),
             closing: CancellationToken::new(),

@@ -56,7 +56,7 @@ where
             std::future::ready(answer(method, url.to_string(), headers, body))
         },
     );
-    tokio::spawn(async move { crate::listener::plain_http::serve(listener, &router).await });
+    tokio::spawn(async move { axum::serve(listener, router).await });
     bucket_at(&endpoint, None, None)
 }
 
