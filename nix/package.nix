@@ -34,7 +34,7 @@ rustPlatform.buildRustPackage {
   # The tests start databases and clients; run them with `tests/run`.
   doCheck = false;
   postInstall = ''
-    install -D --mode=644 server/src/eider.service $out/lib/systemd/system/eider.service
+    install -D --mode=644 server/cli/src/eider.service $out/lib/systemd/system/eider.service
     substituteInPlace $out/lib/systemd/system/eider.service --replace-fail /usr/bin/eider $out/bin/eider
   ''
   # The binary generates these itself, so a cross build has to go without them.

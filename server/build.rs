@@ -1,26 +1,19 @@
-//! Compresses the web client in `web/`, which is embedded in the binary, and finds the commit for `eider --version`.
+//! Finds the commit for `eider --version`.
 
-use std::fmt::Write as _;
-use std::fs;
-use std::io::{self, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
-use flate2::Compression;
-use flate2::write::GzEncoder;
-
-fn main() -> io::Result<()> {
+fn main() {
     let version = env!("CARGO_PKG_VERSION");
     match commit() {
         Some(commit) => println!("cargo::rustc-env=LONG_VERSION={version} ({commit})"),
         None => println!("cargo::rustc-env=LONG_VERSION={version}"),
     }
-    compress_web_client()
 }
 
 /// The commit that is being built: `EIDER_COMMIT` if it is set (empty means none), otherwise the one that is checked out.
 ///
-/// Whenever this script runs again, cargo recompiles the whole crate, which takes minutes. Debug builds therefore ignore git,
+/// Whenever this script runs again, cargo recompiles and links this crate. Debug builds therefore ignore git,
 /// so that a commit does not cause a rebuild during development.
 fn commit() -> Option<String> {
     println!("cargo::rerun-if-env-changed=EIDER_COMMIT");
@@ -54,37 +47,4 @@ fn git(arguments: &[&str]) -> Option<String> {
     let output = Command::new("git").args(arguments).output().ok()?;
     let text = String::from_utf8(output.stdout).ok()?;
     output.status.success().then(|| text.trim().to_owned())
-}
-
-fn compress_web_client() -> io::Result<()> {
-    println!("cargo::rerun-if-changed=web");
-    let out = std::env::var_os("OUT_DIR").map(PathBuf::from);
-    let out = out.ok_or_else(|| io::Error::other("cargo sets OUT_DIR"))?;
-    let mut files = Vec::new();
-    list(Path::new("web"), &mut files)?;
-    // Sorted as strings, because that is how the server searches the table.
-    files.sort_by(|one, other| one.as_os_str().cmp(other.as_os_str()));
-    let mut table = String::from("&[\n");
-    for (number, file) in files.iter().enumerate() {
-        let packed = out.join(format!("{number}.gz"));
-        let mut encoder = GzEncoder::new(fs::File::create(&packed)?, Compression::best());
-        encoder.write_all(&fs::read(file)?)?;
-        encoder.finish()?;
-        let name = file.strip_prefix("web").map_err(io::Error::other)?;
-        let line = writeln!(table, "({name:?}, include_bytes!({packed:?})),");
-        line.map_err(io::Error::other)?;
-    }
-    table.push(']');
-    fs::write(out.join("web.rs"), table)
-}
-
-fn list(directory: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
-    for entry in fs::read_dir(directory)? {
-        let path = entry?.path();
-        match path.is_dir() {
-            true => list(&path, files)?,
-            false => files.push(path),
-        }
-    }
-    Ok(())
 }

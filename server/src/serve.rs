@@ -3,11 +3,13 @@
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
-use crate::admin::log;
-use crate::admin::protocol::{Failure, FailureKind};
-use crate::cli::Global;
-use crate::config::Engine;
-use crate::{lifecycle, server};
+use eider_admin::protocol::{Failure, FailureKind};
+use eider_admin::runtime::log;
+use eider_base::lifecycle;
+use eider_cli::Global;
+use eider_config::Engine;
+
+use crate::server;
 
 /// The name that `logging.modules` uses. Filters match by prefix, so `eider::serve` would also select `eider::server`.
 const LOG_TARGET: &str = "eider::cli::serve";

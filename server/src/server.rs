@@ -1,6 +1,6 @@
 //! The composition root: builds the server from its configuration, runs it, and shuts it down gracefully (the *drain*).
 //!
-//! A single server is assembled here. A cluster member is assembled from the same parts in `cluster/member.rs`.
+//! A single server is assembled here. A cluster member is assembled from the same parts in `member.rs`.
 
 mod announcement;
 pub(crate) mod certificates;
@@ -8,7 +8,7 @@ mod client_parts;
 pub mod core;
 pub(crate) mod database;
 mod error;
-pub mod extensions;
+pub(crate) mod extensions;
 mod first_account;
 pub(crate) mod keys;
 pub(crate) mod listeners;
@@ -20,36 +20,40 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aws_lc_rs::rand::SystemRandom;
+use eider_admin::commands::{
+    Answers, ClusterCommands, CommandForwarder, Commands, ConfigSource, Live,
+};
+use eider_admin::monitoring::alerts;
+use eider_admin::monitoring::metrics::host_limits;
+use eider_admin::operations::components;
+use eider_admin::runtime::log::LogControl;
+use eider_admin::runtime::reload::Reloader;
+use eider_admin::runtime::{health, maintenance};
+use eider_admin::{erasure, socket};
+use eider_base::lifecycle::{DataDirectory, Lifecycle, Readiness};
+use eider_base::metrics::Metrics;
+use eider_base::trace::Tracer;
+use eider_base::{lifecycle, tasks};
+use eider_c2s::bind;
+use eider_config::{Config, Sources};
+use eider_console::http::Internal;
+use eider_core::peers::Peers;
+use eider_net::access::{Attempts, Policy};
+use eider_net::calls::Calls;
+use eider_net::stream;
+use eider_net::stream::Revocations;
 use eider_storage::Storage;
+use eider_tls::TlsContext;
+use eider_tls::acme::{Rows, Vault, own_seal};
+use eider_uploads::store::Files;
 use tokio::sync::watch;
 
 pub(crate) use self::announcement::announce;
 pub(crate) use self::certificates::{follow, watch_certificates};
 use self::core::{Core, Ground};
 pub use self::error::Error;
-use crate::access::{Attempts, Policy};
-use crate::admin::commands::{
-    Answers, ClusterCommands, CommandForwarder, Commands, ConfigSource, Live,
-};
-use crate::admin::http::Internal;
-use crate::admin::log::LogControl;
-use crate::admin::metrics::host_limits;
-use crate::admin::reload::Reloader;
-use crate::admin::{alerts, components, erasure, health, maintenance, socket};
-use crate::c2s::bind;
-use crate::calls::Calls;
-use crate::cluster::member;
-use crate::cluster::member::server_streams::Hosts;
-use crate::cluster::peers::Peers;
-use crate::config::{Config, Sources};
-use crate::lifecycle::{self, DataDirectory, Lifecycle, Readiness};
-use crate::metrics::Metrics;
-use crate::stream::{self, Revocations};
-use crate::tasks;
-use crate::tls::TlsContext;
-use crate::tls::acme::{Rows, Vault, own_seal};
-use crate::trace::Tracer;
-use crate::uploads::store::Files;
+use crate::member;
+use crate::member::server_streams::Hosts;
 
 /// Locks the data directory for this process.
 fn take(path: &std::path::Path) -> Result<DataDirectory, Error> {
@@ -235,8 +239,8 @@ async fn run_standalone(begun: Begun) -> Result<(), Error> {
 /// Loads the hosts that were added by command, and keeps them up to date. Certificates and access rules depend on them.
 /// Does the same for the mechanisms that each host withholds, and for the list of erased accounts.
 pub(crate) async fn follow_hosts(begun: &Begun, storage: &Arc<dyn Storage>) -> Result<(), Error> {
-    crate::admin::hosts::load(&**storage, &begun.reloader).await?;
-    let polling = crate::admin::hosts::poll(storage.clone(), begun.reloader.clone());
+    eider_admin::hosts::load(&**storage, &begun.reloader).await?;
+    let polling = eider_admin::hosts::poll(storage.clone(), begun.reloader.clone());
     let stop = begun.lifecycle.soft_stop().clone();
     tasks::spawn(stop.clone().run_until_cancelled_owned(polling));
     let config = begun.reloader.current();
@@ -375,10 +379,10 @@ pub(crate) fn start_maintenance(
     tasks::spawn(stop.clone().run_until_cancelled_owned(finishing));
     let rechecking = core.extensions.sourced.clone().recheck();
     tasks::spawn(stop.clone().run_until_cancelled_owned(rechecking));
-    let transfers = crate::file_proxy::usage::maintain(
+    let transfers = eider_xep::file_proxy::usage::maintain(
         storage.clone(),
         reloader.watch(),
-        crate::clock::timestamp(),
+        eider_base::clock::timestamp(),
     );
     tasks::spawn(stop.clone().run_until_cancelled_owned(transfers));
     let eraser = erasure::Eraser {

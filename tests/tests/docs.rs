@@ -6,7 +6,7 @@ use std::str::Chars;
 
 use anyhow::{Context, Result, ensure};
 use clap::Parser as _;
-use eider::cli::Cli;
+use eider_cli::Cli;
 use eider_tests::harness::{self, isolated, repository, temporary_directory};
 
 /// The language given to an indented code block, which cannot name one.

@@ -1,10 +1,10 @@
 //! What the server makes of the batches of `eider import`: old ids, repetition, later passes, and old upload URLs.
 
 use anyhow::{Context, Result, bail, ensure};
-use eider::admin::operations::import::{ImportBatch, ImportFile, ImportOutcome};
-use eider::admin::operations::{Operation, Request};
-use eider::admin::protocol::Reply;
-use eider::admin::socket::ControlClient;
+use eider_admin::operations::import::{ImportBatch, ImportFile, ImportOutcome};
+use eider_admin::operations::{Operation, Request};
+use eider_admin::protocol::Reply;
+use eider_admin::socket::ControlClient;
 use eider_import::Record;
 use eider_import::record::{
     Account, Affiliation, Contact, Item, Message, Node, Room, Subject, Upload,
@@ -24,7 +24,7 @@ const MAM: &str = "urn:xmpp:mam:2";
 const THEN: i64 = 1_600_000_000_000_000;
 
 async fn ask(server: &Server, operation: impl Operation) -> Result<ImportOutcome> {
-    let socket = eider::config::control_socket(&server.directory.join("data"));
+    let socket = eider_config::control_socket(&server.directory.join("data"));
     let client = ControlClient::start(&socket, &Request::new(operation)).await?;
     match client.context("no server")?.next().await? {
         Some(Reply::Done { result }) => Ok(serde_json::from_value(result)?),

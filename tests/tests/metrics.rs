@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use eider::metrics::Values;
+use eider_base::metrics::Values;
 use eider_tests::harness::{Cluster, Kind, Server};
 use eider_tests::scripts::client::Client;
 use serde_json::Value;

@@ -1,16 +1,17 @@
 //! Every iq route, asked for somebody else's data by a stranger, by a blocked contact, and by the account's own other
 //! resource for comparison. A route that is not in the table fails the test.
 
-use anyhow::{Context, Result, ensure};
-use eider::config::load::from_text;
-use eider::server::core::{Core, Ground, TlsContext};
-use eider::spec::{Component, Target};
-use eider_tests::harness::{Kind, Server, temporary_directory};
-use eider_tests::scripts::client::{Client, PATIENCE, Received};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
+
+use anyhow::{Context, Result, ensure};
+use eider::server::core::{Core, Ground, TlsContext};
+use eider_config::load::from_text;
+use eider_core::spec::{Component, Target};
+use eider_tests::harness::{Kind, Server, temporary_directory};
+use eider_tests::scripts::client::{Client, PATIENCE, Received};
 
 const PASSWORD: &str = "a-long-password";
 /// In everything of juliet's that others must not see.

@@ -1,8 +1,9 @@
 //! The habits of the tree that no compiler checks: sizes, headers, references, reasons.
 
-use eider_tests::harness::repository;
 use std::fs;
 use std::path::{Path, PathBuf};
+
+use eider_tests::harness::repository;
 
 const FUNCTION_LINES: usize = 70;
 const FILE_LINES: usize = 600;
@@ -12,94 +13,29 @@ const FILE_LINES_AT_MOST: usize = 1_000;
 const LONG_FILES: [&str; 0] = [];
 /// Functions over the limit that wait to be split, each with its file. This list only shrinks.
 const LONG_FUNCTIONS: [(&str, &str); 1] = [(
-    "server/src/pubsub/tests/flow.rs",
+    "server/pubsub/src/tests/flow.rs",
     "access_models_say_what_is_missing",
 )];
 /// Files that may hold `unsafe`.
 const UNSAFE_FILES: [&str; 0] = [];
 
-/// Which folder or file of `server/src` may import which, beside [`ANYWHERE`]. Each imports only what stands above it, so
-/// that none needs itself on a detour. Tests may import what they like.
-const IMPORTS: [(&str, &str); 35] = [
-    ("slots", ""),
-    ("https", ""),
-    ("dns", ""),
-    ("aws", "https"),
-    ("config", "aws"),
-    ("spec", "config"),
-    ("destination", "config spec"),
-    ("peers", "config destination slots spec"),
-    ("hooks", "config destination https peers slots spec"),
-    ("ban_lists", "config"),
-    ("uploads", "aws config"),
-    ("tls", "aws config https"),
-    ("access", "config"),
-    ("pubsub", ""),
-    ("sources", "config https tls"),
-    ("stream", "access config sources tls"),
-    ("listener", "access config stream"),
-    ("calls", "config dns listener tls"),
-    ("file_proxy", "access calls config hooks listener peers tls"),
-    ("web", "access uploads config listener stream tls"),
-    ("cluster", "config slots"),
-    ("sessions", "hooks peers slots stream"),
+/// The layers inside the two crates that have several, from the bottom up. A module may import its own layer and lower ones.
+const LAYERS: [(&str, &[&str]); 2] = [
     (
-        "account",
-        "access config destination hooks peers pubsub sessions slots sources spec stream",
+        "server/net/src/",
+        &["access", "stream", "listener", "calls web"],
     ),
     (
-        "xep",
-        "access account calls file_proxy uploads config hooks peers pubsub sessions spec stream",
+        "server/core/src/",
+        &[
+            "ban_lists destination gateway_permissions spec",
+            "peers",
+            "hooks",
+            "sessions",
+            "account messages presence push roster spam",
+        ],
     ),
-    ("pipeline", "account config destination sessions spec"),
-    (
-        "s2s",
-        "access ban_lists config destination dns peers sessions slots spec stream tls",
-    ),
-    (
-        "services",
-        "access account ban_lists config destination peers pipeline pubsub s2s sessions slots spec stream tls xep",
-    ),
-    (
-        "router",
-        "access account services config destination peers pipeline sessions slots sources spec xep",
-    ),
-    (
-        "c2s",
-        "access account config peers router sessions slots stream xep",
-    ),
-    ("export", "account config pubsub services uploads"),
-    (
-        "pages",
-        "account config export uploads sources stream tls web",
-    ),
-    (
-        "admin",
-        "access account calls export file_proxy uploads hooks services config dns peers pubsub s2s sessions sources spec stream tls web xep",
-    ),
-    (
-        "server",
-        "access account admin aws uploads c2s calls file_proxy cluster hooks services config listener pages peers pubsub router s2s sessions slots sources stream tls web xep",
-    ),
-    ("cli", "admin config dns https s2s server uploads xep"),
-    ("lib", ""),
 ];
-/// Modules that are stored with their feature, but belong to another layer of [`IMPORTS`] than their top directory.
-const LAYERS: [(&str, &str); 10] = [
-    ("ban_lists::subscriber", "services"),
-    ("cluster::member", "server"),
-    ("cluster::peers", "peers"),
-    ("cluster::slots", "slots"),
-    ("gateways", "services"),
-    ("muc", "services"),
-    ("pubsub::service", "services"),
-    ("uploads::http", "web"),
-    ("uploads::request", "xep"),
-    ("web::pages", "pages"),
-];
-/// What knows no other part, and what every part may import.
-const ANYWHERE: &str =
-    "clock errors fault lifecycle metrics networks programs random sealed_ids tasks text trace";
 
 struct Source {
     /// Relative to the repository.
@@ -223,7 +159,7 @@ fn specifications_have_scripts() {
     let mut findings = Vec::new();
     for source in sources(".rs")
         .iter()
-        .filter(|source| source.name.starts_with("server/src/"))
+        .filter(|source| source.name.starts_with("server/") && source.text.contains(": Spec = "))
     {
         let numbers = source.text.lines().filter_map(|line| {
             let number = line.trim().strip_prefix("number: ")?.strip_suffix(',')?;
@@ -280,20 +216,13 @@ fn files_begin_with_what_they_are() {
     report(findings);
 }
 
-/// The entry of [`IMPORTS`] that a module path belongs to.
-fn layer(path: &str) -> &str {
-    let end = |c: char| !c.is_ascii_lowercase() && !c.is_ascii_digit() && c != '_';
-    let is_inside = |module: &str| {
-        path.strip_prefix(module)
-            .is_some_and(|rest| rest.is_empty() || rest.starts_with(end))
-    };
-    match LAYERS.iter().find(|(module, _)| is_inside(module)) {
-        Some((_, layer)) => layer,
-        None => path.split(end).next().unwrap_or_default(),
-    }
+/// The first name in a module path or a file path.
+fn top_module(path: &str) -> &str {
+    let end = |c: char| !c.is_ascii_alphanumeric() && c != '_';
+    path.split(end).next().unwrap_or_default()
 }
 
-/// The parts that a line of `server/src` names by `crate::`.
+/// The top modules that a line names by `crate::`.
 fn imported(line: &str) -> Vec<&str> {
     let code = line.split("//").next().unwrap_or_default();
     let parts = code.split("crate::").skip(1).flat_map(|path| {
@@ -302,50 +231,38 @@ fn imported(line: &str) -> Vec<&str> {
             .and_then(|list| list.split('}').next());
         list.map_or(vec![path], |list| list.split(',').map(str::trim).collect())
     });
-    parts.map(layer).filter(|part| !part.is_empty()).collect()
+    parts
+        .map(top_module)
+        .filter(|part| !part.is_empty())
+        .collect()
 }
 
 #[test]
-fn parts_import_only_what_they_may() {
+fn modules_import_no_higher_layer() {
     let mut findings = Vec::new();
     for source in sources(".rs") {
-        let Some(path) = source.name.strip_prefix("server/src/") else {
+        let inside = |(directory, layers)| Some((source.name.strip_prefix(directory)?, layers));
+        let Some((path, layers)) = LAYERS.into_iter().find_map(inside) else {
             continue;
         };
-        let module = path.replace('/', "::");
-        let part = layer(&module);
-        if path.contains("tests") || part == "main" {
+        if path.contains("tests") || path == "lib.rs" {
             continue;
         }
-        let listed = IMPORTS.iter().find(|(name, _)| *name == part);
-        let names = |list: &str, part: &str| list.split(' ').any(|name| name == part);
-        let may = listed.map_or("", |(_, may)| may);
-        if listed.is_none() && !names(ANYWHERE, part) {
-            findings.push(format!("{path}: say in IMPORTS what {part} may import"));
+        let layer = |module: &str| {
+            layers
+                .iter()
+                .position(|names| names.split(' ').any(|name| name == module))
+        };
+        let own = layer(top_module(path));
+        if own.is_none() {
+            findings.push(format!("{}: add its module to LAYERS", source.name));
         }
-        let code = source
-            .text
-            .split("#[cfg(test)]\nmod tests")
-            .next()
-            .unwrap_or_default();
-        for (at, line) in code.lines().enumerate() {
-            for other in imported(line) {
-                let shared = listed.is_some() && names(ANYWHERE, other);
-                if other != part && !shared && !names(may, other) {
-                    findings.push(format!("{path}:{}: {part} may not import {other}", at + 1));
-                }
+        let code = source.text.split("#[cfg(test)]\nmod tests").next();
+        for other in code.unwrap_or_default().lines().flat_map(imported) {
+            if layer(other) > own {
+                findings.push(format!("{}: must not import {other}", source.name));
             }
         }
-    }
-    let mut above: Vec<&str> = Vec::new();
-    for (part, may) in IMPORTS {
-        let below = may
-            .split_whitespace()
-            .filter(|other| !above.contains(other));
-        findings.extend(
-            below.map(|other| format!("IMPORTS: {part} imports {other}, which stands below it")),
-        );
-        above.push(part);
     }
     report(findings);
 }

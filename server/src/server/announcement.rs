@@ -3,13 +3,12 @@
 use std::io::{IsTerminal, Write};
 use std::time::Duration;
 
+use eider_config::Config;
+use eider_core::account::changes::{Account, Mark};
+use eider_core::account::invitations::{Kind, NewInvitation};
 use eider_xmpp::jid::BareJid;
 
 use super::core::Core;
-use crate::account::changes::{Account, Mark};
-use crate::account::invitations::{Kind, NewInvitation};
-use crate::config::Config;
-use crate::tls;
 
 /// How long the link for the first account is valid. Every start prints a new one until there is an account.
 const FIRST_LINK_VALID_FOR: Duration = Duration::from_secs(3_600);
@@ -33,7 +32,7 @@ pub(crate) async fn announce(
     let data = std::path::absolute(&config.data_directory);
     let data = data.unwrap_or_else(|_| config.data_directory.clone());
     text += &format!("  data       {}\n", data.display());
-    let authority = tls::authority_file(&data);
+    let authority = eider_tls::authority_file(&data);
     if authority.exists() {
         text += &format!(
             "  trust      {} (certificate authority, for your client)\n",

@@ -5,18 +5,18 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use eider_admin::runtime::reload::Reloader;
+use eider_base::lifecycle::Lifecycle;
+use eider_base::{clock, tasks};
+use eider_config::Config;
+use eider_net::access::Policy;
+use eider_net::web::plain;
+use eider_tls::acme::{Published, Vault};
+use eider_tls::{Seal, TlsContext, acme};
 use raft_store::Store;
 
 use super::Error;
-use crate::access::Policy;
-use crate::admin::reload::Reloader;
-use crate::cluster::member::certificate_store::SharedRecords;
-use crate::config::Config;
-use crate::lifecycle::Lifecycle;
-use crate::tls::acme::{self, Published, Vault};
-use crate::tls::{self, Seal, TlsContext};
-use crate::web::plain;
-use crate::{clock, tasks};
+use crate::member::certificate_store::SharedRecords;
 
 /// Shows what lies in the records from now on: to clients, and to the authority.
 pub async fn show(vault: &Vault, reloader: &Arc<Reloader>, tls: &Arc<TlsContext>) {
@@ -137,7 +137,7 @@ fn read_certificates(tls: &TlsContext, config: &Config) -> Vec<String> {
     }
 }
 
-fn report(findings: &[tls::Error]) {
+fn report(findings: &[eider_tls::Error]) {
     for finding in findings {
         tracing::warn!("{finding}");
     }

@@ -4,20 +4,20 @@ use std::sync::Arc;
 
 use aws_lc_rs::rand::SystemRandom;
 use axum::Router;
+use eider_core::account::invitations::Invitations;
+use eider_core::account::sourced::SourcedAccounts;
+use eider_net::access::{Admission, Attempts, Policy};
+use eider_net::stream::{BeforeLogin, PasswordWorkers, Revocations, StreamParts};
+use eider_net::web::Bosh;
+use eider_net::{stream, web};
 use eider_storage::Storage;
+use eider_tls::TlsContext;
+use eider_uploads::http::Served;
+use eider_uploads::store::Files;
+use eider_xep::disco;
+use eider_xep::preauth::TokenRegistration;
 
 use super::{Begun, extensions};
-use crate::access::{Admission, Attempts, Policy};
-use crate::account::invitations::Invitations;
-use crate::account::sourced::SourcedAccounts;
-use crate::stream::{self, BeforeLogin, PasswordWorkers, Revocations, StreamParts};
-use crate::tls::TlsContext;
-use crate::uploads;
-use crate::uploads::http::Served;
-use crate::uploads::store::Files;
-use crate::web::{self, Bosh};
-use crate::xep::disco;
-use crate::xep::preauth::TokenRegistration;
 
 impl Begun {
     /// The HTTP routes of the web listeners.
@@ -30,7 +30,7 @@ impl Begun {
     ) -> Router {
         let chat = web::chat::routes(self.reloader.watch());
         let chat = chat.merge(web::plain::challenge_routes(streams.tls.clone()));
-        let chat = chat.merge(web::pages::routes(web::pages::PageParts {
+        let chat = chat.merge(eider_pages::routes(eider_pages::PageParts {
             streams: streams.clone(),
             changes: extensions.changes.clone(),
             invitations: extensions.invitations.clone(),
@@ -39,7 +39,7 @@ impl Begun {
         let Some(files) = files else {
             return pages;
         };
-        pages.merge(uploads::http::routes(Served {
+        pages.merge(eider_uploads::http::routes(Served {
             config: self.reloader.watch(),
             storage: streams.storage.clone(),
             files: files.clone(),

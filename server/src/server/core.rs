@@ -6,57 +6,57 @@ mod shutdown;
 
 use std::sync::{Arc, OnceLock};
 
+use eider_admin::commands::Answers;
+use eider_admin::runtime::reload::Reloader;
+use eider_admin::socket::Starting;
+use eider_base::metrics::Metrics;
+use eider_base::sealed_ids::{KEY_LEN_BYTES, SealedIds};
+use eider_base::slots::{Slot, Slots};
+use eider_base::tasks;
+use eider_base::trace::Tracer;
+use eider_c2s::anonymous::Anonymous;
+use eider_c2s::catch_up::OwedMessages;
+use eider_c2s::router::{Router, RouterParts};
+use eider_c2s::saver::Saver;
+use eider_c2s::session::SessionParts;
+use eider_config::ConfigWatch;
+use eider_core::account::cache::AccountCache;
+use eider_core::account::changes::AccountChanges;
+use eider_core::hooks::Hooks;
+use eider_core::messages::delivery::LocalDelivery;
+use eider_core::messages::federation::RemoteDomains;
+use eider_core::messages::notices::{Greeter, Notices};
+use eider_core::messages::writer::{Writer, WriterTask};
+use eider_core::peers::{Peers, Taker};
+use eider_core::presence::Presence;
+use eider_core::roster::Rosters;
+use eider_core::sessions::Sessions;
+use eider_core::sessions::control::Control;
+use eider_core::sessions::federation::OutboundRoute;
+use eider_core::sessions::resends::Resends;
+use eider_core::sessions::resumable::Resumables;
+use eider_gateways::{Components, ComponentsParts, OutboundRouter};
+use eider_muc::importing::OCCUPANT_ID_KEY;
+use eider_muc::{Rooms, RoomsParts};
+use eider_net::access::Policy;
+use eider_net::calls::Calls;
+use eider_net::stream::Revocations;
+use eider_s2s::{Federation, FederationParts};
+use eider_services::pubsub::{PubsubParts, PubsubServices};
 use eider_storage::{SessionRecord, Storage};
+pub use eider_tls::TlsContext;
+use eider_uploads::store::Files;
+use eider_xep::Routes;
+use eider_xep::blocking::Blocking;
+use eider_xep::pep::Watcher;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::access::Policy;
-use crate::account::cache::AccountCache;
-use crate::account::changes::AccountChanges;
-use crate::account::delivery::LocalDelivery;
-use crate::account::federation::RemoteDomains;
-use crate::account::notices::{Greeter, Notices};
-use crate::account::presence::Presence;
-use crate::account::roster::Rosters;
-use crate::account::writer::{Writer, WriterTask};
-use crate::admin::commands::Answers;
-use crate::admin::reload::Reloader;
-use crate::admin::socket::Starting;
-use crate::c2s::anonymous::Anonymous;
-use crate::c2s::catch_up::OwedMessages;
-use crate::c2s::saver::Saver;
-use crate::c2s::session::SessionParts;
-use crate::calls::Calls;
-use crate::cluster::member::dispatch::Dispatcher;
-use crate::cluster::member::server_streams::Hosts;
-use crate::cluster::peers::{Peers, Taker};
-use crate::cluster::slots::{Slot, Slots};
-use crate::config::ConfigWatch;
-use crate::gateways::{self, Components, ComponentsParts, OutboundRouter};
-use crate::hooks::Hooks;
-use crate::metrics::Metrics;
-use crate::muc::importing::OCCUPANT_ID_KEY;
-use crate::muc::{Rooms, RoomsParts};
-use crate::pubsub::service::{PubsubParts, PubsubServices};
-use crate::router::{Router, RouterParts};
-use crate::s2s::{Federation, FederationParts};
-use crate::sealed_ids::{KEY_LEN_BYTES, SealedIds};
+use crate::member::dispatch::Dispatcher;
+use crate::member::server_streams::Hosts;
 use crate::server::extensions::{ExtensionParts, Extensions};
 use crate::server::keys::{ids, secret};
 use crate::server::session_transfer;
-use crate::sessions::Sessions;
-use crate::sessions::control::Control;
-use crate::sessions::federation::OutboundRoute;
-use crate::sessions::resends::Resends;
-use crate::sessions::resumable::Resumables;
-use crate::stream::Revocations;
-use crate::tasks;
-pub use crate::tls::TlsContext;
-use crate::trace::Tracer;
-use crate::uploads::store::Files;
-use crate::xep::blocking::Blocking;
-use crate::xep::pep::Watcher;
-use crate::xep::{self, Routes};
 
 /// The dependencies of a [`Core`].
 pub struct Ground {
@@ -292,7 +292,7 @@ async fn base(
     let (config, storage, peers) = (ground.config.clone(), &ground.storage, &ground.peers);
     let (ids, resumption_ids) = ids(storage.as_ref()).await?;
     let mut sessions = Sessions::new(ground.revocations.clone(), peers.clone());
-    let courier = crate::admin::courier::courier(ground.answers.clone());
+    let courier = eider_admin::courier::courier(ground.answers.clone());
     sessions.hooks = Hooks::start(
         config.clone(),
         storage.clone(),
@@ -342,7 +342,7 @@ async fn parts(
     let delivery = Arc::new(delivery.with_push(&presence.push));
     let (writer, task) = archive_writer(ground, &delivery);
     let stanza_ids = base.ids.clone();
-    let (now, is_member) = (crate::clock::timestamp(), ground.peers.is_member());
+    let (now, is_member) = (eider_base::clock::timestamp(), ground.peers.is_member());
     let resends = Arc::new(Resends::new(storage.clone(), now, is_member));
     let (extensions, rooms, pubsub, routes) =
         extend(&presence, base, &delivery, &writer, remote_domains).await?;
@@ -470,7 +470,7 @@ async fn extend(
         ban_lists: rooms.ban_lists().clone(),
     });
     routes.extend(pubsub.routes());
-    routes.extend(xep::roster::routes(&parts.rosters, presence));
+    routes.extend(eider_xep::roster::routes(&parts.rosters, presence));
     let blocking = Arc::new(Blocking {
         storage: parts.storage,
         facts: parts.facts,
@@ -479,10 +479,10 @@ async fn extend(
         reported: Default::default(),
     });
     routes.extend(blocking.routes());
-    routes.extend(xep::privacy::routes(&blocking));
-    routes.extend(xep::invisible::routes(&blocking));
+    routes.extend(eider_xep::privacy::routes(&blocking));
+    routes.extend(eider_xep::invisible::routes(&blocking));
     let watcher = Arc::new(Watcher(extensions.pep.clone()));
-    let trusted = Arc::new(gateways::Watcher {
+    let trusted = Arc::new(eider_gateways::Watcher {
         config: parts.config,
         remote_domains: remote_domains.clone(),
     });

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eider_admin::runtime::reload::Reloader;
+use eider_base::lifecycle;
+use eider_base::lifecycle::Lifecycle;
+use eider_config::Secret;
 use eider_storage::{Config, Error, Members, Password, Run, Storage};
-
-use crate::admin::reload::Reloader;
-use crate::config::Secret;
-use crate::lifecycle::{self, Lifecycle};
 
 /// Between two tries to open a database that is away.
 const RETRY: Duration = Duration::from_secs(1);

@@ -1,7 +1,5 @@
 //! The errors that prevent the server from starting.
 
-use crate::tls;
-
 /// Why the server cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -23,16 +21,16 @@ pub enum Error {
     Storage(#[from] eider_storage::Error),
     /// The certificates cannot be loaded.
     #[error(transparent)]
-    Tls(#[from] tls::Error),
+    Tls(#[from] eider_tls::Error),
     /// The cluster cannot be joined.
     #[error(transparent)]
-    Cluster(crate::cluster::Error),
+    Cluster(eider_cluster::Error),
 }
 
-impl From<crate::cluster::Error> for Error {
-    fn from(error: crate::cluster::Error) -> Self {
+impl From<eider_cluster::Error> for Error {
+    fn from(error: eider_cluster::Error) -> Self {
         match error {
-            crate::cluster::Error::Database(error) => Self::Storage(error),
+            eider_cluster::Error::Database(error) => Self::Storage(error),
             error => Self::Cluster(error),
         }
     }

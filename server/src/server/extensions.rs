@@ -3,44 +3,42 @@
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
+use eider_admin::ad_hoc;
+use eider_admin::groups::SharedGroups;
+use eider_admin::socket::Starting;
+use eider_base::metrics::Metrics;
+use eider_config::ConfigWatch;
+use eider_core::account::cache::AccountCache;
+use eider_core::account::changes::AccountChanges;
+use eider_core::account::clients::Clients;
+use eider_core::account::invitations::Invitations;
+use eider_core::account::sourced::SourcedAccounts;
+use eider_core::messages::federation::RemoteDomains;
+use eider_core::messages::notices::Notices;
+use eider_core::messages::stanza_ids::StanzaIds;
+use eider_core::presence::Presence;
+use eider_core::roster::Rosters;
+use eider_core::sessions::Sessions;
+use eider_net::access::Policy;
+use eider_net::calls::Calls;
+use eider_pubsub::Engine;
+use eider_sources::AccountSources;
 use eider_storage::Storage;
-
-use crate::access::Policy;
-use crate::account::cache::AccountCache;
-use crate::account::changes::AccountChanges;
-use crate::account::clients::Clients;
-use crate::account::federation::RemoteDomains;
-use crate::account::invitations::Invitations;
-use crate::account::notices::Notices;
-use crate::account::presence::Presence;
-use crate::account::roster::Rosters;
-use crate::account::sourced::SourcedAccounts;
-use crate::account::stanza_ids::StanzaIds;
-use crate::admin::ad_hoc;
-use crate::admin::groups::SharedGroups;
-use crate::admin::socket::Starting;
-use crate::calls::Calls;
-use crate::config::ConfigWatch;
-use crate::file_proxy::FileProxy;
-use crate::metrics::Metrics;
-use crate::pubsub::Engine;
-use crate::sessions::Sessions;
-use crate::sources::AccountSources;
-use crate::uploads;
-use crate::uploads::store::Files;
-use crate::xep::archive::Archives;
-use crate::xep::avatar::{AvatarParts, Avatars};
-use crate::xep::bookmarks::Bookmarks;
-use crate::xep::capabilities::Capabilities;
-use crate::xep::commands::Commands;
-use crate::xep::disco::Disco;
-use crate::xep::last_activity::LastActivities;
-use crate::xep::pep::audience::Accounts;
-use crate::xep::pep::{self, Pep, PepParts};
-use crate::xep::register::{Registration, RegistrationParts};
-use crate::xep::user_search::UserSearch;
-use crate::xep::vcard::VCards;
-use crate::xep::{self, Route};
+use eider_uploads::store::Files;
+use eider_xep::archive::Archives;
+use eider_xep::avatar::{AvatarParts, Avatars};
+use eider_xep::bookmarks::Bookmarks;
+use eider_xep::capabilities::Capabilities;
+use eider_xep::commands::Commands;
+use eider_xep::disco::Disco;
+use eider_xep::file_proxy::FileProxy;
+use eider_xep::last_activity::LastActivities;
+use eider_xep::pep::audience::Accounts;
+use eider_xep::pep::{Pep, PepParts};
+use eider_xep::register::{Registration, RegistrationParts};
+use eider_xep::user_search::UserSearch;
+use eider_xep::vcard::VCards;
+use eider_xep::{Route, pep};
 
 /// What extensions are built over.
 pub struct ExtensionParts {
@@ -134,11 +132,11 @@ impl Extensions {
         let bookmarks = Arc::new(Bookmarks::new(storage.clone(), pep.clone(), push));
         let mut routes = plain_routes(parts);
         routes.extend(Pep::routes(&bookmarks, &avatars));
-        routes.extend(xep::private::routes(&storage, &bookmarks));
+        routes.extend(eider_xep::private::routes(&storage, &bookmarks));
         routes.extend(registration.routes());
         routes.extend(account_routes(parts, &accounts, &avatars));
         let file_proxy = file_proxy(parts);
-        routes.extend(xep::bytestreams::routes(&file_proxy, &accounts));
+        routes.extend(eider_xep::bytestreams::routes(&file_proxy, &accounts));
         routes.extend(discovery_routes(parts, &accounts, &pep, &invitations));
         let sourced = sourced(parts);
         (
@@ -202,7 +200,7 @@ fn registration(parts: &ExtensionParts) -> (Arc<Registration>, Arc<Invitations>)
         storage: parts.storage.clone(),
         changes: parts.changes.clone(),
         invitations: invitations.clone(),
-        courier: crate::admin::courier::courier(parts.answers.clone()),
+        courier: eider_admin::courier::courier(parts.answers.clone()),
         policy: parts.policy.clone(),
         metrics: parts.metrics.clone(),
     });
@@ -211,13 +209,13 @@ fn registration(parts: &ExtensionParts) -> (Arc<Registration>, Arc<Invitations>)
 
 /// Extensions that need nothing or the database alone.
 fn plain_routes(parts: &ExtensionParts) -> Vec<Route> {
-    let mut routes = xep::ping::routes();
-    routes.extend(xep::carbons::routes());
-    routes.extend(xep::session::routes());
-    routes.extend(xep::version::routes());
-    routes.extend(xep::time::routes());
-    routes.extend(xep::external_services::routes(&parts.calls));
-    routes.extend(uploads::request::routes(
+    let mut routes = eider_xep::ping::routes();
+    routes.extend(eider_xep::carbons::routes());
+    routes.extend(eider_xep::session::routes());
+    routes.extend(eider_xep::version::routes());
+    routes.extend(eider_xep::time::routes());
+    routes.extend(eider_xep::external_services::routes(&parts.calls));
+    routes.extend(eider_xep::upload::routes(
         &parts.storage,
         parts.files.as_ref(),
         &parts.metrics,
@@ -249,8 +247,8 @@ fn account_routes(
     let mut routes = vcards.routes();
     routes.extend(last.routes());
     routes.extend(archives.routes());
-    routes.extend(xep::clients::routes(&Clients::new(&parts.changes)));
-    let registrations = xep::push::Registrations {
+    routes.extend(eider_xep::clients::routes(&Clients::new(&parts.changes)));
+    let registrations = eider_xep::push::Registrations {
         push: parts.changes.push().clone(),
         policy: parts.policy.clone(),
         remote_domains: parts.remote_domains.clone(),
@@ -266,7 +264,7 @@ fn discovery_routes(
     invitations: &Arc<Invitations>,
 ) -> Vec<Route> {
     let mut commands = ad_hoc::commands(&parts.answers, &parts.policy);
-    commands.extend(xep::commands::invitations::commands(invitations));
+    commands.extend(eider_xep::commands::invitations::commands(invitations));
     let search = UserSearch {
         storage: parts.storage.clone(),
         facts: parts.facts.clone(),

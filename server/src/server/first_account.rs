@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
+use eider_admin::accounts;
+use eider_admin::runtime::reload::Reloader;
+use eider_config::Secret;
+use eider_core::account::changes::{AccountChanges, Change, Error};
 use eider_storage::Storage;
-
-use crate::account::changes::{AccountChanges, Change, Error};
-use crate::admin::accounts;
-use crate::admin::reload::Reloader;
-use crate::config::Secret;
 
 /// The key under which the database knows that it has been made.
 const MADE: &str = "first_account";

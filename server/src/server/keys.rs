@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use aws_lc_rs::rand::{SecureRandom, SystemRandom};
+use eider_base::sealed_ids::{STANZA_ID_KEY, SealedIds};
+use eider_core::messages::stanza_ids::StanzaIds;
 use eider_storage::Storage;
-
-use crate::account::stanza_ids::StanzaIds;
-use crate::sealed_ids::{STANZA_ID_KEY, SealedIds};
 
 /// The database entry with the key for resumption ids (XEP-0198).
 const RESUMPTION_ID_KEY: &str = "resumption_id_key";

@@ -3,19 +3,20 @@
 use std::sync::Arc;
 
 use axum::Router;
+use eider_base::lifecycle::Lifecycle;
+use eider_base::tasks;
+use eider_config::{Config, Listener, TlsMode, WebTls};
+use eider_net::listener::Admitted;
+use eider_net::stream::{Authenticated, StreamParts};
+use eider_net::web::{Bosh, BoshForwarder};
+use eider_net::{listener, stream, web};
 use eider_storage::Storage;
+use eider_tls::TlsContext;
 use tokio::sync::watch;
 
 use super::core::Core;
 use super::keys::secret;
 use super::{Begun, Error};
-use crate::config::{Config, Listener, TlsMode, WebTls};
-use crate::lifecycle::Lifecycle;
-use crate::listener::{self, Admitted};
-use crate::stream::{self, Authenticated, StreamParts};
-use crate::tasks;
-use crate::tls::TlsContext;
-use crate::web::{self, Bosh, BoshForwarder};
 
 /// The database entry with the secret for TURN passwords.
 const TURN_SECRET: &str = "turn_secret";

@@ -4,14 +4,15 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use eider_admin::monitoring::metrics::recorder;
+use eider_admin::runtime::health;
+use eider_base::clock;
+use eider_base::metrics::Metrics;
+use eider_config::Config;
+use eider_tls::{TlsContext, acme};
+
 use super::Begun;
 use super::core::Core;
-use crate::admin::health;
-use crate::admin::metrics::recorder;
-use crate::clock;
-use crate::config::Config;
-use crate::metrics::Metrics;
-use crate::tls::{TlsContext, acme};
 
 /// Registers the core's metrics, and starts recording their history.
 pub(super) fn start(begun: &Begun, core: &Core, tls: &Arc<TlsContext>) {

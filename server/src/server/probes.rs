@@ -3,15 +3,15 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use eider_base::lifecycle::Lifecycle;
+use eider_base::metrics::Metrics;
+use eider_base::tasks;
+use eider_config::Config;
+use eider_console::http;
+use eider_net::listener::plain_http;
 use tokio::net::TcpListener;
 
 use super::Error;
-use crate::admin::http;
-use crate::config::Config;
-use crate::lifecycle::Lifecycle;
-use crate::listener::plain_http;
-use crate::metrics::Metrics;
-use crate::tasks;
 
 /// Opens those that are configured, until the hard stop. A line for each.
 pub(super) async fn serve(

@@ -6,22 +6,21 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use eider_base::slots::Slots;
+use eider_base::{clock, tasks};
+use eider_c2s::saved::Restored;
+use eider_c2s::session::{Session, SessionParts};
+use eider_c2s::{bind, saved};
+use eider_core::peers::messages::Moving;
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::control::{Control, Onward, Parting};
+use eider_core::sessions::ledger::Acknowledged;
+use eider_s2s::Federation;
 use eider_storage::{AccountId, Error, SavedSession, Watermark};
 use futures_util::future::join_all;
 use smallvec::smallvec;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
-
-use crate::c2s::bind;
-use crate::c2s::saved::{self, Restored};
-use crate::c2s::session::{Session, SessionParts};
-use crate::cluster::peers::messages::Moving;
-use crate::cluster::slots::Slots;
-use crate::s2s::Federation;
-use crate::sessions::SessionHandle;
-use crate::sessions::control::{Control, Onward, Parting};
-use crate::sessions::ledger::Acknowledged;
-use crate::{clock, tasks};
 
 /// The number of saved sessions that one query reads or writes.
 const PAGE: usize = 256;

@@ -4,10 +4,10 @@ use std::path::Path;
 
 use axum::http::{HeaderMap, HeaderValue};
 use bytes::{Bytes, BytesMut};
-use eider::config::load::from_text;
-use eider::listener::proxy_protocol;
-use eider::web::forwarded;
-use eider::web::websocket::frames::{Event, Fault, Reader};
+use eider_config::load::from_text;
+use eider_net::listener::proxy_protocol;
+use eider_net::web::forwarded;
+use eider_net::web::websocket::frames::{Event, Fault, Reader};
 use eider_xmpp::carried::Incoming;
 use eider_xmpp::payload::{
     blocking, bosh, caps, commands, data_forms, delay, disco, forwarding, hints, mam, private,
@@ -48,7 +48,7 @@ pub const TARGETS: &[Target] = &[
         ..target("dump", super::dump::feed)
     },
     Target {
-        more_examples: || Some(eider::config::render::example()),
+        more_examples: || Some(eider_config::render::example()),
         ..target("config", config)
     },
     target("xep0227", super::xep0227::document),

@@ -26,8 +26,8 @@ const DATABASE: [&str; 2] = ["fsync=off", "max_connections=300"];
 /// Voters that stand the death of one of them.
 const VOTERS: usize = 3;
 /// Slots of a cluster.
-const SLOTS: u64 = eider::cluster::slots::SLOTS as u64;
-const DOMAIN_SLOTS: u64 = eider::cluster::slots::DOMAIN_SLOTS as u64;
+const SLOTS: u64 = eider_base::slots::SLOTS as u64;
+const DOMAIN_SLOTS: u64 = eider_base::slots::DOMAIN_SLOTS as u64;
 /// Digits in a member's name.
 const MEMBER_DIGITS: usize = 16;
 

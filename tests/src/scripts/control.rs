@@ -1,18 +1,20 @@
 //! Setting up scripts through the server's control socket. Starting an `eider` process for each account would cost more
 //! CPU than most scripts do.
 
-use crate::harness::{Kind, Server};
-use anyhow::{Context, Result, bail};
-use eider::admin::operations::Request;
-use eider::admin::operations::cluster::ClusterHomes;
-use eider::admin::operations::users::UserAdd;
-use eider::admin::protocol::{NameHome, Password, Reply};
-use eider::admin::socket::ControlClient;
-use serde_json::Value;
 use std::path::PathBuf;
 
+use anyhow::{Context, Result, bail};
+use eider_admin::operations::Request;
+use eider_admin::operations::cluster::ClusterHomes;
+use eider_admin::operations::users::UserAdd;
+use eider_admin::protocol::{NameHome, Password, Reply};
+use eider_admin::socket::ControlClient;
+use serde_json::Value;
+
+use crate::harness::{Kind, Server};
+
 fn socket(server: &Server) -> PathBuf {
-    eider::config::control_socket(&server.directory.join("data"))
+    eider_config::control_socket(&server.directory.join("data"))
 }
 
 async fn request(server: &Server, request: &Request) -> Result<Value> {

@@ -10,7 +10,7 @@ use anyhow::{Context, Result, ensure};
 use axum::Router;
 use axum::http::StatusCode;
 use axum::routing::post;
-use eider::metrics::conditions::CONDITIONS;
+use eider_base::metrics::conditions::CONDITIONS;
 use eider_tests::harness::network::{self, DATABASE, Network};
 use eider_tests::harness::{Cluster, Prometheus, Server, WEBHOOK_SECRET, free_port, require_root};
 use eider_tests::scripts::client::{Client, Received, Way};

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use anyhow::{Context as _, Result};
-use eider::admin::operations::{Entry, FrontEnd, table};
+use eider_admin::operations::{Entry, FrontEnd, table};
 use eider_tests::harness::Server;
 use eider_tests::scripts::client::{Client, Way};
 use eider_tests::scripts::run::PASSWORD;

@@ -1,10 +1,10 @@
 //! Makes one call of `operations.toml` through each front end, and reduces the different answers to one type.
 
 use anyhow::{Context as _, Result, bail};
-use eider::admin::api::{Arguments, Endpoint, url};
-use eider::admin::operations::Entry;
-use eider::admin::protocol::Reply;
-use eider::admin::socket::ControlClient;
+use eider_admin::api::{Arguments, Endpoint, url};
+use eider_admin::operations::Entry;
+use eider_admin::protocol::Reply;
+use eider_admin::socket::ControlClient;
 use eider_tests::harness::Server;
 use eider_tests::scripts::client::Client;
 use eider_tests::scripts::xml::Node;
@@ -96,7 +96,7 @@ impl Case {
 
     pub async fn by_control_socket(&self, server: &Server, entry: &Entry) -> Result<Outcome> {
         let request = (entry.parse)(json!(self.arguments))?;
-        let socket = eider::config::control_socket(&server.directory.join("data"));
+        let socket = eider_config::control_socket(&server.directory.join("data"));
         let mut client = ControlClient::start(&socket, &request)
             .await?
             .context("no server")?;

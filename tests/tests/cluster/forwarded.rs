@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use eider::metrics::Values;
+use eider_base::metrics::Values;
 use eider_tests::harness::{Cluster, Server};
 use eider_tests::scripts::client::PATIENCE;
 use eider_tests::scripts::run::PASSWORD;

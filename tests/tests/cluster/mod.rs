@@ -116,7 +116,7 @@ async fn members_that_start_at_once_are_one_service() -> Result<()> {
 /// The other tests shorten this wait with `cluster.settle_seconds = 0`.
 #[test]
 fn by_default_members_vote_after_ten_seconds() -> Result<()> {
-    let default = eider::config::Cluster::default().settle_seconds;
+    let default = eider_config::Cluster::default().settle_seconds;
     let database = Postgres::start(&["fsync=off", "max_connections=300"])?;
     let config = format!("cluster.settle_seconds = {default}");
     let cluster = Cluster::plan(database.into(), 3, &config)?;

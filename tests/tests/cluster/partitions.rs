@@ -70,7 +70,7 @@ fn users_write_across_a_gap_and_stay_connected_as_root() -> Result<()> {
             client.send(message.as_bytes()).await?;
         }
         until(&cluster, leader, |all| {
-            all.iter().any(|one| one["slots"] == eider::cluster::slots::SLOTS)
+            all.iter().any(|one| one["slots"] == eider_base::slots::SLOTS)
         })
         .await?;
         for client in &mut clients {

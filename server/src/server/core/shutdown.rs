@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use eider_c2s::late::save_late_stanzas;
+use eider_core::sessions::SessionHandle;
 use futures_util::future::OptionFuture;
 
 use super::Core;
-use crate::c2s::late::save_late_stanzas;
 use crate::server::session_transfer::ended_all;
-use crate::sessions::SessionHandle;
 
 /// How long a shutdown waits for other members to accept the last peer messages.
 const PEER_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);

@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use eider::metrics::charts::all_series;
+use eider_base::metrics::charts::all_series;
 use eider_storage::{MetricRow, Timestamp};
 use tokio::time::{Instant, interval_at, sleep};
 

@@ -1,0 +1,132 @@
+//! The record that each cluster member publishes about itself. The other members read it, and so do `eider cluster status` and
+//! `eider check` on any member.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use eider_net::calls::Endpoint;
+use serde::{Deserialize, Serialize};
+
+/// The format of the record, in its first byte. JSON follows, in which members of another version pass over fields that they
+/// do not know: only what these would take for something else needs a new number.
+const FORMAT: u8 = 1;
+
+/// A member's version, configuration digests, certificates, clock offset and health, as it reports them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct About {
+    /// The version of its program.
+    #[schema(required = false)]
+    pub version: String,
+    /// A digest of each section of its configuration, without what each machine has for itself.
+    #[serde(default)]
+    pub configuration: BTreeMap<String, String>,
+    /// What clients of each host are shown; without hosts whose certificate the cluster's own authority has made.
+    #[serde(default)]
+    pub certificates: BTreeMap<String, Certificate>,
+    /// How its clock goes; `None` until the database has told.
+    #[serde(default)]
+    pub clock: Option<Clock>,
+    /// Members that are up, and that it has no way to.
+    #[serde(default)]
+    pub unheard: BTreeSet<String>,
+    /// Why it is not ready, for example because it cannot store messages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub degraded: Option<String>,
+    /// Its built-in STUN and TURN server, unless it is stopping.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub turn: Option<Endpoint>,
+    /// Its part in the work; `None`: it is of a version that knows no slots.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub part: Option<Part>,
+}
+
+/// What a member wants of slots.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct Part {
+    /// Whether they are to be spread.
+    pub spreads: bool,
+    /// Whether it has been ready for long enough to take its share.
+    pub takes: bool,
+    /// Whether it can be the home of other servers' domains.
+    #[serde(default)]
+    pub domains: bool,
+    /// Whether it moves all slots, pinned ones too, away from members that cannot reach another member.
+    #[serde(default)]
+    pub avoids_gaps: bool,
+    /// Whether it can complete a SASL2 login that another member has begun.
+    #[serde(default)]
+    pub sasl2: bool,
+    /// Whether it can take over the vote of a lone voter that stops.
+    #[serde(default)]
+    pub takes_vote: bool,
+    /// The feature level of its version. Members of version 0.1 publish none.
+    #[serde(default)]
+    pub level: Option<u32>,
+    /// Where clients reach it; `None` also while it is degraded or stopping.
+    #[serde(default)]
+    pub client_address: Option<String>,
+}
+
+/// A certificate, as far as others can tell it from theirs.
+#[derive(
+    Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, utoipa::ToSchema,
+)]
+pub struct Certificate {
+    /// The beginning of its digest; empty where its kind of signature defines none.
+    pub digest: String,
+    /// Until when it is valid: `2026-03-01T12:00:00Z`.
+    pub until: String,
+}
+
+/// A clock beside that of the database, which all members can look at.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct Clock {
+    /// Milliseconds that it is ahead; below 0 it is behind.
+    pub ahead_ms: i64,
+    /// It may be so many milliseconds more or less.
+    pub within_ms: u64,
+}
+
+impl About {
+    /// As it is kept for the others.
+    pub fn encode(&self) -> Bytes {
+        let mut bytes = vec![FORMAT];
+        bytes.extend(serde_json::to_vec(self).expect("texts and numbers"));
+        bytes.into()
+    }
+
+    /// Reads it; `None` where a newer version has written it for its own kind.
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let (format, about) = bytes.split_first()?;
+        let about = (*format == FORMAT).then_some(about)?;
+        serde_json::from_slice(about).ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn neighbouring_versions_read_each_other() {
+        // As the first version wrote it that says anything: what is read of it must never change.
+        let first = br#"{"version":"0.1.0","configuration":{"limits":"a1b2"},"certificates":{"example.org":{"digest":"c3d4","until":"2026-03-01T12:00:00Z"}},"clock":{"ahead_ms":-7,"within_ms":101},"unheard":["00000000000000ab"]}"#;
+        let first = [b"\x01", &first[..]].concat();
+        let about = About::decode(&first).unwrap();
+        assert_eq!(about.version, "0.1.0");
+        assert_eq!(about.configuration["limits"], "a1b2");
+        assert_eq!(about.certificates["example.org"].digest, "c3d4");
+        let clock = Clock {
+            ahead_ms: -7,
+            within_ms: 101,
+        };
+        assert_eq!(about.clock, Some(clock));
+        assert!(about.unheard.contains("00000000000000ab"));
+        assert_eq!(about.encode(), first);
+
+        let newer = About::decode(b"\x01{\"version\":\"9.0\",\"mood\":{\"now\":1}}");
+        assert_eq!(newer.unwrap().version, "9.0");
+        assert_eq!(About::decode(b"\x02{\"version\":\"9.0\"}"), None);
+        assert_eq!(About::decode(b""), None);
+    }
+}

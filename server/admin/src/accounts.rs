@@ -1,0 +1,193 @@
+//! Parses the account addresses given to commands, and reads accounts for `eider user list` and `eider user show`.
+
+use eider_config::{Config, Host};
+use eider_core::account::changes;
+use eider_core::account::changes::Account;
+use eider_storage::{AccountFilter, AccountSummary, Storage, Timestamp};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+use crate::account_status::{disabled_name, policy_text, trust_name};
+use crate::operations::host_of;
+use crate::paging::Page;
+use crate::protocol::{AccountInfo, Failure, FailureKind};
+
+/// Parses a bare JID of a host that is served.
+///
+/// # Errors
+/// Usage where it is none, not found where the host is not served.
+pub fn named(text: &str, config: &Config) -> Result<Account, Failure> {
+    let account = parse_any(text).ok_or_else(|| {
+        let example = hosts_for_hint(text, config).next();
+        let example = example.map_or("example.org", |h| h.name.as_str());
+        let what = format!("\"{text}\" is not an account address");
+        Failure::new(FailureKind::Usage, what).hint(format!("for example, write anna@{example}"))
+    })?;
+    if config.host(&account.host).is_none() {
+        let hosts: Vec<_> = hosts_for_hint(text, config)
+            .map(|h| h.name.as_str())
+            .collect();
+        let what = format!("{} is not a host of this server", account.host);
+        let hint = format!(
+            "the configured hosts are: {}; to serve another, run `eider host add` or add a [[hosts]] section",
+            hosts.join(", ")
+        );
+        return Err(Failure::new(FailureKind::NotFound, what).hint(hint));
+    }
+    Ok(account)
+}
+
+/// The hosts that an error about an address may name. If the address belongs to a host, the caller may administer only that one.
+pub(crate) fn hosts_for_hint<'a>(
+    address: &str,
+    config: &'a Config,
+) -> impl Iterator<Item = &'a Host> + use<'a> {
+    let own = host_of(address, config);
+    let hosts = config.hosts.iter();
+    hosts.filter(move |host| own.is_none_or(|own| own == host.name))
+}
+
+fn parse_any(text: &str) -> Option<Account> {
+    let jid = eider_xmpp::jid::BareJid::parse(text).ok()?;
+    Some(Account {
+        localpart: eider_xmpp::jid::prepare_localpart(jid.localpart()?)
+            .ok()?
+            .into(),
+        host: jid.domain().to_owned(),
+    })
+}
+
+/// Reads an account that must exist.
+///
+/// # Errors
+/// `NotFound`; what the database says.
+pub async fn show(storage: &dyn Storage, account: &Account) -> Result<AccountSummary, Failure> {
+    let found = storage
+        .account_show(&account.host, &account.localpart)
+        .await?;
+    found.ok_or_else(|| changes::Error::Missing(account.jid()).into())
+}
+
+/// The same for output, without its sessions.
+///
+/// # Errors
+/// As for [`show`].
+pub async fn describe(
+    storage: &dyn Storage,
+    config: &Config,
+    account: &Account,
+) -> Result<AccountInfo, Failure> {
+    Ok(info(show(storage, account).await?, config))
+}
+
+/// Lists accounts of one host or of all, one page of each, without their sessions.
+///
+/// # Errors
+/// What the database says.
+pub async fn list(
+    storage: &dyn Storage,
+    config: &Config,
+    host: Option<&str>,
+    filter: &AccountFilter,
+    page: &Page,
+) -> Result<Vec<AccountInfo>, Failure> {
+    let mut all = Vec::new();
+    for served in config
+        .hosts
+        .iter()
+        .filter(|h| host.is_none_or(|host| host == h.name))
+    {
+        let mut page = page.clone();
+        while let Some(rows) = page.rows() {
+            let found = storage
+                .account_select(&served.name, page.after.as_deref(), filter, rows)
+                .await?;
+            page.advance(
+                found.len(),
+                found.last().map(|last| last.localpart.as_str()),
+            );
+            let found = found
+                .into_iter()
+                .filter(|one| page.includes(&one.localpart));
+            all.extend(found.map(|one| info(one, config)));
+        }
+    }
+    Ok(all)
+}
+
+fn info(summary: AccountSummary, config: &Config) -> AccountInfo {
+    let status = summary.status;
+    AccountInfo {
+        account: format!("{}@{}", summary.localpart, summary.host),
+        enabled: !summary.disabled,
+        created: date(summary.created_at),
+        last_seen: summary.last_activity.map(|last| date(last.at)),
+        last_login: status.last_login.map(date),
+        disabled_by: status.disabled_by.map(|by| disabled_name(by).to_owned()),
+        source: status.source.name().to_owned(),
+        trust: trust_name(status.trust, config).to_owned(),
+        talks_to: policy_text(&status.contact_policy),
+        limited: status.limited_at.map(date),
+        sessions: Vec::new(),
+    }
+}
+
+/// A time in whole seconds: `2026-03-01T12:00:00Z`.
+pub fn date(at: Timestamp) -> String {
+    let at = OffsetDateTime::from(at.to_system());
+    let at = at.replace_nanosecond(0).unwrap_or(at);
+    at.format(&Rfc3339).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn accounts_are_of_hosts_that_are_served() {
+        let config = Config::default();
+        let anna = named("anna@localhost", &config).unwrap();
+        assert_eq!(anna.jid(), "anna@localhost");
+        assert_eq!(named("anna", &config).unwrap_err().kind, FailureKind::Usage);
+        assert_eq!(
+            named("a@localhost/x", &config).unwrap_err().kind,
+            FailureKind::Usage
+        );
+        let other = named("anna@example.org", &config).unwrap_err();
+        assert_eq!(other.kind, FailureKind::NotFound);
+        assert!(other.hint.unwrap().contains("localhost"));
+    }
+
+    #[test]
+    fn errors_about_one_host_name_no_other() {
+        let config = Config {
+            hosts: vec![Host::named("one.example"), Host::named("two.example")],
+            ..Config::default()
+        };
+        for text in [
+            "two.example",
+            "a@two.example/b",
+            "a@conference.two.example",
+            "conference.two.example/b",
+        ] {
+            let failures = [
+                named(text, &config).err(),
+                crate::operations::rooms::named(text, &config).err(),
+                crate::operations::invitations::served(Some(text), &config).err(),
+            ];
+            let shown = format!("{failures:?}");
+            assert!(
+                shown.contains("two.example") && !shown.contains("one.example"),
+                "{shown}"
+            );
+        }
+    }
+
+    #[test]
+    fn dates_are_in_utc_seconds() {
+        assert_eq!(
+            date(Timestamp(1_700_000_000_123_456)),
+            "2023-11-14T22:13:20Z"
+        );
+    }
+}

@@ -1,0 +1,126 @@
+//! Sends stanzas for operations that do what a client could do itself. Such an operation runs on the account's home.
+
+use eider_base::errors::{UNKNOWN, unconfirmed};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::StanzaCondition;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::stanza::Stanza;
+
+use crate::accounts;
+use crate::operations::Context;
+use crate::protocol::{Failure, FailureKind};
+
+/// Parses any address.
+///
+/// # Errors
+/// `Usage` if it is not valid.
+pub fn address(text: &str) -> Result<Jid, Failure> {
+    Jid::parse(text).map_err(|_| {
+        let what = format!("\"{text}\" is not a valid address");
+        Failure::new(FailureKind::Usage, what)
+    })
+}
+
+/// Parses exactly one element, which is in `namespace` unless it declares its own.
+///
+/// # Errors
+/// `Usage` if the text is anything else.
+pub fn element(xml: &str, namespace: &str) -> Result<Element, Failure> {
+    let wrapper = Element::parse(format!("<x xmlns='{namespace}'>{xml}</x>"));
+    let wrapper = wrapper.map_err(|error| {
+        let what = format!("cannot parse the XML: {error}");
+        Failure::new(FailureKind::Usage, what)
+    })?;
+    let mut children = wrapper.children();
+    match (children.next(), children.next()) {
+        (Some(element), None) => Ok(element.clone()),
+        _ => Err(Failure::new(
+            FailureKind::Usage,
+            "the XML must be exactly one element",
+        )),
+    }
+}
+
+/// The address of an account that exists and is enabled.
+///
+/// # Errors
+/// If there is no such account, it is disabled, or the query fails.
+pub async fn account(context: &Context, text: &str) -> Result<BareJid, Failure> {
+    context
+        .commands
+        .enabled_account(text, &context.config)
+        .await
+}
+
+/// The address of an account that exists, even if it is disabled.
+///
+/// # Errors
+/// If there is no such account, or the query fails.
+pub async fn any_account(context: &Context, text: &str) -> Result<BareJid, Failure> {
+    let account = context.account(text)?;
+    accounts::show(context.storage(), &account).await?;
+    Ok(address(&account.jid())?.bare())
+}
+
+/// Sends a stanza, and waits until it is stored or answered.
+///
+/// # Errors
+/// If the stanza is too large or is refused.
+pub async fn send(context: &Context, sender: &BareJid, stanza: Element) -> Result<(), Failure> {
+    let stanza = Stanza::from_element(&stanza.with_attr("from", sender.as_str()));
+    let limit = context.config.limits.stanza_bytes as usize;
+    if stanza.as_bytes().len() > limit {
+        let what = format!("the stanza would be larger than limits.stanza_bytes, which is {limit}");
+        return Err(Failure::new(FailureKind::Usage, what));
+    }
+    let sent = context.live()?.actor.act(sender, &stanza).await;
+    sent.map_err(|error| {
+        let kind = match error.condition {
+            StanzaCondition::ItemNotFound => FailureKind::NotFound,
+            _ if error == unconfirmed() || error.to_string().contains(UNKNOWN) => {
+                FailureKind::OutcomeUnknown
+            }
+            StanzaCondition::ResourceConstraint | StanzaCondition::InternalServerError => {
+                FailureKind::Database
+            }
+            _ => FailureKind::Failed,
+        };
+        Failure::new(kind, format!("the server returned the error {error}"))
+    })
+}
+
+/// Sends an IQ request of type `set`, and waits for its result.
+///
+/// # Errors
+/// If the request is too large or is refused.
+pub async fn set(
+    context: &Context,
+    sender: &BareJid,
+    to: &BareJid,
+    payload: Element,
+) -> Result<(), Failure> {
+    let request = Element::new("iq", ns::CLIENT)
+        .with_attr("type", "set")
+        .with_attr("id", "operation")
+        .with_attr("to", to.as_str())
+        .with_child(payload);
+    send(context, sender, request).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn xml_must_be_one_element() {
+        assert!(
+            element(" <a/>\n", "urn:example")
+                .unwrap()
+                .is("a", "urn:example")
+        );
+        for xml in ["", "text", "<a>", "<a/><b/>"] {
+            assert!(element(xml, "urn:example").is_err(), "{xml}");
+        }
+    }
+}

@@ -1,0 +1,107 @@
+//! Normalises the addresses that administrators type or paste, once for all operations and front ends. Arguments are recognised
+//! by their names.
+
+use eider_xmpp::jid::Jid;
+use serde_json::Value;
+
+use crate::operations::{Request, table};
+
+/// The arguments that hold an address, or a list of addresses, in every operation that has them.
+const ARGUMENTS: [&str; 16] = [
+    "account", "add", "contact", "domain", "from", "host", "hosts", "jid", "members", "only",
+    "owner", "remove", "room", "sender", "service", "to",
+];
+/// Operations with an address in another place, and the JSON pointer to it.
+const OTHER_PLACES: [(&str, &str); 7] = [
+    ("archive-messages", "/with"),
+    ("cluster-homes", "/names"),
+    ("cluster-pin", "/name"),
+    ("component-add", "/component/name"),
+    ("component-add", "/component/further_names"),
+    ("component-remove", "/name"),
+    ("user-rebind", "/target"),
+];
+
+/// Parses a JID or an `xmpp:` URI (RFC 5122 §2.2), with or without surrounding space.
+pub fn parse(text: &str) -> Option<Jid> {
+    let text = text.trim_start();
+    match text.split_once(':') {
+        Some((scheme, rest)) if scheme.eq_ignore_ascii_case("xmpp") => {
+            let path = rest.trim_end().split(['?', '#']).next()?;
+            // The decoder is for forms, in which these characters have a meaning.
+            let form = format!("={}", path.replace('+', "%2B").replace('&', "%26"));
+            let (_, decoded) = form_urlencoded::parse(form.as_bytes()).next()?;
+            Jid::parse(&decoded).ok()
+        }
+        // A resource can end with a space.
+        _ if text.contains('/') => Jid::parse(text).ok(),
+        _ => Jid::parse(text.trim_end()).ok(),
+    }
+}
+
+/// The normal form of an address. Other text is returned unchanged, so that the operation can quote it in its error.
+pub fn normal_form(text: &str) -> String {
+    parse(text).map_or_else(|| text.to_owned(), |jid| jid.as_str().to_owned())
+}
+
+/// The same request with its addresses in their normal form.
+pub(crate) fn normalise(request: Request) -> Request {
+    let name = request.declaration().name;
+    // Batches are large, and not written by people.
+    if name == "import-batch" {
+        return request;
+    }
+    let Ok(Value::Object(mut arguments)) = request.0.arguments() else {
+        return request;
+    };
+    for (key, value) in &mut arguments {
+        match (key.as_str(), value) {
+            // A group's name is not a localpart, and keeps its case.
+            ("group", Value::String(group)) => {
+                if let Some((label, host)) = group.trim_start().rsplit_once('@') {
+                    *group = format!("{label}@{}", normal_form(host));
+                }
+            }
+            ("affiliations", Value::Array(pairs)) => {
+                let holders = pairs.iter_mut().filter_map(|pair| pair.get_mut(0));
+                holders.for_each(normalise_value);
+            }
+            (key, value) if ARGUMENTS.contains(&key) => normalise_value(value),
+            _ => {}
+        }
+    }
+    let mut arguments = Value::Object(arguments);
+    for (_, pointer) in OTHER_PLACES.iter().filter(|place| place.0 == name) {
+        if let Some(value) = arguments.pointer_mut(pointer) {
+            normalise_value(value);
+        }
+    }
+    let entry = table().find(|entry| entry.declaration.name == name);
+    let parsed = entry.and_then(|entry| (entry.parse)(arguments).ok());
+    parsed.unwrap_or(request)
+}
+
+fn normalise_value(value: &mut Value) {
+    match value {
+        Value::String(text) => *text = normal_form(text),
+        Value::Array(values) => values.iter_mut().for_each(normalise_value),
+        _ => {}
+    }
+}
+
+/// The hosts to which a query is limited. A later page has none, because it can be empty for any host.
+pub(crate) fn queried_hosts(request: &Request) -> Vec<String> {
+    if request.declaration().changes {
+        return Vec::new();
+    }
+    let arguments = request.0.arguments().unwrap_or_default();
+    if !arguments["after"].is_null() {
+        return Vec::new();
+    }
+    let account = arguments["account"].as_str().and_then(Jid::parse_nearest);
+    let hosts = [
+        arguments["host"].as_str(),
+        account.as_ref().map(Jid::domain),
+    ];
+    hosts.into_iter().flatten().map(str::to_owned).collect()
+}

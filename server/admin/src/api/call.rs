@@ -1,0 +1,182 @@
+//! Handles a request for an operation: finds its endpoint, reads the arguments, and runs it.
+
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, StatusCode};
+use axum::response::{IntoResponse, Response};
+use eider_base::tasks;
+use serde_json::Value;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+
+use super::idempotency::Key;
+use super::problem::wrong_method;
+use super::{Arguments, Endpoint, JSON, PREFIX, Problem, Success, arguments, pages, stream};
+use crate::commands::Commands;
+use crate::operations::Caller;
+use crate::operations::sessions::listing::SILENT_MEMBERS;
+use crate::protocol::{Failure, FailureKind, Reply};
+
+/// Operations that run at once on one member.
+const OPERATIONS_AT_ONCE: usize = 64;
+/// Streams that are open at once on one member.
+const STREAMS_AT_ONCE: usize = 16;
+/// Replies that wait for the client.
+const REPLIES_WAITING: usize = 64;
+
+/// Limits the work in progress. The listener's limits cannot do that, because an operation continues if its client disconnects.
+pub(super) struct Slots {
+    operations: Arc<Semaphore>,
+    streams: Arc<Semaphore>,
+}
+
+impl Default for Slots {
+    fn default() -> Self {
+        Self {
+            operations: Arc::new(Semaphore::new(OPERATIONS_AT_ONCE)),
+            streams: Arc::new(Semaphore::new(STREAMS_AT_ONCE)),
+        }
+    }
+}
+
+impl Slots {
+    fn take(&self, streams: bool) -> Result<OwnedSemaphorePermit, Failure> {
+        let (slots, most, what) = match streams {
+            true => (&self.streams, STREAMS_AT_ONCE, "streams"),
+            false => (&self.operations, OPERATIONS_AT_ONCE, "API requests"),
+        };
+        slots.clone().try_acquire_owned().map_err(|_| {
+            let what = format!("the limit of {most} concurrent {what} has been reached");
+            Failure::new(FailureKind::Throttled, what)
+        })
+    }
+}
+
+/// An authenticated request for one endpoint.
+pub(super) struct Call {
+    pub endpoint: &'static Endpoint,
+    pub caller: Caller,
+    pub commands: Arc<Commands>,
+}
+
+pub(super) async fn handle(
+    State(slots): State<Arc<Slots>>,
+    Extension(caller): Extension<Caller>,
+    Extension(commands): Extension<Arc<Commands>>,
+    head: Parts,
+    body: Body,
+) -> Response {
+    let name = head.uri.path().strip_prefix(PREFIX).unwrap_or_default();
+    let Some(endpoint) = name.strip_prefix('/').and_then(Endpoint::find) else {
+        let failure = Failure::new(FailureKind::NotFound, "the API has no such operation");
+        return super::problem(&failure.hint(format!("{PREFIX} lists all operations")));
+    };
+    if head.method != endpoint.method {
+        return wrong_method(endpoint.method.as_str());
+    }
+    let scope = endpoint.entry.declaration.scope();
+    let missing_scope = (!caller.has_scope(&scope)).then_some(scope);
+    let call = Call {
+        endpoint,
+        caller,
+        commands,
+    };
+    let response = respond(call, &slots, &head, body, missing_scope.is_none()).await;
+    let mut response = response.unwrap_or_else(|mut problem| {
+        problem.scope = missing_scope.filter(|_| problem.kind == FailureKind::Forbidden);
+        problem.into_response()
+    });
+    let no_store = HeaderValue::from_static("no-store");
+    response.headers_mut().insert(CACHE_CONTROL, no_store);
+    response
+}
+
+/// A request without its scope takes the same way, so that `Commands::run` refuses and audits it. Only its key is not stored.
+async fn respond(
+    call: Call,
+    slots: &Slots,
+    head: &Parts,
+    body: Body,
+    has_scope: bool,
+) -> Result<Response, Problem> {
+    let declaration = call.endpoint.entry.declaration;
+    let slot = slots.take(declaration.streams)?;
+    let arguments = arguments::read(call.endpoint, head, body).await?;
+    if declaration.streams {
+        return Ok(stream::respond(call, arguments, slot).await?);
+    }
+    let key = match declaration.changes && has_scope {
+        true => Key::of(&call, &head.headers, &arguments)?,
+        false => None,
+    };
+    // In its own task, so that a client that disconnects cannot stop a change halfway.
+    let work = tasks::spawn(async move {
+        let _slot = slot;
+        if let Some(key) = key {
+            return Ok(key.once(&call, arguments).await);
+        }
+        let success = match declaration.paging {
+            Some(paging) => pages::fetch(&call, paging, arguments).await,
+            None => call.run(arguments).await,
+        };
+        success
+            .map(IntoResponse::into_response)
+            .map_err(Problem::from)
+    });
+    work.await.unwrap_or_else(|_| Err(no_reply().into()))
+}
+
+impl Call {
+    /// Starts the operation, and returns its replies.
+    pub fn start(&self, arguments: Arguments) -> Result<mpsc::Receiver<Reply>, Failure> {
+        let request = (self.endpoint.entry.parse)(Value::Object(arguments)).map_err(|error| {
+            Failure::new(FailureKind::Usage, format!("invalid arguments: {error}"))
+        })?;
+        let (commands, caller) = (self.commands.clone(), self.caller.clone());
+        let (sender, replies) = mpsc::channel(REPLIES_WAITING);
+        tasks::spawn(async move { commands.run(caller, request, &sender).await });
+        Ok(replies)
+    }
+
+    /// Runs the operation to its end.
+    pub async fn run(&self, arguments: Arguments) -> Result<Success, Failure> {
+        let (mut replies, mut success) = (self.start(arguments)?, Success::default());
+        while let Some(reply) = replies.recv().await {
+            match reply {
+                Reply::Done { result } => return Ok(Success { result, ..success }),
+                Reply::Failed { failure } => return Err(failure),
+                Reply::Progress { what, silent, .. } if what == SILENT_MEMBERS => {
+                    success.add_silent(silent);
+                }
+                Reply::Progress { .. } | Reply::Event { .. } => {}
+            }
+        }
+        Err(no_reply())
+    }
+}
+
+impl Success {
+    pub(super) fn add_silent(&mut self, members: Vec<String>) {
+        for member in members {
+            if !self.silent_members.contains(&member) {
+                self.silent_members.push(member);
+            }
+        }
+    }
+}
+
+impl IntoResponse for Success {
+    fn into_response(self) -> Response {
+        let body = serde_json::to_string(&self).unwrap_or_default();
+        (StatusCode::OK, [(CONTENT_TYPE, JSON)], body).into_response()
+    }
+}
+
+pub(super) fn no_reply() -> Failure {
+    let what = "the operation ended without a result, and may or may not have taken effect";
+    Failure::new(FailureKind::OutcomeUnknown, what)
+}

@@ -1,0 +1,201 @@
+//! Builds the OpenAPI 3.1 document.
+
+use axum::http::Method;
+use serde_json::{Map, Value, json};
+use utoipa::{PartialSchema, ToSchema};
+
+use super::endpoint::by_name;
+use super::idempotency::KEY_BYTES;
+use super::problem::PROBLEM_JSON;
+use super::schema::{fields, type_of};
+use super::stream::JSON_LINES;
+use super::{Endpoint, JSON, Line, PREFIX, Problem, Success};
+use crate::operations::{Paging, Schemas};
+
+/// The statuses of errors.
+pub(super) const ERRORS: &[(&str, &str)] = &[
+    (
+        "400",
+        "The request does not fit this description, for example because of an unknown field.",
+    ),
+    ("401", "The token is missing, unknown or expired."),
+    ("403", "The token lacks the scope or the host."),
+    ("404", "The account, room or other object does not exist."),
+    ("408", "The body did not arrive in time."),
+    (
+        "409",
+        "The object already exists, or the server cannot do this in its current state.",
+    ),
+    ("413", "The body is larger than 2 MiB."),
+    ("415", "The body is not of the type application/json."),
+    (
+        "422",
+        "An argument has the right type but an unusable value, such as an invalid address.",
+    ),
+    (
+        "429",
+        "There are too many concurrent requests or failed attempts.",
+    ),
+    ("503", "The database or a cluster member is unavailable."),
+    ("504", "The change may or may not have taken effect."),
+];
+
+/// The whole document.
+pub(super) fn document() -> Value {
+    let (paths, named) = paths();
+    let error = |(status, description): &(&str, &str)| {
+        let content = json!({ PROBLEM_JSON: { "schema": reference::<Problem>() } });
+        (
+            status.to_string(),
+            json!({ "description": description, "content": content }),
+        )
+    };
+    json!({
+        "openapi": "3.1.0",
+        "info": {
+            "title": "Eider administration API",
+            "version": env!("CARGO_PKG_VERSION"),
+            "license": { "name": "Apache-2.0", "identifier": "Apache-2.0" },
+        },
+        "paths": paths,
+        "components": {
+            "schemas": by_name(named),
+            "responses": ERRORS.iter().map(error).collect::<Map<_, _>>(),
+            "securitySchemes": { "token": { "type": "http", "scheme": "bearer" } },
+        },
+    })
+}
+
+/// The paths, and the schemas that they refer to.
+fn paths() -> (Map<String, Value>, Schemas) {
+    let mut named = vec![
+        (Problem::name().into_owned(), Problem::schema()),
+        (Line::name().into_owned(), Line::schema()),
+    ];
+    Problem::schemas(&mut named);
+    Line::schemas(&mut named);
+    let path = |endpoint: &Endpoint| {
+        let method = endpoint.method.as_str().to_ascii_lowercase();
+        let item = json!({ method: operation(endpoint, &mut named) });
+        (format!("{PREFIX}/{}", endpoint.name()), item)
+    };
+    (Endpoint::all().iter().map(path).collect(), named)
+}
+
+fn reference<T: ToSchema>() -> Value {
+    json!({ "$ref": format!("#/components/schemas/{}", T::name()) })
+}
+
+fn operation(endpoint: &Endpoint, named: &mut Schemas) -> Value {
+    let declaration = endpoint.entry.declaration;
+    let content = match declaration.streams {
+        true => {
+            json!({ JSON_LINES: { "schema": { "type": "array", "items": reference::<Line>() } } })
+        }
+        false => json!({ JSON: { "schema": success(endpoint, named) } }),
+    };
+    let mut operation = json!({
+        "operationId": declaration.name,
+        "summary": endpoint.entry.summary.trim(),
+        "tags": [declaration.area],
+        "security": [{ "token": [declaration.scope()] }],
+        "responses": { "200": { "description": "Success.", "content": content } },
+    });
+    for (status, _) in ERRORS {
+        operation["responses"][*status] =
+            json!({ "$ref": format!("#/components/responses/{status}") });
+    }
+    if let Some(Paging::PerHost(_)) = declaration.paging {
+        operation["description"] = "Without `host`, the pages cover all hosts of the token, and `after` is a whole address.".into();
+    }
+    if endpoint.method == Method::GET {
+        operation["parameters"] = fields(&endpoint.input).map(parameter).collect();
+        return operation;
+    }
+    let is_required = fields(&endpoint.input).any(|(.., is_required)| is_required);
+    operation["requestBody"] =
+        json!({ "required": is_required, "content": { JSON: { "schema": endpoint.input } } });
+    if declaration.changes {
+        operation["parameters"] = json!([{
+            "name": "Idempotency-Key",
+            "in": "header",
+            "description": "A request that is repeated with the same key gets the first response, and does not run again.",
+            "schema": { "type": "string", "minLength": 1, "maxLength": KEY_BYTES, "pattern": "^[!-~]+$" },
+        }]);
+    }
+    operation
+}
+
+/// A query cannot express null or an empty array.
+fn parameter((name, field, is_required): (&str, &Value, bool)) -> Value {
+    let mut schema = field.clone();
+    schema["type"] = type_of(field).into();
+    if let Some(values) = schema.get_mut("enum").and_then(Value::as_array_mut) {
+        values.retain(|value| !value.is_null());
+    }
+    if is_required && type_of(field) == "array" {
+        schema["minItems"] = 1.into();
+    }
+    let description = field["description"].as_str().unwrap_or_default();
+    json!({ "name": name, "in": "query", "required": is_required, "description": description, "schema": schema })
+}
+
+/// The schema of [`Success`] with this operation's result.
+fn success(endpoint: &Endpoint, named: &mut Schemas) -> Value {
+    let mut schema = json!(Success::schema());
+    schema["properties"]["result"] = (endpoint.entry.output)(named);
+    if let Some(fields) = schema["properties"].as_object_mut()
+        && endpoint.entry.declaration.paging.is_none()
+    {
+        fields.remove("next");
+    }
+    schema
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_two_schemas_have_the_same_name() {
+        let (_, named) = paths();
+        let last = by_name(named.clone());
+        for (name, schema) in named {
+            assert_eq!(
+                json!(schema),
+                last[&name],
+                "rename one {name} with #[schema(as = ...)]"
+            );
+        }
+    }
+
+    #[test]
+    fn every_reference_has_its_target() {
+        let document = document();
+        for rest in document.to_string().split("\"$ref\":\"#").skip(1) {
+            let pointer = rest.split('"').next().unwrap();
+            assert!(document.pointer(pointer).is_some(), "{pointer}");
+        }
+    }
+
+    #[test]
+    fn a_list_that_can_be_continued_declares_how() {
+        for endpoint in Endpoint::all() {
+            let (name, paging) = (endpoint.name(), endpoint.entry.declaration.paging);
+            let has = |field: &str| endpoint.input["properties"].get(field).is_some();
+            assert_eq!(has("after") && has("limit"), paging.is_some(), "{name}");
+            let output = (endpoint.entry.output)(&mut Schemas::new());
+            let (row, keys) = match paging {
+                None => continue,
+                Some(Paging::Cursor) => (&output, vec!["next"]),
+                Some(Paging::By(key)) => (&output["items"], vec![key]),
+                Some(Paging::PerHost(keys)) => (&output["items"], keys.to_vec()),
+            };
+            assert_eq!(endpoint.method, Method::GET, "{name}");
+            assert!(
+                keys.iter().all(|key| row["properties"].get(key).is_some()),
+                "{name}"
+            );
+        }
+    }
+}

@@ -1,0 +1,396 @@
+//! Writes the audit log. An entry is stored before its operation runs and gets its outcome afterwards, so a crash in between
+//! leaves an entry whose outcome is unknown.
+//!
+//! Changes do not depend on the database for this, because draining a member or closing a session must work during an outage.
+//! Their entries go to the server's log at once, and to the database when it is back. An audited read is refused instead.
+
+use std::collections::VecDeque;
+use std::net::IpAddr;
+use std::sync::{Arc, LazyLock};
+use std::time::{Duration, Instant};
+
+use eider_base::{clock, random, tasks};
+use eider_config::Config;
+use eider_net::access::Windows;
+use eider_storage::{AuditEntry, Error, Storage, Timestamp};
+use parking_lot::Mutex;
+use serde_json::Value;
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
+
+use crate::commands::{Commands, Replies};
+use crate::operations::{Caller, Identity, Limit, Request, authorize, host_of};
+use crate::protocol::{Failure, FailureKind, Reply};
+
+/// How long a change waits for each write of its entry.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The entries that a member keeps in memory while the database is unavailable.
+const BACKLOG_ENTRIES: usize = 10_000;
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// Longer arguments and details are shortened.
+const TEXT_CHARACTERS: usize = 2_000;
+/// Replies on their way from an audited operation to its caller.
+const REPLIES_WAITING: usize = 16;
+/// The refusals of one caller that a member records per window. More could push the other entries out of the log.
+const REFUSALS_MAX: u32 = 500;
+const REFUSALS_WINDOW: Duration = Duration::from_hours(24);
+
+/// The number of refusals by the caller's name.
+static REFUSALS: LazyLock<Mutex<Windows<String>>> = LazyLock::new(Mutex::default);
+
+/// The entries that could not be stored yet.
+#[derive(Default)]
+pub struct Backlog(Mutex<VecDeque<AuditEntry>>);
+
+impl Backlog {
+    /// Stores a finished entry, now or when the database is back.
+    pub async fn record(self: &Arc<Self>, storage: &Arc<dyn Storage>, entry: AuditEntry) {
+        match put(&**storage, &entry).await {
+            true => log(&entry, true),
+            false => self.retry(storage, entry),
+        }
+    }
+
+    fn retry(self: &Arc<Self>, storage: &Arc<dyn Storage>, entry: AuditEntry) {
+        log(&entry, false);
+        let mut waiting = self.0.lock();
+        if waiting.len() >= BACKLOG_ENTRIES {
+            tracing::error!(
+                id = entry.id,
+                "too many audit entries are waiting for the database; this one is only in this log"
+            );
+            return;
+        }
+        waiting.push_back(entry);
+        // The task runs for as long as there are entries.
+        if waiting.len() == 1 {
+            tasks::spawn(self.clone().flush(storage.clone()));
+        }
+    }
+
+    async fn flush(self: Arc<Self>, storage: Arc<dyn Storage>) {
+        let mut next = self.0.lock().front().cloned();
+        while let Some(entry) = next {
+            while storage.audit_put(&entry).await.is_err() {
+                sleep(RETRY_INTERVAL).await;
+            }
+            let mut waiting = self.0.lock();
+            waiting.pop_front();
+            next = waiting.front().cloned();
+        }
+    }
+}
+
+async fn put(storage: &dyn Storage, entry: &AuditEntry) -> bool {
+    matches!(
+        timeout(WRITE_TIMEOUT, storage.audit_put(entry)).await,
+        Ok(Ok(()))
+    )
+}
+
+fn log(entry: &AuditEntry, is_stored: bool) {
+    let AuditEntry {
+        id,
+        caller,
+        front_end,
+        address,
+        operation,
+        arguments,
+        outcome,
+        ..
+    } = entry;
+    match is_stored {
+        true => tracing::debug!(
+            id,
+            caller,
+            front_end,
+            address,
+            operation,
+            arguments,
+            outcome,
+            "audit entry"
+        ),
+        false => tracing::warn!(
+            id,
+            caller,
+            front_end,
+            address,
+            operation,
+            arguments,
+            outcome,
+            "an audit entry is waiting for the database"
+        ),
+    }
+}
+
+/// The ids of all entries from before this time are smaller than this.
+fn id_at(time: Timestamp) -> String {
+    format!("{:014x}", time.0.max(0))
+}
+
+/// A new entry, without a host or an outcome.
+pub fn entry(
+    caller: String,
+    front_end: &str,
+    peer: Option<IpAddr>,
+    operation: &str,
+    mut arguments: Value,
+) -> AuditEntry {
+    // Each on its own, so that a long argument cannot push another one out.
+    for argument in arguments
+        .as_object_mut()
+        .into_iter()
+        .flat_map(|all| all.values_mut())
+    {
+        let text = argument
+            .as_str()
+            .map_or_else(|| argument.to_string(), str::to_owned);
+        if text.chars().count() > TEXT_CHARACTERS {
+            *argument = Value::from(shortened(&text) + "…");
+        }
+    }
+    let at = clock::timestamp();
+    AuditEntry {
+        id: format!("{}{:08x}", id_at(at), u32::from_ne_bytes(random::bytes())),
+        at,
+        host: None,
+        caller,
+        front_end: front_end.to_owned(),
+        address: peer.map(|peer| peer.to_canonical().to_string()),
+        operation: operation.to_owned(),
+        arguments: arguments.to_string(),
+        outcome: None,
+        detail: None,
+    }
+}
+
+fn shortened(text: &str) -> String {
+    let printable = text.chars().filter(|c| !c.is_control());
+    printable.take(TEXT_CHARACTERS).collect()
+}
+
+/// Sets an entry's outcome. Only the text of a refusal is kept: other failures can quote a secret argument.
+pub fn finish(entry: &mut AuditEntry, failure: Option<&Failure>) {
+    use FailureKind::{Forbidden, Throttled, Unauthenticated};
+    let (outcome, detail) = match failure {
+        None => ("done", None),
+        Some(failure) if failure.is_outcome_unknown() => ("unknown", None),
+        Some(failure) if matches!(failure.kind, Forbidden | Throttled | Unauthenticated) => {
+            ("refused", Some(shortened(&failure.what)))
+        }
+        Some(failure) => {
+            let kind = serde_json::to_value(failure.kind).unwrap_or_default();
+            ("failed", kind.as_str().map(str::to_owned))
+        }
+    };
+    (entry.outcome, entry.detail) = (Some(outcome.to_owned()), detail);
+}
+
+fn entry_for(caller: &Caller, request: &Request, config: &Config) -> AuditEntry {
+    let front_end = match caller.identity {
+        Identity::SystemUser | Identity::Member => "control-socket",
+        Identity::Account(_) => "ad-hoc",
+        Identity::Token { .. } => "api",
+        Identity::Console { .. } => "console",
+    };
+    let (name, arguments) = (request.declaration().name, request.0.audited_arguments());
+    let addresses = request.0.addresses();
+    let mut hosts = addresses
+        .iter()
+        .filter_map(|address| host_of(address, config));
+    // A request for another tenant's host must not show that tenant who sent it.
+    let host = match &caller.hosts {
+        Limit::All => hosts.next(),
+        Limit::Only(own) => hosts
+            .find(|host| caller.hosts.allows(host))
+            .or(own.first().map(String::as_str)),
+    };
+    AuditEntry {
+        host: host.map(str::to_owned),
+        ..entry(caller.name(), front_end, caller.peer, name, arguments)
+    }
+}
+
+/// The refusal of a request, if its caller has been refused too often for it to be recorded.
+fn unrecorded_refusal(caller: &Caller, request: &Request, config: &Config) -> Option<Failure> {
+    let failure = authorize(
+        caller,
+        &request.declaration(),
+        &request.0.addresses(),
+        config,
+    )
+    .err()?;
+    let count = REFUSALS
+        .lock()
+        .count(caller.name(), REFUSALS_WINDOW, Instant::now());
+    if count == REFUSALS_MAX + 1 {
+        tracing::warn!(
+            caller = caller.name(),
+            "too many refused requests; the audit log omits this caller's refusals for up to a day"
+        );
+    }
+    (count > REFUSALS_MAX).then_some(failure)
+}
+
+/// Runs a request and records it. The last reply is sent after the outcome has been stored.
+pub(crate) async fn run(
+    commands: Arc<Commands>,
+    caller: Caller,
+    request: Request,
+    replies: Replies,
+) {
+    if let Some(failure) = unrecorded_refusal(&caller, &request, &commands.config.get()) {
+        // The caller may be gone.
+        let _ = replies.send(Reply::Failed { failure }).await;
+        return;
+    }
+    let (storage, changes) = (&commands.storage, request.declaration().changes);
+    let mut entry = entry_for(&caller, &request, &commands.config.get());
+    if !changes && let Err(error) = storage.audit_put(&entry).await {
+        let what = format!(
+            "this request is refused because it cannot be recorded in the audit log: {error}"
+        );
+        let failure = Failure::new(FailureKind::Database, what);
+        // The caller may be gone.
+        let _ = replies.send(Reply::Failed { failure }).await;
+        return;
+    }
+    let is_stored = !changes || put(&**storage, &entry).await;
+    let (sender, mut own) = mpsc::channel(REPLIES_WAITING);
+    let (running, replies) = (&commands, &replies);
+    // The sender is dropped with this future, which ends the loop below.
+    let work = async move { running.dispatch(caller, request, &sender).await };
+    let pass_on = async move {
+        while let Some(reply) = own.recv().await {
+            if matches!(reply, Reply::Done { .. } | Reply::Failed { .. }) {
+                return Some(reply);
+            }
+            // A change is followed to its end even if its caller is gone.
+            if replies.send(reply).await.is_err() && !changes {
+                break;
+            }
+        }
+        None
+    };
+    let ((), Some(last)) = tokio::join!(work, pass_on) else {
+        return;
+    };
+    match &last {
+        Reply::Failed { failure } => finish(&mut entry, Some(failure)),
+        _ => finish(&mut entry, None),
+    }
+    match &commands.live {
+        Some(live) if is_stored => live.audit.record(storage, entry).await,
+        Some(live) => live.audit.retry(storage, entry),
+        // A command beside a stopped server cannot retry later.
+        None => drop(storage.audit_put(&entry).await),
+    }
+    // The caller may be gone.
+    let _ = replies.send(last).await;
+}
+
+/// The id below which entries are too old. Age counts only if the time can be trusted.
+pub(crate) fn oldest_to_keep(config: &Config, now: Option<Timestamp>) -> String {
+    let seconds = u64::from(config.admin.audit_days) * 86_400;
+    now.map(|now| id_at(now.minus_seconds(seconds)))
+        .unwrap_or_default()
+}
+
+/// Deletes the entries beyond `admin.audit_entries`, in steps with a pause, and returns their number. The hosts with the most
+/// entries lose their oldest, so that no tenant can push another one's out.
+///
+/// # Errors
+/// If a query fails.
+pub(crate) async fn trim(
+    storage: &dyn Storage,
+    config: &Config,
+    step: u32,
+    pause: Duration,
+) -> Result<u64, Error> {
+    let mut counts = storage.audit_counts().await?;
+    counts.sort_by_key(|(_, count)| *count);
+    let (mut room, mut dropped) = (i64::from(config.admin.audit_entries), 0);
+    for (at, (host, count)) in counts.iter().enumerate() {
+        let kept = (room / (counts.len() - at) as i64).min(*count);
+        room -= kept;
+        let mut excess = count - kept;
+        while excess > 0 {
+            let rows = excess.min(i64::from(step));
+            dropped += storage.audit_drop(host.as_deref(), rows as u32).await?;
+            excess -= rows;
+            sleep(pause).await;
+        }
+    }
+    Ok(dropped)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_long_argument_is_shortened_and_leaves_the_others() {
+        let arguments = json!({ "account": "ä".repeat(9_000), "reason": "a court order" });
+        let entry = entry("anna".to_owned(), "api", None, "test", arguments);
+        assert!(entry.arguments.len() < 5_000 && entry.arguments.contains("a court order"));
+    }
+
+    #[test]
+    fn entries_expire_only_if_the_time_is_known() {
+        let config = Config::default();
+        let entry = entry("anna".to_owned(), "api", None, "test", Value::Null);
+        for (days, is_kept) in [(None, true), (Some(364), true), (Some(366), false)] {
+            let now = days.map(|days| crate::grant::later(entry.at, days * 86_400));
+            let oldest = oldest_to_keep(&config, now);
+            assert_eq!(entry.id >= oldest, is_kept, "{days:?}");
+        }
+    }
+
+    #[test]
+    fn only_refusals_beyond_the_limit_are_not_recorded() {
+        let request = json!({ "request": "user-remove", "account": "anna@localhost" });
+        let request: Request = serde_json::from_value(request).unwrap();
+        let (config, mut caller) = (Config::default(), Caller::CONTROL_SOCKET);
+        caller.scopes = crate::operations::Limit::Only(Vec::new());
+        for _ in 0..REFUSALS_MAX {
+            assert!(unrecorded_refusal(&caller, &request, &config).is_none());
+        }
+        assert!(unrecorded_refusal(&caller, &request, &config).is_some());
+        assert!(unrecorded_refusal(&Caller::CONTROL_SOCKET, &request, &config).is_none());
+    }
+
+    #[test]
+    fn only_the_text_of_a_refusal_is_kept() {
+        let outcome = |failure: Failure| {
+            let mut entry = entry("anna".to_owned(), "api", None, "test", Value::Null);
+            finish(&mut entry, Some(&failure));
+            format!(
+                "{} {}",
+                entry.outcome.unwrap(),
+                entry.detail.unwrap_or_default()
+            )
+        };
+        assert_eq!(
+            outcome(Failure::new(FailureKind::Usage, "hunter2")),
+            "failed usage"
+        );
+        assert_eq!(
+            outcome(Failure::new(FailureKind::Forbidden, "no\0 scope")),
+            "refused no scope"
+        );
+        assert_eq!(
+            outcome(Failure::new(FailureKind::OutcomeUnknown, "lost")),
+            "unknown "
+        );
+        assert_eq!(
+            outcome(Error::Unknown("lost".to_owned()).into()),
+            "unknown "
+        );
+        assert_eq!(
+            outcome(Error::Unavailable("down".to_owned()).into()),
+            "failed database"
+        );
+    }
+}

@@ -1,0 +1,59 @@
+//! The checks behind `eider check`, which finds problems before users notice them. There is one file per area.
+//!
+//! Each kind of finding is declared once, and docs/reference/findings.md is generated from the same declarations.
+
+pub(crate) mod acme;
+mod browser;
+pub(crate) mod calls;
+pub(crate) mod certificates;
+pub(crate) mod cluster;
+pub mod configuration;
+pub(crate) mod database;
+pub mod dns;
+mod file_proxy;
+pub(crate) mod finding;
+mod handshake;
+mod hooks;
+pub(crate) mod hosts;
+pub(crate) mod listeners;
+pub(crate) mod logins;
+pub mod page;
+mod permissions;
+pub(crate) mod push;
+pub mod run;
+mod same_config;
+pub(crate) mod services;
+mod sources;
+mod spam;
+pub(crate) mod system;
+pub(crate) mod uploads;
+pub(crate) mod web;
+
+pub use finding::{Finding, FindingInfo, Kind, Severity, Symptom};
+
+/// Every kind of finding, area by area.
+pub fn kinds() -> Vec<&'static Kind> {
+    [
+        configuration::KINDS,
+        hosts::KINDS,
+        listeners::KINDS,
+        certificates::KINDS,
+        acme::KINDS,
+        logins::KINDS,
+        sources::KINDS,
+        spam::KINDS,
+        dns::KINDS,
+        services::KINDS,
+        web::KINDS,
+        uploads::KINDS,
+        calls::KINDS,
+        file_proxy::KINDS,
+        push::KINDS,
+        hooks::KINDS,
+        database::KINDS,
+        cluster::KINDS,
+        same_config::KINDS,
+        system::KINDS,
+    ]
+    .concat()
+}

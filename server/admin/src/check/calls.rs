@@ -1,0 +1,109 @@
+//! Checks the STUN and TURN service: that the relay has a public address, and that it can be used under its name.
+
+use std::fmt::Display;
+use std::net::{IpAddr, SocketAddr};
+
+use eider_base::dns::Dns;
+use eider_config::Config;
+use eider_turn::credentials::Credentials;
+use eider_turn::probe::{self, Error};
+
+use super::finding::{Finding, Kind, Severity, Symptom};
+use crate::calls::CallsInfo;
+
+const NO_ADDRESS: Kind = Kind {
+    id: "turn-no-public-address",
+    severity: Severity::Warning,
+    symptom: Symptom::Calls,
+    what: "the TURN relay has no public IPv4 address: this machine is behind NAT, and no DNS record names its router",
+    effect: "calls fail if the two devices cannot reach each other directly",
+    remedy: "set `calls.public_addresses` to the router's address, forward {ports} to this machine, and run `eider reload`",
+};
+
+const BEHIND_NAT: Kind = Kind {
+    id: "turn-behind-nat",
+    severity: Severity::Note,
+    symptom: Symptom::Calls,
+    what: "the TURN relay is behind NAT, and announces the address {address}",
+    effect: "calls are relayed only if the router forwards the relay's ports without changing their numbers",
+    remedy: "forward {ports} to this machine",
+};
+
+const UNREACHABLE: Kind = Kind {
+    id: "turn-unreachable",
+    severity: Severity::Warning,
+    symptom: Symptom::Calls,
+    what: "the TURN server {name} does not answer by UDP at {address}: {reason}",
+    effect: "calls across NAT fail, unless the server is unreachable only from inside its own network",
+    remedy: "check the DNS records of {name}, and open {ports} in the firewall",
+};
+
+const REFUSED: Kind = Kind {
+    id: "turn-refused",
+    severity: Severity::Warning,
+    symptom: Symptom::Calls,
+    what: "the TURN server {name} refuses to relay: {reason}",
+    effect: "calls fail if the two devices cannot reach each other directly",
+    remedy: "check that {name} points to the right machine; for error 401, check that `calls.secret` is that server's \
+             `static-auth-secret`, and that both clocks are right",
+};
+
+/// The kinds of finding that this module reports.
+pub const KINDS: &[&Kind] = &[&NO_ADDRESS, &BEHIND_NAT, &UNREACHABLE, &REFUSED];
+
+fn ports(config: &Config) -> String {
+    let calls = &config.calls;
+    let (port, first, last) = (calls.port, calls.first_relay_port, calls.last_relay_port);
+    match (calls.enabled, calls.tls_port) {
+        (false, _) => format!("port {port} and its relay ports"),
+        (true, 0) => format!("TCP port {port}, and UDP ports {port} and {first}-{last}"),
+        (true, tls) => {
+            format!("TCP ports {port} and {tls}, and UDP ports {port} and {first}-{last}")
+        }
+    }
+}
+
+/// Checks the built-in relay's public address. Clients ask for an IPv4 one.
+pub fn check_address(config: &Config, info: &CallsInfo) -> Option<Finding> {
+    let ports = ports(config);
+    match info.public_addresses.iter().find(|one| one.is_ipv4()) {
+        _ if !config.calls.enabled => None,
+        None => Some(NO_ADDRESS.found(&[("ports", &ports)])),
+        Some(address) => (info.is_behind_nat)
+            .then(|| BEHIND_NAT.found(&[("address", address), ("ports", &ports)])),
+    }
+}
+
+/// Allocates a relay port as a client would, at the first address of the server's name.
+pub async fn check_relay(dns: &Dns, config: &Config, info: &CallsInfo) -> Option<Finding> {
+    let endpoint = info.endpoint.as_ref().filter(|endpoint| endpoint.relays)?;
+    let (username, password) = info.credentials.clone()?;
+    let (name, ports) = (&endpoint.host, ports(config));
+    let unreachable = |address: &dyn Display, reason: &dyn Display| {
+        UNREACHABLE.found(&[
+            ("name", name),
+            ("address", address),
+            ("ports", &ports),
+            ("reason", reason),
+        ])
+    };
+    let addresses = match name.parse::<IpAddr>() {
+        Ok(address) => vec![address],
+        Err(_) if dns.can_know(name) => dns.addresses(name).await.ok()?,
+        Err(_) => return None,
+    };
+    let Some(address) = addresses.first() else {
+        return Some(unreachable(
+            &format_args!("port {}", endpoint.port),
+            &"the name has no address",
+        ));
+    };
+    let address = SocketAddr::new(*address, endpoint.port);
+    match probe::allocate(address, Credentials { username, password })
+        .await
+        .err()?
+    {
+        Error::Io(error) => Some(unreachable(&address, &error)),
+        error @ Error::Refused(_) => Some(REFUSED.found(&[("name", name), ("reason", &error)])),
+    }
+}

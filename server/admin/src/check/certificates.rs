@@ -1,0 +1,304 @@
+//! Checks that each host has a certificate that covers its name, is currently valid, and has a complete chain and a suitable
+//! key.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
+
+use eider_base::dns::is_public;
+use eider_config::Config;
+use eider_tls::{Directory, Usable};
+use x509_parser::certificate::X509Certificate;
+use x509_parser::prelude::FromDer;
+use x509_parser::public_key::PublicKey;
+
+use super::finding::{Finding, Kind, Severity, Symptom};
+use super::permissions;
+
+/// The part of a certificate's life that is left when it should have been renewed. Whoever renews by itself does so when a
+/// third is left, be that a month or two days.
+const RENEWED_PART: i64 = 6;
+
+const MISSING: Kind = Kind {
+    id: "certificate-missing",
+    severity: Severity::Error,
+    symptom: Symptom::Certificates,
+    what: "no certificate in {directory} covers {host}",
+    effect: "clients cannot establish a TLS connection",
+    remedy: "set `acme.agree_terms = true` to obtain one automatically, or put {host}.crt and {host}.key into {directory}; \
+             then run `eider reload`",
+};
+
+const LOCAL: Kind = Kind {
+    id: "certificate-local",
+    severity: Severity::Warning,
+    symptom: Symptom::Certificates,
+    what: "{host} is a public domain, but its certificate is from this server's local CA",
+    effect: "clients warn about an unknown CA or refuse to connect",
+    remedy: "set `acme.agree_terms = true` to obtain a trusted one automatically, or put {host}.crt and {host}.key into \
+             {directory}; then run `eider reload`",
+};
+
+const UNREADABLE: Kind = Kind {
+    id: "certificate-unreadable",
+    severity: Severity::Error,
+    symptom: Symptom::Certificates,
+    what: "{file} cannot be used: {reason}",
+    effect: "clients get the previously loaded certificate, or none",
+    remedy: "replace the certificate and its key, make them readable for the user {user}, then run `eider reload`",
+};
+
+const DIRECTORY: Kind = Kind {
+    id: "certificate-directory-unreadable",
+    severity: Severity::Error,
+    symptom: Symptom::Certificates,
+    what: "the certificate directory cannot be read: {reason}",
+    effect: "the server does not start; a running server keeps the certificates it has loaded",
+    remedy: "make the directory readable for the server's user; `ls -ld {directory}` shows its permissions",
+};
+
+const PASSED_OVER: Kind = Kind {
+    id: "certificate-file-unused",
+    severity: Severity::Note,
+    symptom: Symptom::Certificates,
+    what: "{file} is ignored: {reason}",
+    effect: "none, because no host needs this file",
+    remedy: "if you do not need it either, run `rm {file}`",
+};
+
+const KEY_READABLE: Kind = Kind {
+    id: "certificate-key-readable",
+    severity: Severity::Warning,
+    symptom: Symptom::Certificates,
+    what: "every user of this machine can read the private key in {file}",
+    effect: "anyone who copies the key can impersonate this server",
+    remedy: "as root, run `chown {user} {file} && chmod o-r {file}`",
+};
+
+const EXPIRED: Kind = Kind {
+    id: "certificate-expired",
+    severity: Severity::Error,
+    symptom: Symptom::Certificates,
+    what: "the certificate {file} for {host} expired {days} days ago",
+    effect: "clients refuse to connect (only after the next restart, if the server still has a valid certificate loaded)",
+    remedy: "set `acme.agree_terms = true` to renew it automatically, or put a new one into {directory}; then run `eider \
+             reload`",
+};
+
+const ENDS_SOON: Kind = Kind {
+    id: "certificate-ends-soon",
+    severity: Severity::Warning,
+    symptom: Symptom::Certificates,
+    what: "the certificate {file} for {host} expires in {days} days",
+    effect: "none yet; once it has expired, clients refuse to connect",
+    remedy: "set `acme.agree_terms = true` to renew it automatically, or put a new one into {directory}; then run `eider \
+             reload`",
+};
+
+const NOT_YET: Kind = Kind {
+    id: "certificate-not-yet-valid",
+    severity: Severity::Error,
+    symptom: Symptom::Certificates,
+    what: "the certificate {file} for {host} is not valid yet",
+    effect: "clients refuse to connect",
+    remedy: "check this machine's clock with `timedatectl`",
+};
+
+const CHAIN: Kind = Kind {
+    id: "certificate-chain-incomplete",
+    severity: Severity::Error,
+    symptom: Symptom::Certificates,
+    what: "the chain of {file} is incomplete: the certificate of its issuer \"{issuer}\" is missing",
+    effect: "clients refuse to connect unless they already know the issuer",
+    remedy: "install the full chain (certbot and others call it fullchain.pem), then run `eider reload`",
+};
+
+const KEY_WEAK: Kind = Kind {
+    id: "certificate-key-weak",
+    severity: Severity::Error,
+    symptom: Symptom::Certificates,
+    what: "the key of {file} is too short: {key}",
+    effect: "clients refuse to connect",
+    remedy: "set `acme.agree_terms = true` and remove {file}, or get a new certificate for {host} (with certbot, use \
+             `--key-type ecdsa`)",
+};
+
+const KEY_SLOW: Kind = Kind {
+    id: "certificate-key-rsa",
+    severity: Severity::Note,
+    symptom: Symptom::Certificates,
+    what: "the key of {file} is {key}",
+    effect: "none for users, but each login costs the server ten times as much CPU time as with ECDSA P-256",
+    remedy: "set `acme.agree_terms = true` and remove {file}, or get a new certificate for {host} (with certbot, use \
+             `--key-type ecdsa`)",
+};
+
+/// The kinds of finding that this module reports.
+pub const KINDS: &[&Kind] = &[
+    &MISSING,
+    &LOCAL,
+    &UNREADABLE,
+    &DIRECTORY,
+    &PASSED_OVER,
+    &KEY_READABLE,
+    &EXPIRED,
+    &ENDS_SOON,
+    &NOT_YET,
+    &CHAIN,
+    &KEY_WEAK,
+    &KEY_SLOW,
+];
+
+/// What is looked at in one certificate.
+struct Inspected {
+    /// Seconds since 1970.
+    not_before: i64,
+    not_after: i64,
+    /// As `RSA 2048`.
+    key: String,
+    key_bits: usize,
+    is_rsa: bool,
+    /// Who is missing from the chain.
+    missing_issuer: Option<String>,
+}
+
+/// Checks the certificate of each host at a time, in seconds since 1970. `ordered`: names for which the running server shows
+/// one of a public authority, so that no file matters.
+pub fn check(config: &Config, now: i64, ordered: &[String]) -> Vec<Finding> {
+    let directory = config.certificate_directory();
+    let time = SystemTime::UNIX_EPOCH + Duration::from_secs(now.unsigned_abs());
+    let found = match Directory::read(config, time) {
+        Ok(found) => found,
+        Err(e) => {
+            return vec![DIRECTORY.found(&[("directory", &directory.display()), ("reason", &e)])];
+        }
+    };
+    let user = permissions::server_user(config);
+    let passed_over = found.passed_over.iter().map(|file| {
+        let kind = if file.is_fault {
+            &UNREADABLE
+        } else {
+            &PASSED_OVER
+        };
+        let path = file.path.display();
+        kind.found(&[("file", &path), ("reason", &file.reason), ("user", &user)])
+    });
+    let mut findings: Vec<_> = passed_over.collect();
+    let keys = found.usable.iter().flat_map(|one| &one.key_files);
+    let open: BTreeSet<_> = keys
+        .filter(|file| permissions::is_open_to_all(file))
+        .collect();
+    let readable =
+        |file: &PathBuf| KEY_READABLE.found(&[("file", &file.display()), ("user", &user)]);
+    findings.extend(open.into_iter().map(readable));
+    findings.extend(judge_hosts(config, &found, now, ordered));
+    findings
+}
+
+/// The same without the findings about files that no host uses.
+pub(super) fn check_hosts(config: &Config, now: i64, ordered: &[String]) -> Vec<Finding> {
+    let time = SystemTime::UNIX_EPOCH + Duration::from_secs(now.unsigned_abs());
+    match Directory::read(config, time) {
+        Ok(found) => judge_hosts(config, &found, now, ordered),
+        Err(_) => check(config, now, ordered),
+    }
+}
+
+fn judge_hosts(config: &Config, found: &Directory, now: i64, ordered: &[String]) -> Vec<Finding> {
+    let (directory, mut findings) = (config.certificate_directory(), Vec::new());
+    for host in &config.hosts {
+        let values: [(&str, &dyn std::fmt::Display); 2] =
+            [("host", &host.name), ("directory", &directory.display())];
+        let name = eider_tls::ascii(&host.name);
+        match found.shown(&name) {
+            _ if ordered.contains(&name) => {}
+            Some(shown) => findings.extend(judge(config, shown, &host.name, now)),
+            None if !config.tls.local_authority => findings.push(MISSING.found(&values)),
+            None if is_public(&host.name) => findings.push(LOCAL.found(&values)),
+            None => {}
+        }
+    }
+    findings
+}
+
+fn judge(config: &Config, shown: &Usable, host: &str, now: i64) -> Vec<Finding> {
+    let Some(facts) = facts(shown) else {
+        return Vec::new();
+    };
+    let file = shown.source.display();
+    let days = (facts.not_after - now).abs() / 86_400;
+    let issuer = facts.missing_issuer.as_deref().unwrap_or_default();
+    let directory = config.certificate_directory();
+    let values: [(&str, &dyn std::fmt::Display); 6] = [
+        ("directory", &directory.display()),
+        ("file", &file),
+        ("host", &host),
+        ("days", &days),
+        ("key", &facts.key),
+        ("issuer", &issuer),
+    ];
+    let mut kinds = Vec::new();
+    if facts.not_after < now {
+        kinds.push(&EXPIRED);
+    } else if (facts.not_after - now) * RENEWED_PART < facts.not_after - facts.not_before {
+        kinds.push(&ENDS_SOON);
+    }
+    if facts.not_before > now {
+        kinds.push(&NOT_YET);
+    }
+    if facts.missing_issuer.is_some() {
+        kinds.push(&CHAIN);
+    }
+    if facts.is_rsa && facts.key_bits < 2_048 || facts.key_bits < 224 {
+        kinds.push(&KEY_WEAK);
+    } else if facts.is_rsa {
+        kinds.push(&KEY_SLOW);
+    }
+    kinds.into_iter().map(|kind| kind.found(&values)).collect()
+}
+
+fn facts(shown: &Usable) -> Option<Inspected> {
+    let parsed = shown.chain.iter().map(|der| X509Certificate::from_der(der));
+    let parsed = parsed.map(|read| read.map(|(_, certificate)| certificate));
+    let chain: Vec<X509Certificate<'_>> = parsed.collect::<Result<_, _>>().ok()?;
+    let leaf = chain.first()?;
+    let (key, key_bits, is_rsa) = key_kind(leaf);
+    Some(Inspected {
+        not_before: leaf.validity().not_before.timestamp(),
+        not_after: leaf.validity().not_after.timestamp(),
+        key,
+        key_bits,
+        is_rsa,
+        missing_issuer: missing_issuer(&chain),
+    })
+}
+
+fn key_kind(leaf: &X509Certificate<'_>) -> (String, usize, bool) {
+    match leaf.public_key().parsed() {
+        Ok(PublicKey::RSA(key)) => (format!("RSA {}", key.key_size()), key.key_size(), true),
+        Ok(PublicKey::EC(point)) => (
+            format!("ECDSA {}", point.key_size()),
+            point.key_size(),
+            false,
+        ),
+        // Ed25519, which x509-parser does not name: as strong as ECDSA P-256.
+        _ => ("other".to_owned(), 256, false),
+    }
+}
+
+/// Who signed the last certificate of the chain, where that is neither itself nor in the chain in order.
+fn missing_issuer(chain: &[X509Certificate<'_>]) -> Option<String> {
+    for pair in chain.windows(2) {
+        if pair[0].issuer() != pair[1].subject() {
+            return Some(pair[0].issuer().to_string());
+        }
+    }
+    // A leaf alone is complete only where it signed itself; longer chains end before the root on purpose.
+    match chain {
+        [leaf] if leaf.issuer() != leaf.subject() => Some(leaf.issuer().to_string()),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests;

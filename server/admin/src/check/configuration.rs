@@ -1,0 +1,269 @@
+//! Checks the configuration: invalid, ignored and risky settings, the permissions of its file, and the data directory.
+
+use std::path::Path;
+
+use eider_base::text;
+use eider_config::{Config, Mechanism, Problem, SECRET_REFERENCE, host_secret_keys, secret_keys};
+
+use super::finding::{Finding, Kind, Severity, Symptom};
+use super::permissions;
+
+const INVALID: Kind = Kind {
+    id: "configuration-invalid",
+    severity: Severity::Error,
+    symptom: Symptom::Start,
+    what: "the configuration is invalid: {problem}",
+    effect: "the server does not start; a running server keeps its old configuration",
+    remedy: "correct it, then run `eider config check`; `eider config example` lists all options",
+};
+
+const IGNORED: Kind = Kind {
+    id: "setting-ignored",
+    severity: Severity::Warning,
+    symptom: Symptom::Start,
+    what: "{key} has no effect, because {reason}",
+    effect: "the server does not behave as the configuration suggests",
+    remedy: "add the missing setting or remove {key}, then run `eider config check`",
+};
+
+const FILE_READABLE: Kind = Kind {
+    id: "configuration-file-readable",
+    severity: Severity::Warning,
+    symptom: Symptom::Start,
+    what: "{file} contains a secret, and other users of this machine can read it",
+    effect: "anyone who reads the secret may be able to take over the database, join the cluster or read all uploads",
+    remedy: "as root, run `chown {user} {file} && chmod 600 {file}`, or move the secret to a separate file with dsn_file, \
+             join_secret_file or secret_key_file",
+};
+
+const DIRECTORY_MISSING: Kind = Kind {
+    id: "data-directory-missing",
+    severity: Severity::Note,
+    symptom: Symptom::Start,
+    what: "the data directory {directory} does not exist yet",
+    effect: "none, because the server creates it when it starts",
+    remedy: "run `eider serve`",
+};
+
+const DIRECTORY_UNUSABLE: Kind = Kind {
+    id: "data-directory-unusable",
+    severity: Severity::Error,
+    symptom: Symptom::Start,
+    what: "the data directory {directory} is not writable: {reason}",
+    effect: "the server does not start",
+    remedy: "as root, give it to the server's user, for example with `chown -R eider {directory}`",
+};
+
+const ONLY_LOCALHOST: Kind = Kind {
+    id: "only-localhost",
+    severity: Severity::Note,
+    symptom: Symptom::Ports,
+    what: "the only host is localhost",
+    effect: "users can log in only from this machine, as name@localhost",
+    remedy: "add your domain under `[[hosts]]`; `eider config example` prints a configuration file to start from",
+};
+
+const NO_ADMINISTRATOR: Kind = Kind {
+    id: "no-administrator",
+    severity: Severity::Note,
+    symptom: Symptom::Authentication,
+    what: "the host {host} has no administrators",
+    effect: "nobody can run administration commands from a client",
+    remedy: "set `admins = [\"you@{host}\"]` under `[[hosts]]`, then run `eider reload`",
+};
+
+const NEW_MECHANISMS_ONLY: Kind = Kind {
+    id: "new-mechanisms-only",
+    severity: Severity::Warning,
+    symptom: Symptom::Authentication,
+    what: "only {mechanisms} can be used to log in",
+    effect: "older clients fail to log in, because they support none of the offered mechanisms",
+    remedy: "set `login.mechanisms = [\"SCRAM-SHA-512\", \"SCRAM-SHA-256\", \"SCRAM-SHA-1\"]`, then run `eider reload`",
+};
+
+const OPEN_REGISTRATION: Kind = Kind {
+    id: "open-registration",
+    severity: Severity::Warning,
+    symptom: Symptom::Authentication,
+    what: "anyone can create accounts on {host}: registration is enabled and no access rule restricts it",
+    effect: "spammers can create accounts and send spam from them",
+    remedy: "add an `[[access.rules]]` entry with `actions = [\"register\"]`, or set `registration = false`; then run `eider \
+             reload`",
+};
+
+const PROXY_HEADER_UNSET: Kind = Kind {
+    id: "proxy-header-unset",
+    severity: Severity::Warning,
+    symptom: Symptom::Authentication,
+    what: "the web listener on port {port} trusts HTTP proxies, but http_proxy_header is not set",
+    effect: "clients can forge their IP address to evade bans and login limits, unless the proxy sets X-Forwarded-For",
+    remedy: "set `http_proxy_header = \"X-Forwarded-For\"` under `[[listeners.web]]` (or \"Forwarded\", if the proxy sets that \
+             header), then run `eider reload`",
+};
+
+/// The kinds of finding that this module reports.
+pub const KINDS: &[&Kind] = &[
+    &INVALID,
+    &IGNORED,
+    &FILE_READABLE,
+    &DIRECTORY_MISSING,
+    &DIRECTORY_UNUSABLE,
+    &ONLY_LOCALHOST,
+    &NO_ADMINISTRATOR,
+    &NEW_MECHANISMS_ONLY,
+    &OPEN_REGISTRATION,
+    &PROXY_HEADER_UNSET,
+];
+
+/// A configuration that cannot be used.
+pub fn invalid(problems: &[Problem]) -> Vec<Finding> {
+    problems
+        .iter()
+        .map(|problem| INVALID.found(&[("problem", problem)]))
+        .collect()
+}
+
+/// Checks a configuration that can be used, and the file it came from.
+pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    findings.extend(file.and_then(|file| readable(config, file)));
+    findings.extend(directory(&config.data_directory));
+    findings.extend(super::push::check(config));
+    for ignored in config.ignored() {
+        findings.push(IGNORED.found(&[("key", &ignored.key), ("reason", &ignored.reason)]));
+    }
+    if config.hosts.iter().all(|h| h.name == "localhost") {
+        findings.push(ONLY_LOCALHOST.found(&[]));
+    }
+    for host in &config.hosts {
+        if host.admins.is_empty() && host.name != "localhost" {
+            findings.push(NO_ADMINISTRATOR.found(&[("host", &host.name)]));
+        }
+        let limited = config
+            .access
+            .rules
+            .iter()
+            .any(|r| r.actions.contains(&eider_config::Action::Register));
+        if host.registration && !limited && !host.registration_approval {
+            findings.push(OPEN_REGISTRATION.found(&[("host", &host.name)]));
+        }
+    }
+    for listener in &config.listeners.web {
+        if !listener.http_proxy_networks.is_empty() && listener.http_proxy_header.is_none() {
+            findings.push(PROXY_HEADER_UNSET.found(&[("port", &listener.port)]));
+        }
+    }
+    let login = &config.login;
+    let common = [Mechanism::ScramSha1, Mechanism::ScramSha256];
+    if !login.plain && !login.mechanisms.iter().any(|m| common.contains(m)) {
+        let names: Vec<_> = login.mechanisms.iter().map(|m| m.as_str()).collect();
+        findings.push(NEW_MECHANISMS_ONLY.found(&[("mechanisms", &names.join(", "))]));
+    }
+    findings
+}
+
+/// A file that others can read though it holds a secret itself.
+fn readable(config: &Config, file: &Path) -> Option<Finding> {
+    let text = text::decode(std::fs::read(file).ok()?).ok()?;
+    let values = toml::Value::Table(text.parse().ok()?);
+    let holds = |section: &toml::Value, key: &String| {
+        let value = key.split('.').try_fold(section, |at, name| at.get(name));
+        let text = value.map(|value| value.as_str().unwrap_or_default());
+        // The name of a secret that is kept elsewhere is none.
+        text.is_some_and(|text| !text.starts_with(SECRET_REFERENCE))
+    };
+    let (hosts, of_host) = (
+        values.get("hosts").and_then(toml::Value::as_array),
+        host_secret_keys(),
+    );
+    let mut hosts = hosts.into_iter().flatten();
+    let secret = secret_keys().iter().any(|key| holds(&values, key))
+        || hosts.any(|host| of_host.iter().any(|key| holds(host, key)));
+    let user = permissions::server_user(config);
+    let finding = || FILE_READABLE.found(&[("file", &file.display()), ("user", &user)]);
+    (secret && permissions::is_open_to_all(file)).then(finding)
+}
+
+fn directory(directory: &Path) -> Option<Finding> {
+    if !directory.exists() {
+        return Some(DIRECTORY_MISSING.found(&[("directory", &directory.display())]));
+    }
+    let probe = directory.join(format!(".check-{}", std::process::id()));
+    let written = std::fs::write(&probe, b"").and_then(|()| std::fs::remove_file(&probe));
+    let reason = written.err()?;
+    Some(DIRECTORY_UNUSABLE.found(&[("directory", &directory.display()), ("reason", &reason)]))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use eider_config::Host;
+
+    use super::*;
+
+    fn ids(findings: &[Finding]) -> Vec<&str> {
+        findings.iter().map(|f| f.id).collect()
+    }
+
+    #[test]
+    fn finds_what_configurations_leave_open() {
+        let data_directory = std::env::temp_dir();
+        let config = Config {
+            data_directory,
+            ..Config::default()
+        };
+        assert_eq!(ids(&check(&config, None)), ["only-localhost"]);
+        let mut config = config;
+        config.hosts = vec![Host {
+            registration: true,
+            ..Host::named("example.org")
+        }];
+        config.login.plain = false;
+        config.login.mechanisms = vec![Mechanism::ScramSha512];
+        let found = check(&config, None);
+        assert_eq!(
+            ids(&found),
+            [
+                "no-administrator",
+                "open-registration",
+                "new-mechanisms-only"
+            ]
+        );
+        assert!(found[0].remedy.contains("you@example.org"));
+    }
+
+    #[test]
+    fn finds_a_readable_file_with_a_secret() {
+        let file = permissions::public_test_path("secret.toml");
+        std::fs::write(&file, "[storage]\ndsn = \"postgres://a:b@c/d\"\n").unwrap();
+        let mode =
+            |mode| std::fs::set_permissions(&file, std::fs::Permissions::from_mode(mode)).unwrap();
+        let config = Config::default();
+        mode(0o644);
+        assert!(readable(&config, &file).unwrap().remedy.contains("`chown "));
+        // As a packaged file is: of root, and of the server's group.
+        for closed in [0o640, 0o600] {
+            mode(closed);
+            assert!(readable(&config, &file).is_none());
+        }
+        mode(0o644);
+        for (text, holds) in [
+            ("[first_account]\npassword = \"x\"\n", true),
+            ("[uploads.bucket]\nsecret_key = \"x\"\n", true),
+            ("[[hosts]]\nsource.ldap.bind_password = \"x\"\n", true),
+            ("[uploads.bucket]\nname = \"x\"\n", false),
+            ("[storage]\ndsn = \"aws-secret:x\"\n", false),
+        ] {
+            std::fs::write(&file, text).unwrap();
+            assert_eq!(readable(&config, &file).is_some(), holds, "{text}");
+        }
+        std::fs::remove_file(file).unwrap();
+    }
+
+    #[test]
+    fn finds_a_missing_directory() {
+        let missing = directory(Path::new("/nonexistent/eider")).unwrap();
+        assert_eq!(missing.id, "data-directory-missing");
+    }
+}

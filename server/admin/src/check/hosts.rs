@@ -1,0 +1,129 @@
+//! Checks the hosts that are stored in the database, and what a single host lacks.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use eider_base::clock;
+use eider_base::dns::Dns;
+use eider_config::{Config, Host};
+use tokio::runtime::Handle;
+use tokio::time::timeout;
+
+use super::finding::{Finding, Kind, Severity, Symptom};
+use super::run::Server;
+use super::{FindingInfo, certificates, dns, services};
+use crate::hosts::{HostSource, HostState};
+use crate::operations::Context;
+use crate::operations::hosts::{HostList, HostShow};
+
+/// The time for all DNS queries about one host.
+const DNS_TIMEOUT: Duration = Duration::from_secs(8);
+
+const INVALID: Kind = Kind {
+    id: "host-invalid",
+    severity: Severity::Error,
+    symptom: Symptom::Start,
+    what: "the stored host {host} is invalid: {reason}",
+    effect: "it is not served",
+    remedy: "correct it with `eider host set {host} KEY=VALUE`, or remove it",
+};
+
+const SHADOWED: Kind = Kind {
+    id: "host-shadowed",
+    severity: Severity::Note,
+    symptom: Symptom::Start,
+    what: "{host} is defined both in the configuration file and in the database",
+    effect: "its stored options, except `keep_together`, are ignored until the file no longer defines it",
+    remedy: "nothing, if the file is meant to define it; otherwise delete its `[[hosts]]` section and run `eider reload`",
+};
+
+const ERASING: Kind = Kind {
+    id: "host-erasing",
+    severity: Severity::Warning,
+    symptom: Symptom::Start,
+    what: "the erasure of {host} has not finished",
+    effect: "part of its data is still stored, and it cannot be added again",
+    remedy: "run `eider host remove {host} --erase`",
+};
+
+/// The kinds of finding that this module reports.
+pub const KINDS: &[&Kind] = &[&INVALID, &SHADOWED, &ERASING];
+
+/// Adds the server's stored hosts to a configuration that was read from the file, so that all checks cover them.
+pub(super) async fn complete(server: &dyn Server, config: &Config) -> (Config, Vec<Finding>) {
+    let (mut config, mut findings) = (config.clone(), Vec::new());
+    let list = HostList {
+        after: None,
+        limit: None,
+    };
+    // Other checks report why the server or the database does not answer.
+    for info in server.ask(list).await.unwrap_or_default() {
+        let reason = info.problem.as_deref().unwrap_or_default();
+        let kind = match (info.source, info.state) {
+            (HostSource::File, _) if info.problem.is_some() => &SHADOWED,
+            (_, HostState::Invalid) => &INVALID,
+            (_, HostState::Erasing) => &ERASING,
+            (HostSource::Database, HostState::Served) if config.host(&info.host).is_none() => {
+                let show = HostShow {
+                    host: info.host.clone(),
+                    check: false,
+                    no_usage: true,
+                };
+                if let Ok(details) = server.ask(show).await {
+                    config
+                        .hosts
+                        .extend(Host::from_options(&info.host, &details.options).ok());
+                }
+                continue;
+            }
+            _ => continue,
+        };
+        findings.push(kind.found(&[("host", &info.host), ("reason", &reason)]));
+    }
+    (config, findings)
+}
+
+/// The certificates and DNS records that a host lacks.
+pub(crate) async fn check_one(
+    context: &Context,
+    config: &Config,
+    name: &str,
+    checks_dns: bool,
+) -> Vec<FindingInfo> {
+    let mut config = config.clone();
+    config.hosts.retain(|host| host.name == name);
+    let mut ordered = Vec::new();
+    if let Some(live) = &context.commands.live {
+        let mut shown = crate::operations::certificates::list(&config, &live.tls)
+            .await
+            .unwrap_or_default();
+        shown.retain(|one| one.from.as_deref() == Some("ordered"));
+        ordered.extend(shown.into_iter().map(|one| one.name));
+    }
+    let (name, now) = (name.to_owned(), clock::now());
+    let findings = tokio::task::spawn_blocking(move || {
+        let seconds = now.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+        let mut findings = certificates::check_hosts(&config, seconds.cast_signed(), &ordered);
+        findings.extend(services::check_certificates(&config, now, &ordered));
+        if checks_dns {
+            let found = Handle::current().block_on(timeout(DNS_TIMEOUT, check_dns(&config)));
+            match found.unwrap_or_else(|_| Err("timeout".to_owned())) {
+                Ok(found) => findings.extend(found),
+                Err(reason) => {
+                    findings.push(dns::UNREACHABLE.found(&[("name", &name), ("reason", &reason)]))
+                }
+            }
+        }
+        findings
+    });
+    FindingInfo::sorted(findings.await.unwrap_or_default())
+}
+
+async fn check_dns(config: &Config) -> Result<Vec<Finding>, String> {
+    let resolver = Dns::new(config.federation.name_server())?;
+    let (mut findings, of_services) = tokio::join!(
+        dns::check(&resolver, config),
+        services::check_dns(&resolver, config)
+    );
+    findings.extend(of_services);
+    Ok(findings)
+}

@@ -1,0 +1,396 @@
+//! Checks that the listeners respond if the server is running, or that their ports can be bound if it is not.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::time::Duration;
+
+use eider_base::dns::is_public;
+use eider_config::{C2sListener, Config, Listener, TlsMode, WebTls};
+use eider_xmpp::ns;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use super::finding::{Finding, Kind, Severity, Symptom};
+use super::handshake::{XMPP, XMPP_SERVER, handshake};
+use crate::protocol::Failure;
+
+/// How long an answer may take.
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+
+const NOT_RUNNING: Kind = Kind {
+    id: "server-not-running",
+    severity: Severity::Error,
+    symptom: Symptom::Ports,
+    what: "the server is not running with this data directory",
+    effect: "clients report \"connection refused\"",
+    remedy: "run `eider serve`, or `systemctl start eider` with systemd; `journalctl -u eider -e` shows why it stopped",
+};
+
+const UNASKED: Kind = Kind {
+    id: "server-not-asked",
+    severity: Severity::Error,
+    symptom: Symptom::Start,
+    what: "the server's status cannot be queried: {reason}",
+    effect: "unknown, because the remaining checks could not run",
+    remedy: "run the check as the server's user, for example `sudo -u eider eider check`",
+};
+
+const REFUSED: Kind = Kind {
+    id: "listener-refuses",
+    severity: Severity::Error,
+    symptom: Symptom::Ports,
+    what: "the server is running, but {address} does not accept connections: {reason}",
+    effect: "connections are refused or time out",
+    remedy: "restart the server if you have changed a listener; `eider status` shows its current state",
+};
+
+const MUTE: Kind = Kind {
+    id: "listener-mute",
+    severity: Severity::Error,
+    symptom: Symptom::Ports,
+    what: "{address} accepts connections, but does not respond like an XMPP server: {reason}",
+    effect: "clients time out while connecting",
+    remedy: "run `ss -ltnp 'sport = :{port}'` to see whether another program uses the port; if not, check `eider status`, and \
+             enable debug logging with `eider log debug eider::listener --for 10m`",
+};
+
+const HANDSHAKE: Kind = Kind {
+    id: "listener-without-tls",
+    severity: Severity::Error,
+    symptom: Symptom::Certificates,
+    what: "the TLS handshake for {host} fails on {address}: {reason}",
+    effect: "clients report \"secure connection failed\", or time out",
+    remedy: "run `eider reload` to reload the certificates; for details, enable debug logging with `eider log debug \
+             eider::stream --for 10m`",
+};
+
+const BAD_CERTIFICATE: Kind = Kind {
+    id: "listener-certificate",
+    severity: Severity::Error,
+    symptom: Symptom::Certificates,
+    what: "the certificate that {address} presents for {host} {reason}",
+    effect: "clients warn about the certificate or refuse to connect",
+    remedy: "put a valid certificate for {host} into the certificate directory, then run `eider reload`",
+};
+
+const TAKEN: Kind = Kind {
+    id: "port-taken",
+    severity: Severity::Error,
+    symptom: Symptom::Ports,
+    what: "port {port} is in use by another program",
+    effect: "the server does not start",
+    remedy: "find that program with `ss -ltnp 'sport = :{port}'`, then stop it or configure another port",
+};
+
+const FORBIDDEN: Kind = Kind {
+    id: "port-forbidden",
+    severity: Severity::Error,
+    symptom: Symptom::Ports,
+    what: "this user is not permitted to listen on {address}: {reason}",
+    effect: "the server does not start",
+    remedy: "as root, run `setcap cap_net_bind_service=+ep \"$(command -v eider)\"`, or use a port above 1023",
+};
+
+const NO_ADDRESS: Kind = Kind {
+    id: "no-such-address",
+    severity: Severity::Error,
+    symptom: Symptom::Ports,
+    what: "the server cannot listen on {address}: {reason}",
+    effect: "the server does not start",
+    remedy: "check with `ip addr` that this machine has that address",
+};
+
+const ONLY_LOOPBACK: Kind = Kind {
+    id: "only-loopback",
+    severity: Severity::Warning,
+    symptom: Symptom::Ports,
+    what: "all client listeners are bound to loopback addresses",
+    effect: "clients on other machines cannot connect",
+    remedy: "set `address = \"*\"` under `[[listeners.c2s]]`, then restart the server",
+};
+
+const NO_BROWSERS: Kind = Kind {
+    id: "web-port-taken",
+    severity: Severity::Warning,
+    symptom: Symptom::Web,
+    what: "port {port} is in use by another program, so the server runs without its web listener",
+    effect: "web clients cannot connect, and uploads fail",
+    remedy: "find that program with `ss -ltnp 'sport = :{port}'`; stop it or set another port under `[[listeners.web]]`, then \
+             restart the server",
+};
+
+const NO_SERVERS: Kind = Kind {
+    id: "server-port-taken",
+    severity: Severity::Warning,
+    symptom: Symptom::Ports,
+    what: "port {port} is in use by another program, so the server runs without this federation listener",
+    effect: "users on remote servers cannot reach users on this server",
+    remedy: "find that program with `ss -ltnp 'sport = :{port}'`; stop it or set another port under `[[listeners.s2s]]`, then \
+             restart the server",
+};
+
+const NO_COMPONENTS: Kind = Kind {
+    id: "component-port-taken",
+    severity: Severity::Warning,
+    symptom: Symptom::Ports,
+    what: "port {port} is in use by another program, so the server runs without its component listener",
+    effect: "gateways and other components cannot connect",
+    remedy: "find that program with `ss -ltnp 'sport = :{port}'`; stop it or set another port under `[[listeners.component]]`, \
+             then restart the server",
+};
+
+const HTTP_OPEN: Kind = Kind {
+    id: "http-open",
+    severity: Severity::Warning,
+    symptom: Symptom::Ports,
+    what: "metrics and health checks are served on {address}, which is not a loopback address",
+    effect: "anyone who can reach the port can read the server's metrics",
+    remedy: "set `listeners.http.address = \"127.0.0.1\"` and restart the server, or block the port in the firewall",
+};
+
+/// The kinds of finding that this module reports.
+pub const KINDS: &[&Kind] = &[
+    &NOT_RUNNING,
+    &UNASKED,
+    &REFUSED,
+    &MUTE,
+    &HANDSHAKE,
+    &BAD_CERTIFICATE,
+    &TAKEN,
+    &FORBIDDEN,
+    &NO_ADDRESS,
+    &ONLY_LOOPBACK,
+    &NO_BROWSERS,
+    &NO_SERVERS,
+    &NO_COMPONENTS,
+    &HTTP_OPEN,
+];
+
+/// A server that is there and cannot be asked.
+pub fn unasked(failure: &Failure) -> Finding {
+    UNASKED.found(&[("reason", failure)])
+}
+
+/// Checks all listeners at a time in seconds since 1970: with the server running by talking to them, else by trying
+/// to open them.
+pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    if !running {
+        findings.push(NOT_RUNNING.found(&[]));
+    }
+    for (listener, accepting) in config.listeners.all() {
+        if matches!(listener, Listener::S2s(_)) && !config.federation.enabled {
+            continue;
+        }
+        let addresses = accepting.socket_addresses().unwrap_or_default();
+        let ipv6_alone = config.listeners.is_ipv6_alone(listener);
+        let first = addresses
+            .first()
+            .map(|address| reachable(*address, ipv6_alone));
+        let found = match running {
+            true => answers(config, listener, first, now).await,
+            false => can_open(&addresses).into_iter().collect(),
+        };
+        // The server starts without the one that nobody has named.
+        let is_away = |one: &Finding| [REFUSED.id, MUTE.id, TAKEN.id].contains(&one.id);
+        match config.listeners.is_unnamed(listener) && found.iter().any(is_away) {
+            true => findings.extend(
+                without(config, listener).map(|kind| kind.found(&[("port", &accepting.port)])),
+            ),
+            false => findings.extend(found),
+        }
+    }
+    let loopback = |l: &C2sListener| {
+        l.accepting()
+            .socket_addresses()
+            .unwrap_or_default()
+            .iter()
+            .all(|a| a.ip().is_loopback())
+    };
+    let local_only = config.hosts.iter().all(|h| h.name == "localhost");
+    if !local_only && config.listeners.c2s.iter().all(loopback) {
+        findings.push(ONLY_LOOPBACK.found(&[]));
+    }
+    let http = &config.listeners.http;
+    let addresses = http.socket_addresses().unwrap_or_default();
+    if http.enabled {
+        if addresses.iter().any(|a| !a.ip().is_loopback()) {
+            let address = format!("{}:{}", http.address, http.port);
+            findings.push(HTTP_OPEN.found(&[("address", &address)]));
+        }
+        if !running {
+            findings.extend(can_open(&addresses));
+        }
+    }
+    findings.extend(super::file_proxy::check(config, running).await);
+    findings
+}
+
+/// What it means that the server goes without a listener that nobody has named.
+fn without(config: &Config, listener: Listener) -> Option<&'static Kind> {
+    match listener {
+        Listener::C2s(_) | Listener::Web(_) => Some(&NO_BROWSERS),
+        Listener::S2s(_) => {
+            (config.hosts.iter().any(|host| is_public(&host.name))).then_some(&NO_SERVERS)
+        }
+        Listener::Component(_) => (!config.components.is_empty()).then_some(&NO_COMPONENTS),
+    }
+}
+
+/// An unspecified address is reached over loopback.
+pub(super) fn reachable(address: SocketAddr, ipv6_alone: bool) -> SocketAddr {
+    let ip = match address.ip() {
+        IpAddr::V4(ip) if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
+        IpAddr::V6(ip) if ip.is_unspecified() && ipv6_alone => IpAddr::V6(Ipv6Addr::LOCALHOST),
+        // The dual-stack socket answers IPv4 too, also on machines without ::1.
+        IpAddr::V6(ip) if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
+        ip => ip,
+    };
+    SocketAddr::new(ip, address.port())
+}
+
+/// What a client of each host meets on the way to its login.
+async fn answers(
+    config: &Config,
+    listener: Listener,
+    address: Option<SocketAddr>,
+    now: i64,
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let (Some(address), Some(accepting)) = (address, config.listeners.accepting(listener)) else {
+        return findings;
+    };
+    // A free port taken at the start is not in the configuration; networks of proxies may include us.
+    let mut proxies = accepting.proxy_networks.iter();
+    if address.port() == 0 || proxies.any(|network| network.contains(&address.ip())) {
+        return findings;
+    }
+    let mode = match listener {
+        Listener::C2s(place) => Some(config.listeners.c2s[place].tls),
+        Listener::Web(place) => match config.listeners.web[place].tls {
+            WebTls::Direct => Some(TlsMode::Direct),
+            WebTls::None => None,
+        },
+        Listener::S2s(place) => Some(config.listeners.s2s[place].tls),
+        // It says nothing before it is told a component's name.
+        Listener::Component(_) => None,
+    };
+    let speech = match listener {
+        Listener::S2s(_) => (ns::SERVER, XMPP_SERVER),
+        _ => (ns::CLIENT, XMPP),
+    };
+    for host in &config.hosts {
+        let met = match timeout(PROBE_TIMEOUT, meet(mode, speech, address, &host.name, now)).await {
+            Ok(met) => met,
+            Err(_) => Err((&MUTE, "timeout".to_owned())),
+        };
+        let Err((kind, reason)) = met else { continue };
+        let port = address.port();
+        findings.push(kind.found(&[
+            ("address", &address),
+            ("reason", &reason),
+            ("port", &port),
+            ("host", &host.name),
+        ]));
+        // No host's doing: the others meet the same.
+        if *kind == REFUSED || *kind == MUTE {
+            break;
+        }
+    }
+    findings
+}
+
+/// Connects to the host with this namespace and ALPN, up to and with TLS where there is any; what is wrong and why.
+async fn meet(
+    mode: Option<TlsMode>,
+    (namespace, protocol): (&str, &'static str),
+    address: SocketAddr,
+    host: &str,
+    now: i64,
+) -> Result<(), (&'static Kind, String)> {
+    let because = |kind| move |error: io::Error| (kind, error.to_string());
+    let mut stream = TcpStream::connect(address)
+        .await
+        .map_err(because(&REFUSED))?;
+    let Some(mode) = mode else {
+        return Ok(());
+    };
+    let name = eider_tls::ascii(host);
+    if mode == TlsMode::Starttls {
+        let offered = offers_starttls(&mut stream, namespace, &name).await;
+        if !offered.map_err(because(&MUTE))? {
+            return Err((&MUTE, "it does not offer STARTTLS".to_owned()));
+        }
+        let proceeds = starts_tls(&mut stream).await;
+        if !proceeds.map_err(because(&HANDSHAKE))? {
+            return Err((&HANDSHAKE, "it refuses STARTTLS".to_owned()));
+        }
+    }
+    let protocol = (mode == TlsMode::Direct).then_some(protocol);
+    let shown = handshake(stream, &name, protocol).await;
+    let (_, shown) = shown.map_err(because(&HANDSHAKE))?;
+    match shown.fault(&name, now) {
+        None => Ok(()),
+        Some(reason) => Err((&BAD_CERTIFICATE, reason)),
+    }
+}
+
+/// Opens a stream (RFC 6120 §4.2) and looks for the offer of STARTTLS in the features.
+async fn offers_starttls(
+    stream: &mut TcpStream,
+    namespace: &str,
+    domain: &str,
+) -> io::Result<bool> {
+    let header = format!(
+        "<?xml version='1.0'?><stream:stream to='{domain}' version='1.0' xmlns='{namespace}' \
+         xmlns:stream='http://etherx.jabber.org/streams'>"
+    );
+    stream.write_all(header.as_bytes()).await?;
+    let mut answer = Vec::new();
+    let mut chunk = [0; 1024];
+    while answer.len() < 16 * 1024 {
+        let n = stream.read(&mut chunk).await?;
+        answer.extend_from_slice(&chunk[..n]);
+        let text = String::from_utf8_lossy(&answer);
+        if n == 0 || text.contains("</stream:features>") {
+            return Ok(text.contains("urn:ietf:params:xml:ns:xmpp-tls"));
+        }
+    }
+    Ok(false)
+}
+
+/// RFC 6120 §5.4.2: whether the server is ready for TLS.
+async fn starts_tls(stream: &mut TcpStream) -> io::Result<bool> {
+    let starttls = b"<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>";
+    stream.write_all(starttls).await?;
+    let mut answer = [0; 1024];
+    let n = stream.read(&mut answer).await?;
+    Ok(String::from_utf8_lossy(&answer[..n]).contains("<proceed"))
+}
+
+/// Tries to listen, first address that works; without one the first problem.
+pub(super) fn can_open(addresses: &[SocketAddr]) -> Option<Finding> {
+    let mut problem = None;
+    for address in addresses {
+        match std::net::TcpListener::bind(address) {
+            Ok(_) => return None,
+            Err(e) => problem = problem.or(Some((address, e))),
+        }
+    }
+    let (address, error) = problem?;
+    let kind = match error.kind() {
+        io::ErrorKind::AddrInUse => &TAKEN,
+        io::ErrorKind::PermissionDenied => &FORBIDDEN,
+        _ => &NO_ADDRESS,
+    };
+    let port = address.port();
+    let address: SocketAddr = match address.ip() {
+        IpAddr::V6(Ipv6Addr::UNSPECIFIED) => (Ipv4Addr::UNSPECIFIED, port).into(),
+        _ => *address,
+    };
+    Some(kind.found(&[("address", &address), ("port", &port), ("reason", &error)]))
+}
+
+#[cfg(test)]
+mod tests;

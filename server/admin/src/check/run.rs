@@ -1,0 +1,222 @@
+//! Runs all checks, in the process of `eider check` or inside the server.
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::UNIX_EPOCH;
+
+use eider_base::clock;
+use eider_base::dns::Dns;
+use eider_config::Config;
+use futures_util::future::LocalBoxFuture;
+use serde_json::Value;
+
+use super::{
+    Finding, acme, calls, certificates, cluster, configuration, database, dns, hooks, listeners,
+    logins, services, sources, system, uploads, web,
+};
+use crate::operations::certificates::CertificateList;
+use crate::operations::cluster::ClusterShow;
+use crate::operations::hooks::HookList;
+use crate::operations::mechanisms::MechanismList;
+use crate::operations::server::{CallsShow, DatabaseShow, ServerStatus};
+use crate::operations::uploads::UploadSlot;
+use crate::operations::users::UserList;
+use crate::operations::{Operation, Request};
+use crate::protocol::{AccountInfo, DatabaseInfo, Failure, FailureKind, parse_reply};
+
+/// The server that is checked. It may be stopped.
+pub trait Server {
+    /// Sends a request, and returns its result.
+    fn send(&self, request: Request) -> LocalBoxFuture<'_, Result<Value, Failure>>;
+}
+
+impl dyn Server + '_ {
+    /// Runs an operation on the server.
+    pub(super) async fn ask<O: Operation>(&self, operation: O) -> Result<O::Output, Failure> {
+        parse_reply(self.send(Request::new(operation)).await?)
+    }
+}
+
+/// What is checked.
+pub struct Options<'a> {
+    /// The configuration file.
+    pub file: Option<&'a Path>,
+    /// Skips the checks that need DNS.
+    pub no_dns: bool,
+    /// The DNS server to query instead of the system's resolver.
+    pub dns_server: Option<SocketAddr>,
+}
+
+/// Runs every check. The future is boxed, so that the checks are not compiled into each caller.
+pub fn all<'a>(
+    server: &'a dyn Server,
+    config: &'a Config,
+    check: &'a Options<'_>,
+) -> LocalBoxFuture<'a, Vec<Finding>> {
+    Box::pin(all_findings(server, config, check))
+}
+
+async fn all_findings(server: &dyn Server, config: &Config, check: &Options<'_>) -> Vec<Finding> {
+    let (config, mut findings) = super::hosts::complete(server, config).await;
+    let config = &config;
+    findings.extend(configuration::check(config, check.file));
+    findings.extend(cluster::check_configuration(config));
+    let status = match server.ask(ServerStatus { member: None }).await {
+        Ok(status) => Some(status),
+        Err(failure) if failure.kind == FailureKind::NotRunning => None,
+        // It has not started, and waits for the database, or a member for others.
+        Err(failure) if failure.kind == FailureKind::Database => {
+            findings.push(match config.cluster.is_on() {
+                true => cluster::waits(&failure),
+                false => database::unreachable(&failure),
+            });
+            return findings;
+        }
+        Err(failure) => {
+            findings.push(listeners::unasked(&failure));
+            return findings;
+        }
+    };
+    let running = status.is_some();
+    let now = clock::now();
+    let seconds = now.duration_since(UNIX_EPOCH).unwrap_or_default();
+    let seconds = seconds.as_secs().cast_signed();
+    findings.extend(listeners::check(config, running, seconds).await);
+    // Without an answer it has just stopped, or is of an older version.
+    let (host, after, limit) = (None, None, None);
+    let all = CertificateList { host, after, limit };
+    let shown = match running {
+        true => server.ask(all).await.unwrap_or_default(),
+        false => Vec::new(),
+    };
+    let ordered = shown
+        .iter()
+        .filter(|one| one.from.as_deref() == Some("ordered"));
+    let ordered: Vec<_> = ordered.map(|one| one.name.clone()).collect();
+    findings.extend(certificates::check(config, seconds, &ordered));
+    findings.extend(services::check_certificates(config, now, &ordered));
+    findings.extend(acme::check_orders(&shown));
+    findings.extend(status.iter().flat_map(logins::check));
+    findings.extend(sources::check(server, config).await);
+    if running {
+        findings.extend(service_findings(server, config, check).await);
+    }
+    if !check.no_dns {
+        match Dns::new(check.dns_server) {
+            Ok(dns) => {
+                findings.extend(dns::check(&dns, config).await);
+                findings.extend(services::check_dns(&dns, config).await);
+                findings.extend(acme::check(&dns, config, &shown).await);
+                if running {
+                    findings.extend(web::check(&dns, config, seconds).await);
+                    findings.extend(file_findings(server, &dns, config, seconds).await);
+                    findings.extend(uploads::check_versioning(config).await);
+                }
+            }
+            Err(reason) => findings.extend(dns::unreachable(config, &reason)),
+        }
+    }
+    let mut of_database = database_findings(server, config).await;
+    of_database.retain(|one| !findings.contains(one));
+    findings.extend(of_database);
+    findings.extend(system::check(config, now, status.as_ref()));
+    findings
+}
+
+/// Checks the cluster, calls and hooks of a running server.
+async fn service_findings(
+    server: &dyn Server,
+    config: &Config,
+    check: &Options<'_>,
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    if config.cluster.is_on() {
+        // Without an answer it has just stopped, or runs with another configuration: both are told elsewhere.
+        if let Ok(status) = server.ask(ClusterShow { seen_here: false }).await {
+            findings.extend(cluster::check(&status).await);
+        }
+    }
+    if config.calls.is_on() {
+        findings.extend(call_findings(server, config, check).await);
+    }
+    findings.extend(super::spam::check(server, config).await);
+    let (host, after, limit) = (None, None, None);
+    // Without an answer, the server has just stopped, or is of an older version.
+    let all = server.ask(HookList { host, after, limit }).await;
+    findings.extend(hooks::check(&all.unwrap_or_default()));
+    findings
+}
+
+async fn call_findings(server: &dyn Server, config: &Config, check: &Options<'_>) -> Vec<Finding> {
+    // Without an answer, the server has just stopped, or is of an older version.
+    let Ok(info) = server.ask(CallsShow {}).await else {
+        return Vec::new();
+    };
+    let mut findings = Vec::from_iter(calls::check_address(config, &info));
+    if let Some(dns) = Dns::new(check.dns_server).ok().filter(|_| !check.no_dns) {
+        findings.extend(calls::check_relay(&dns, config, &info).await);
+    }
+    findings
+}
+
+/// Sends a file to each host that takes some and that the DNS knows.
+async fn file_findings(server: &dyn Server, dns: &Dns, config: &Config, now: i64) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let hosts = config
+        .hosts
+        .iter()
+        .filter(|host| config.takes_uploads(host));
+    for host in hosts.map(|host| &host.name) {
+        let request = UploadSlot { host: host.clone() };
+        let found = match server.ask(request).await {
+            Ok(slot) => uploads::check(dns, config, (host, &slot), now).await,
+            // Without an account nobody sends files.
+            Err(failure) if failure.kind == FailureKind::NotFound => None,
+            Err(failure) => Some(uploads::not_served(config, &failure)),
+        };
+        // A bucket that refuses does so for all hosts.
+        if let Some(found) = found.filter(|found| !findings.contains(found)) {
+            findings.push(found);
+        }
+    }
+    findings
+}
+
+async fn database_findings(server: &dyn Server, config: &Config) -> Vec<Finding> {
+    let info: DatabaseInfo = match server.ask(DatabaseShow {}).await {
+        Ok(info) => info,
+        // The server creates it when it starts.
+        Err(failure) if failure.kind == FailureKind::NotFound => return Vec::new(),
+        Err(failure) => return vec![database::unreachable(&failure)],
+    };
+    let mut findings = database::check(&info, config.storage.standby);
+    // One more shows whether the list is complete.
+    let request = UserList::first(None, database::ACCOUNTS_MAX + 1);
+    let accounts: Vec<AccountInfo> = match server.ask(request).await {
+        Ok(accounts) => accounts,
+        Err(failure) => return vec![database::unreachable(&failure)],
+    };
+    let count = |host: &str| {
+        accounts
+            .iter()
+            .filter(|a| a.account.split_once('@').is_some_and(|(_, of)| of == host))
+            .count()
+    };
+    let hosts = config.hosts.iter();
+    findings.extend(hosts.filter_map(|h| database::check_complete(&h.name, count(&h.name))));
+    let hosts = config
+        .hosts
+        .iter()
+        .filter(|h| !h.anonymous && h.source.kind.is_none() && count(&h.name) == 0);
+    let empty: Vec<_> = hosts.map(|h| h.name.clone()).collect();
+    let disabled: Vec<_> = accounts
+        .iter()
+        .filter(|a| !a.enabled)
+        .map(|a| a.account.clone())
+        .collect();
+    findings.extend(database::check_accounts(&empty, &disabled));
+    // Without an answer, the server has just stopped, or is of an older version.
+    let hosts = server.ask(MechanismList { host: None }).await;
+    findings.extend(hosts.iter().flatten().filter_map(logins::check_keys));
+    findings
+}

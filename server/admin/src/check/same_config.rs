@@ -1,0 +1,318 @@
+//! Checks that the members of a cluster agree on version, configuration, certificates and time.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::finding::{Finding, Kind, Severity, Symptom};
+use crate::about::{About, Certificate, Clock};
+use crate::protocol::{ClusterMember, ClusterStatus};
+
+/// Clocks that are further apart are a finding.
+const MAX_SKEW_MS: u64 = 1_000;
+
+const VERSION: Kind = Kind {
+    id: "member-version",
+    severity: Severity::Warning,
+    symptom: Symptom::Members,
+    what: "the version of {members} is {version}, but the other members run {others}",
+    effect: "none for consecutive releases; members that are more than one release apart cannot work together",
+    remedy: "install the newer release on every machine, then run `systemctl restart eider` on one machine at a time",
+};
+
+const CONFIGURATION: Kind = Kind {
+    id: "member-configuration",
+    severity: Severity::Warning,
+    symptom: Symptom::Members,
+    what: "the configuration of {members} differs from the other members in these sections: {sections}",
+    effect: "the settings that apply to a user depend on which member serves them",
+    remedy: "copy the configuration file from another member, then run `eider reload`, which lists the options that need a \
+             restart",
+};
+
+const CERTIFICATE: Kind = Kind {
+    id: "member-certificate",
+    severity: Severity::Warning,
+    symptom: Symptom::Members,
+    what: "the certificate for {host} differs between members: it is {certificate} on {members}, but {others} on the others",
+    effect: "none while both are valid, except that clients that pin certificates show a warning",
+    remedy: "copy the newer certificate and its key into the certificate directory of every member, then run `eider reload` on \
+             each",
+};
+
+const CLOCK: Kind = Kind {
+    id: "member-clock",
+    severity: Severity::Warning,
+    symptom: Symptom::Members,
+    what: "the clock of {members} is {seconds} s {direction} the other clocks (accurate to {within} s)",
+    effect: "messages of accounts and rooms whose home is that member get wrong timestamps",
+    remedy: "run `timedatectl set-ntp true` on that machine",
+};
+
+/// The kinds of finding that this module reports.
+pub const KINDS: &[&Kind] = &[&VERSION, &CONFIGURATION, &CERTIFICATE, &CLOCK];
+
+/// A member that is up, and what it says of itself.
+struct Member<'a> {
+    name: String,
+    is_local: bool,
+    about: &'a About,
+}
+
+/// Compares what the members say of themselves.
+pub fn check(status: &ClusterStatus) -> Vec<Finding> {
+    let silent = About {
+        version: "older".to_owned(),
+        ..About::default()
+    };
+    let member = |member| of(member, &status.member, &silent);
+    let up = status.members.iter().filter(|member| member.up);
+    let all: Vec<_> = up.map(member).collect();
+    let mut findings = versions(&all);
+    findings.extend(clocks(&all));
+    // What another version says of its configuration is of other options.
+    let own = all.iter().find(|one| one.is_local).map(|own| own.about);
+    let of_this_version =
+        |one: &Member<'_>| own.is_some_and(|own| own.version == one.about.version);
+    let same: Vec<_> = all.into_iter().filter(of_this_version).collect();
+    findings.extend(configurations(&same));
+    // Who has other hosts has other certificates too.
+    let hosts = own.and_then(|own| own.configuration.get("hosts"));
+    let of_these_hosts = |one: &Member<'_>| one.about.configuration.get("hosts") == hosts;
+    let same: Vec<_> = same.into_iter().filter(of_these_hosts).collect();
+    findings.extend(certificates(&same));
+    findings
+}
+
+fn of<'a>(member: &'a ClusterMember, own: &str, silent: &'a About) -> Member<'a> {
+    let is_local = member.member == own;
+    let name = match is_local {
+        true => "this member".to_owned(),
+        false => format!("the member {} ({})", member.member, member.address),
+    };
+    Member {
+        name,
+        is_local,
+        about: member.about.as_ref().unwrap_or(silent),
+    }
+}
+
+/// What most members say, and the names of those who say something else, by what that is. Where no more say the one than the
+/// other, this member is right.
+fn odd<'a, T: Ord>(
+    all: &'a [Member<'_>],
+    say: impl Fn(&'a About) -> T,
+) -> Option<(T, BTreeMap<T, String>)> {
+    let mut groups: BTreeMap<T, Vec<&Member<'_>>> = BTreeMap::new();
+    for one in all {
+        groups.entry(say(one.about)).or_default().push(one);
+    }
+    let weight = |group: &[&Member<'_>]| (group.len(), group.iter().any(|one| one.is_local));
+    let mut groups: Vec<_> = groups.into_iter().collect();
+    groups.sort_by_key(|(_, group)| weight(group));
+    let (most, _) = groups.pop()?;
+    let names = |group: Vec<&Member<'_>>| {
+        let names: Vec<_> = group.iter().map(|one| one.name.as_str()).collect();
+        names.join(" and ")
+    };
+    let odd = groups.into_iter();
+    Some((
+        most,
+        odd.map(|(said, group)| (said, names(group))).collect(),
+    ))
+}
+
+fn versions(all: &[Member<'_>]) -> Vec<Finding> {
+    let Some((others, odd)) = odd(all, |about| &about.version) else {
+        return Vec::new();
+    };
+    let found = |(version, members): (&String, String)| {
+        VERSION.found(&[
+            ("members", &members),
+            ("version", version),
+            ("others", others),
+        ])
+    };
+    odd.into_iter().map(found).collect()
+}
+
+fn configurations(all: &[Member<'_>]) -> Vec<Finding> {
+    let sections: BTreeSet<_> = all
+        .iter()
+        .flat_map(|one| one.about.configuration.keys())
+        .collect();
+    let mut differ: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for section in sections {
+        let odd = odd(all, |about| about.configuration.get(section));
+        for members in odd.into_iter().flat_map(|(_, odd)| odd.into_values()) {
+            differ.entry(members).or_default().push(section);
+        }
+    }
+    let found = |(members, sections): (String, Vec<&str>)| {
+        CONFIGURATION.found(&[("members", &members), ("sections", &sections.join(", "))])
+    };
+    differ.into_iter().map(found).collect()
+}
+
+fn certificates(all: &[Member<'_>]) -> Vec<Finding> {
+    let hosts: BTreeSet<_> = all
+        .iter()
+        .flat_map(|one| one.about.certificates.keys())
+        .collect();
+    let describe = |certificate: Option<&Certificate>| match certificate {
+        Some(certificate) => format!("valid until {}", certificate.until),
+        None => "from the cluster's local CA".to_owned(),
+    };
+    let mut findings = Vec::new();
+    for host in hosts {
+        let Some((others, odd)) = odd(all, |about| about.certificates.get(host)) else {
+            continue;
+        };
+        findings.extend(odd.into_iter().map(|(certificate, members)| {
+            CERTIFICATE.found(&[
+                ("host", host),
+                ("members", &members),
+                ("certificate", &describe(certificate)),
+                ("others", &describe(others)),
+            ])
+        }));
+    }
+    findings
+}
+
+fn clocks(all: &[Member<'_>]) -> Vec<Finding> {
+    let known = all.iter().filter_map(|one| Some((one, one.about.clock?)));
+    let known: Vec<_> = known.collect();
+    // The database's own is one more witness: of two clocks alone nobody knows which is right.
+    let database = Clock {
+        ahead_ms: 0,
+        within_ms: 0,
+    };
+    let mut witnesses: Vec<_> = known
+        .iter()
+        .map(|(_, clock)| *clock)
+        .chain([database])
+        .collect();
+    witnesses.sort_by_key(|clock| clock.ahead_ms);
+    let right = witnesses[witnesses.len() / 2];
+    let found = |(member, clock): &(&Member<'_>, Clock)| {
+        let offset = clock.ahead_ms - right.ahead_ms;
+        let within = clock.within_ms + right.within_ms;
+        let seconds = |ms: u64| format!("{:.1}", ms as f64 / 1e3);
+        (offset.unsigned_abs() > MAX_SKEW_MS + within).then(|| {
+            CLOCK.found(&[
+                ("members", &member.name),
+                ("seconds", &seconds(offset.unsigned_abs())),
+                (
+                    "direction",
+                    if offset > 0 { &"ahead of" } else { &"behind" },
+                ),
+                ("within", &seconds(within)),
+            ])
+        })
+    };
+    known.iter().filter_map(found).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn about(version: &str, limits: &str, until: Option<&str>, ahead_ms: i64) -> About {
+        let certificate = until.map(|until| {
+            let certificate = Certificate {
+                digest: until.to_owned(),
+                until: until.to_owned(),
+            };
+            ("example.org".to_owned(), certificate)
+        });
+        About {
+            part: None,
+            degraded: None,
+            turn: None,
+            version: version.to_owned(),
+            configuration: [("limits", limits), ("hosts", "1")]
+                .map(|(name, digest)| (name.to_owned(), digest.to_owned()))
+                .into(),
+            certificates: certificate.into_iter().collect(),
+            clock: Some(Clock {
+                ahead_ms,
+                within_ms: 101,
+            }),
+            unheard: BTreeSet::new(),
+        }
+    }
+
+    /// What is found where the members `a` (which is asked), `b`, `c` say this.
+    fn found(all: Vec<Option<About>>) -> Vec<String> {
+        let member = |(name, about): (char, Option<About>)| ClusterMember {
+            slots: 0,
+            domain_slots: 0,
+            pinned: Vec::new(),
+            member: name.to_string(),
+            address: format!("{name}:1"),
+            zone: String::new(),
+            role: "voter".to_owned(),
+            up: true,
+            behind: None,
+            about,
+        };
+        let status = ClusterStatus {
+            cluster: String::new(),
+            member: "a".to_owned(),
+            home: None,
+            leader: None,
+            deaths_borne: 1,
+            next: None,
+            members: ('a'..).zip(all).map(member).collect(),
+        };
+        check(&status)
+            .into_iter()
+            .map(|finding| finding.what)
+            .collect()
+    }
+
+    #[test]
+    fn the_odd_one_is_named() {
+        let good = || Some(about("1.0", "7", Some("2026"), 40));
+        assert_eq!(found(vec![good(), good(), good()]), [""; 0]);
+        let other = Some(about("1.0", "8", Some("2025"), -4_000));
+        let what = |who: &str, within: &str| {
+            [
+                format!(
+                    "the clock of {who} is 4.0 s behind the other clocks (accurate to {within} s)"
+                ),
+                format!(
+                    "the configuration of {who} differs from the other members in these sections: limits"
+                ),
+                format!(
+                    "the certificate for example.org differs between members: it is valid until 2025 on {who}, \
+                     but valid until 2026 on the others"
+                ),
+            ]
+        };
+        let b = "the member b (b:1)";
+        assert_eq!(found(vec![good(), other.clone(), good()]), what(b, "0.2"));
+        assert_eq!(
+            found(vec![other.clone(), good(), good()]),
+            what("this member", "0.2")
+        );
+        // The database's clock decides, whose answer is taken for exact.
+        assert_eq!(found(vec![good(), other]), what(b, "0.1"));
+        let local = found(vec![good(), good(), Some(about("1.0", "7", None, 0))]);
+        assert!(
+            local[0].contains("from the cluster's local CA on the member c"),
+            "{local:?}"
+        );
+    }
+
+    #[test]
+    fn another_version_has_other_options() {
+        let one = |version| Some(about(version, version, Some("2026"), 0));
+        let (old, new) = (one("1.0"), one("1.1"));
+        let told = ["the version of the member c (c:1) is 1.1, but the other members run 1.0"];
+        assert_eq!(found(vec![old.clone(), old.clone(), new]), told);
+        let told = [
+            "the version of the member b (b:1) and the member c (c:1) is older, but the other members run 1.0",
+        ];
+        assert_eq!(found(vec![old.clone(), None, None, old.clone(), old]), told);
+    }
+}

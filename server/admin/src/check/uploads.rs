@@ -1,0 +1,264 @@
+//! Checks uploads (XEP-0363) by uploading and downloading a small file as a web client would, with a directory or a bucket.
+
+use std::fmt::Display;
+
+use axum::http::{HeaderName, Method, StatusCode, Uri, header};
+use eider_base::dns::Dns;
+use eider_config::{Config, UploadPlace};
+use eider_uploads::store::Bucket;
+
+use super::browser::{Answer, Browser};
+use super::finding::{Finding, Kind, Severity, Symptom};
+use crate::operations::uploads::{CONTENT, Slot};
+use crate::protocol::Failure;
+
+const NOT_SERVED: Kind = Kind {
+    id: "files-not-served",
+    severity: Severity::Error,
+    symptom: Symptom::Web,
+    what: "the server cannot use the upload storage: {reason}",
+    effect: "users can neither upload nor download files",
+    remedy: "check the storage with `{command}`",
+};
+
+const NO_BUCKET: Kind = Kind {
+    id: "bucket-missing",
+    severity: Severity::Error,
+    symptom: Symptom::Web,
+    what: "the bucket {bucket} does not exist: {reason}",
+    effect: "users can neither upload nor download files",
+    remedy: "run `aws s3api create-bucket --bucket {bucket}`, or correct uploads.bucket.name and restart the server",
+};
+
+const WRONG_KEY: Kind = Kind {
+    id: "bucket-key-refused",
+    severity: Severity::Error,
+    symptom: Symptom::Web,
+    what: "the bucket {bucket} rejects the access key: {reason}",
+    effect: "users can neither upload nor download files",
+    remedy: "correct uploads.bucket.access_key and secret_key and restart the server, or grant the key s3:ListBucket on \
+             `{bucket}` and s3:GetObject, s3:PutObject and s3:DeleteObject on `{bucket}/*`",
+};
+
+const REFUSED: Kind = Kind {
+    id: "file-refused",
+    severity: Severity::Error,
+    symptom: Symptom::Web,
+    what: "a test file cannot be {done} {address}: {reason}",
+    effect: "users of {host} cannot upload or download files",
+    remedy: "run `curl -v {address}`; if it cannot connect, open the port in the firewall, and otherwise read the logs of the \
+             server and of any reverse proxy",
+};
+
+const NO_PAGES: Kind = Kind {
+    id: "bucket-without-pages",
+    severity: Severity::Error,
+    symptom: Symptom::Web,
+    what: "browsers cannot {done} files, because the bucket {bucket} has no CORS rule that allows any origin",
+    effect: "users of web clients cannot send or view files",
+    remedy: "run `aws s3api put-bucket-cors --bucket {bucket} --cors-configuration '{rules}'`",
+};
+
+const VERSIONED: Kind = Kind {
+    id: "bucket-keeps-versions",
+    severity: Severity::Warning,
+    symptom: Symptom::Web,
+    what: "the bucket {bucket} has versioning enabled, and no lifecycle rule that expires old versions is visible",
+    effect: "deleted files, including those of removed accounts, stay in the bucket indefinitely",
+    remedy: "add a lifecycle rule with NoncurrentVersionExpiration to {bucket}, or suspend versioning",
+};
+
+/// The rules that a bucket needs: a browser that is sent there does not say from which page.
+pub(super) const RULES: &str = concat!(
+    r#"{"CORSRules": [{"AllowedOrigins": ["*"], "#,
+    r#""AllowedMethods": ["GET", "PUT"], "AllowedHeaders": ["*"]}]}"#
+);
+
+/// The kinds of finding that this module reports.
+pub const KINDS: &[&Kind] = &[
+    &NOT_SERVED,
+    &NO_BUCKET,
+    &WRONG_KEY,
+    &REFUSED,
+    &NO_PAGES,
+    &VERSIONED,
+];
+
+/// What a bucket says where the key is not the right one, or may not do enough.
+const KEY_ERRORS: [&str; 3] = ["SignatureDoesNotMatch", "AccessDenied", "Forbidden"];
+/// All say this of an access key that nobody has, each below another code.
+const NO_SUCH_KEY: &str = "access key id";
+
+/// Warns of a bucket that keeps deleted files. Other checks report a bucket that does not answer.
+pub async fn check_versioning(config: &Config) -> Option<Finding> {
+    let UploadPlace::Bucket(name, settings) = config.upload_place()? else {
+        return None;
+    };
+    let keeps = Bucket::new(name, settings)
+        .keeps_deleted_files()
+        .await
+        .ok()?;
+    keeps.then(|| VERSIONED.found(&[("bucket", &name)]))
+}
+
+/// Why the server gives no address for a file.
+pub fn not_served(config: &Config, failure: &Failure) -> Finding {
+    let reason = &failure.what;
+    let command = match config.upload_place() {
+        Some(UploadPlace::Bucket(bucket, settings)) => {
+            let values: [(&str, &dyn Display); 2] = [("bucket", &bucket), ("reason", reason)];
+            if reason.contains("NoSuchBucket") {
+                return NO_BUCKET.found(&values);
+            }
+            let is_unknown = reason.to_lowercase().contains(NO_SUCH_KEY);
+            if is_unknown || KEY_ERRORS.iter().any(|code| reason.contains(code)) {
+                return WRONG_KEY.found(&values);
+            }
+            let endpoint = settings.endpoint.as_deref();
+            format!("curl -v {}", endpoint.unwrap_or("https://s3.amazonaws.com"))
+        }
+        Some(UploadPlace::Folder(path)) => format!("ls -ld {}", path.display()),
+        None => "eider status".to_owned(),
+    };
+    NOT_SERVED.found(&[("reason", reason), ("command", &command)])
+}
+
+/// Puts a small file where the server says, and gets it again, at a time in seconds since 1970. Where the DNS does not know the
+/// way there, its own checks say so.
+pub async fn check(
+    dns: &Dns,
+    config: &Config,
+    (host, slot): (&str, &Slot),
+    now: i64,
+) -> Option<Finding> {
+    let server = slot.get.parse::<Uri>().ok()?;
+    let addresses = dns.addresses(server.host()?).await;
+    if addresses.unwrap_or_default().is_empty() {
+        return None;
+    }
+    let bucket = match config.upload_place() {
+        Some(UploadPlace::Bucket(name, _)) => Some(name),
+        _ => None,
+    };
+    let allowed = config.web.allowed_origins.first();
+    let own = || format!("https://{}", config.web_authority(host));
+    let exchange = Exchange {
+        host,
+        bucket,
+        page: Browser {
+            dns,
+            origin: allowed.cloned().unwrap_or_else(own),
+            now,
+        },
+        // Who is sent on to another server does not say from which page.
+        sent_on: Browser {
+            dns,
+            origin: "null".to_owned(),
+            now,
+        },
+    };
+    exchange.run(slot).await.err()
+}
+
+struct Exchange<'a> {
+    host: &'a str,
+    bucket: Option<&'a str>,
+    page: Browser<'a>,
+    sent_on: Browser<'a>,
+}
+
+impl Exchange<'_> {
+    async fn run(&self, slot: &Slot) -> Result<(), Finding> {
+        // A browser asks first, for a page would else not be let send such a request.
+        let wish = [
+            (header::ACCESS_CONTROL_REQUEST_METHOD, "PUT"),
+            (header::ACCESS_CONTROL_REQUEST_HEADERS, "content-type"),
+        ];
+        let kind = [(header::CONTENT_TYPE, "text/plain")];
+        let (page, bucket) = (&self.page, self.bucket);
+        self.send(page, bucket, Method::OPTIONS, &slot.put, &wish, "")
+            .await?;
+        self.send(page, bucket, Method::PUT, &slot.put, &kind, CONTENT)
+            .await?;
+        let mut address = slot.get.clone();
+        let mut got = self
+            .send(page, None, Method::GET, &address, &[], "")
+            .await?;
+        if let Some(there) = got.headers.get(header::LOCATION) {
+            address = there.to_str().unwrap_or_default().to_owned();
+            let sent_on = &self.sent_on;
+            got = self
+                .send(sent_on, bucket, Method::GET, &address, &[], "")
+                .await?;
+        }
+        match got.body == CONTENT {
+            true => Ok(()),
+            false => Err(self.refused(
+                &Method::GET,
+                &address,
+                "the downloaded content differs from the upload",
+            )),
+        }
+    }
+
+    /// A request, and whether the page may read its answer; where the server itself answers, other checks see to that.
+    async fn send(
+        &self,
+        page: &Browser<'_>,
+        bucket: Option<&str>,
+        method: Method,
+        address: &str,
+        headers: &[(HeaderName, &str)],
+        body: &str,
+    ) -> Result<Answer, Finding> {
+        let answer = page.send(&method, address, headers, body).await;
+        let answer = answer.map_err(|reason| self.refused(&method, address, &reason))?;
+        let is_preflight = method == Method::OPTIONS;
+        if !is_preflight && is_refusal(answer.status) {
+            let reason = format!("{}: {}", answer.status, words(&answer.body));
+            return Err(self.refused(&method, address, &reason));
+        }
+        let allowed = answer.headers.get(header::ACCESS_CONTROL_ALLOW_ORIGIN);
+        let allowed = allowed.and_then(|origin| origin.to_str().ok());
+        match bucket {
+            Some(bucket) if !allowed.is_some_and(|one| one == "*" || one == page.origin) => {
+                let done = match method {
+                    Method::GET => "download",
+                    _ => "upload",
+                };
+                Err(NO_PAGES.found(&[("bucket", &bucket), ("done", &done), ("rules", &RULES)]))
+            }
+            _ => Ok(answer),
+        }
+    }
+
+    fn refused(&self, method: &Method, address: &str, reason: &str) -> Finding {
+        let done = match *method {
+            Method::GET => "downloaded from",
+            _ => "uploaded to",
+        };
+        // Without its path, which may be signed.
+        let uri = address.parse::<Uri>().unwrap_or_default();
+        let place = uri.authority().map(ToString::to_string).unwrap_or_default();
+        REFUSED.found(&[
+            ("done", &done),
+            ("address", &format!("https://{place}")),
+            ("host", &self.host),
+            ("reason", &reason),
+        ])
+    }
+}
+
+fn is_refusal(status: StatusCode) -> bool {
+    status.is_client_error() || status.is_server_error()
+}
+
+/// Why something is refused: in a bucket's words, or in the first line.
+fn words(body: &str) -> &str {
+    let inside = |name: &str| {
+        let (_, behind) = body.split_once(&format!("<{name}>"))?;
+        Some(behind.split_once('<')?.0)
+    };
+    let line = body.lines().next().unwrap_or_default();
+    inside("Message").or_else(|| inside("Code")).unwrap_or(line)
+}

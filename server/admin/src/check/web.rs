@@ -1,0 +1,214 @@
+//! Checks what web clients depend on: that the advertised web address reaches this server, that no proxy duplicates the CORS
+//! headers, and that the domain's website points to this server (XEP-0156).
+
+use std::fmt::Display;
+
+use axum::http::{HeaderMap, HeaderName, StatusCode, header};
+use eider_base::dns::Dns;
+use eider_config::Config;
+use eider_net::web::{bosh, host_meta};
+
+use super::browser::{Answer, Browser};
+use super::finding::{Finding, Kind, Severity, Symptom};
+
+const UNREACHABLE: Kind = Kind {
+    id: "web-unreachable",
+    severity: Severity::Error,
+    symptom: Symptom::Web,
+    what: "the web address {address}, which the server advertises to clients, cannot be reached from this machine: {reason}",
+    effect: "web clients cannot connect, and uploads and downloads fail",
+    remedy: "run `curl -i https://{address}/.well-known/host-meta` on another machine; if that fails too, open the port in the \
+             firewall, or set public_name and web.public_port to the name and port that reach this server",
+};
+
+const WRONG_SERVER: Kind = Kind {
+    id: "web-elsewhere",
+    severity: Severity::Error,
+    symptom: Symptom::Web,
+    what: "something other than this server answers at the web address {address}, which the server advertises to clients (HTTP \
+           status {reason})",
+    effect: "web clients cannot connect, and uploads and downloads fail",
+    remedy: "make the proxy on that port forward /ws, /bosh, /files, /chat, /invite, /account and /.well-known/host-meta to \
+             listeners.web, or set public_name and web.public_port to the name and port that reach this server",
+};
+
+const CORS: Kind = Kind {
+    id: "cors-header-not-once",
+    severity: Severity::Error,
+    symptom: Symptom::Web,
+    what: "responses from {address} contain the header {header} {times} times instead of once, because a reverse proxy changes \
+           it",
+    effect: "web clients on other sites cannot connect or upload files, and the browser's console shows a CORS error",
+    remedy: "remove {header} from the proxy's configuration (in nginx, add_header and proxy_hide_header), because the server \
+             sets it",
+};
+
+const CORS_REPEATED: Kind = Kind {
+    id: "cors-header-repeated",
+    severity: Severity::Note,
+    symptom: Symptom::Web,
+    what: "responses from {address} contain the header {header} {times} times, because a reverse proxy adds its own",
+    effect: "none, because browsers merge the values of this header",
+    remedy: "remove {header} from the proxy's configuration (in nginx, add_header), because the server sets it",
+};
+
+const SITE_SILENT: Kind = Kind {
+    id: "host-meta-missing",
+    severity: Severity::Warning,
+    symptom: Symptom::Web,
+    what: "{address} does not point web clients to this server: {reason}",
+    effect: "web clients on other sites cannot find this server; the built-in client at /chat still works",
+    remedy: "publish a file at that URL with this content: {file}",
+};
+
+const SITE_WRONG: Kind = Kind {
+    id: "host-meta-elsewhere",
+    severity: Severity::Warning,
+    symptom: Symptom::Web,
+    what: "{address} points web clients to {other}, but this server is at {own}",
+    effect: "web clients on other sites connect to the wrong server, or fail to connect",
+    remedy: "unless that address is a reverse proxy for this server, replace the file with this content: {file}",
+};
+
+const SITE_CLOSED: Kind = Kind {
+    id: "host-meta-without-cors",
+    severity: Severity::Warning,
+    symptom: Symptom::Web,
+    what: "{address} is served without the header Access-Control-Allow-Origin",
+    effect: "web clients on other sites cannot read the file, so they cannot find this server",
+    remedy: "make the website send this header for the file (in nginx, `add_header Access-Control-Allow-Origin *`)",
+};
+
+/// The kinds of finding that this module reports.
+pub const KINDS: &[&Kind] = &[
+    &UNREACHABLE,
+    &WRONG_SERVER,
+    &CORS,
+    &CORS_REPEATED,
+    &SITE_SILENT,
+    &SITE_WRONG,
+    &SITE_CLOSED,
+];
+
+/// What the server says of itself to pages, and whether it has to come once for them to work; else it may also be missing.
+static HEADERS: [(HeaderName, bool); 4] = [
+    (header::ACCESS_CONTROL_ALLOW_ORIGIN, true),
+    (header::ACCESS_CONTROL_ALLOW_METHODS, false),
+    (header::ACCESS_CONTROL_ALLOW_HEADERS, false),
+    (header::ACCESS_CONTROL_EXPOSE_HEADERS, false),
+];
+
+/// Goes the way of browsers to every host that the DNS can know, of a server that runs, at a time in seconds since 1970.
+pub async fn check(dns: &Dns, config: &Config, now: i64) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    if config.listeners.web.is_empty() {
+        return findings;
+    }
+    for host in config.hosts.iter().map(|host| eider_tls::ascii(&host.name)) {
+        if !dns.can_know(&host) {
+            continue;
+        }
+        let allowed = config.web.allowed_origins.first();
+        let origin = allowed.map_or_else(|| format!("https://{host}"), String::clone);
+        let browser = Browser { dns, origin, now };
+        // With a public name, all hosts have the same findings here.
+        let mut found = port(&browser, config, &host).await;
+        found.retain(|one| !findings.contains(one));
+        findings.extend(found);
+        // Else the site is this server.
+        if config.web_authority(&host) != host {
+            for path in [host_meta::XML, host_meta::JSON] {
+                findings.extend(site(&browser, config, &host, path).await);
+            }
+        }
+    }
+    findings
+}
+
+/// The server as browsers are told to reach it.
+async fn port(browser: &Browser<'_>, config: &Config, host: &str) -> Vec<Finding> {
+    let address = config.web_authority(host);
+    let found = |kind: &Kind, reason: &dyn Display| {
+        vec![kind.found(&[("address", &address), ("reason", reason)])]
+    };
+    let place = format!("https://{address}{}", host_meta::XML);
+    let answers = match browser.get(&place).await {
+        Ok(answers) => answers,
+        Err(reason) => return found(&UNREACHABLE, &reason),
+    };
+    // Who sends browsers on is not this server.
+    let answer = &answers[0];
+    if !names_us(config, host, &answer.body) {
+        return found(&WRONG_SERVER, &answer.status);
+    }
+    let place = format!("https://{address}{}", bosh::PATH);
+    let allowing = match browser.may_post(&place).await {
+        Ok(answer) => answer,
+        Err(reason) => return found(&UNREACHABLE, &reason),
+    };
+    HEADERS
+        .iter()
+        .filter_map(|(name, once)| {
+            let times = count(&answer.headers, name).max(count(&allowing.headers, name));
+            let kind = match once {
+                true if times != 1 => &CORS,
+                false if times > 1 => &CORS_REPEATED,
+                _ => return None,
+            };
+            Some(kind.found(&[("address", &address), ("header", name), ("times", &times)]))
+        })
+        .collect()
+}
+
+/// How often a header is there; some proxies put two into one line.
+fn count(headers: &HeaderMap, name: &HeaderName) -> usize {
+    let lines = headers.get_all(name).iter();
+    match *name == header::ACCESS_CONTROL_ALLOW_ORIGIN {
+        true => lines
+            .map(|line| line.as_bytes().split(|byte| *byte == b',').count())
+            .sum(),
+        false => lines.count(),
+    }
+}
+
+/// What the domain's web site says, where that is none of this server's.
+async fn site(browser: &Browser<'_>, config: &Config, host: &str, path: &str) -> Option<Finding> {
+    let address = format!("https://{host}{path}");
+    let is_open = |one: &Answer| count(&one.headers, &header::ACCESS_CONTROL_ALLOW_ORIGIN) > 0;
+    let (kind, said) = match browser.get(&address).await {
+        Err(reason) => (&SITE_SILENT, reason),
+        Ok(answers) => {
+            // As some programs write JSON.
+            let last = answers.last()?;
+            let body = last.body.replace("\\/", "/");
+            match other_way(&body) {
+                _ if last.status != StatusCode::OK => (&SITE_SILENT, last.status.to_string()),
+                _ if names_us(config, host, &body) && answers.iter().all(is_open) => return None,
+                _ if names_us(config, host, &body) => (&SITE_CLOSED, String::new()),
+                Some(other) => (&SITE_WRONG, other.to_owned()),
+                None => (&SITE_SILENT, "it lists no WebSocket URL".to_owned()),
+            }
+        }
+    };
+    let file = host_meta::file(config, host, path);
+    let values: [(&str, &dyn Display); 5] = [
+        ("address", &address),
+        ("reason", &said),
+        ("other", &said),
+        ("own", &config.web_authority(host)),
+        ("file", &file.trim_end()),
+    ];
+    Some(kind.found(&values))
+}
+
+/// Whether a file names a way to this server.
+fn names_us(config: &Config, host: &str, file: &str) -> bool {
+    let mut ways = host_meta::ways(config, host).into_iter();
+    ways.any(|(_, way)| file.contains(&way))
+}
+
+/// The first address of a WebSocket in a file.
+fn other_way(file: &str) -> Option<&str> {
+    let begins = file.find("wss://")?;
+    file[begins..].split(['"', '\'', '<', ' ']).next()
+}

@@ -1,0 +1,270 @@
+//! Erases accounts, and erases them again if a restore brings them back.
+
+pub mod list;
+pub(crate) mod lookup;
+
+use std::collections::{BTreeSet, HashMap};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_config::{Config, ConfigWatch};
+use eider_core::account::changes;
+use eider_core::account::changes::{Account, AccountChanges, Change};
+use eider_muc::Rooms;
+use eider_storage::{AccountId, Storage, Timestamp};
+use eider_xmpp::jid::BareJid;
+use serde::{Deserialize, Serialize};
+
+use crate::operations::retraction::{Retracted, Retraction};
+use crate::protocol::Failure;
+
+/// How often the version of the list is read.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// The accounts that are read at once in the search after a restore.
+const PAGE: u32 = 1_000;
+
+/// The rooms in which an account's messages are erased.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, utoipa::ToSchema,
+)]
+#[serde(rename_all = "lowercase")]
+pub enum RoomScope {
+    /// The rooms of the account's own host
+    Host,
+    /// The rooms of all hosts
+    All,
+}
+
+/// The parts of the server that an erasure uses.
+pub struct Eraser {
+    /// The database.
+    pub storage: Arc<dyn Storage>,
+    /// Removes accounts.
+    pub changes: AccountChanges,
+    /// The rooms, if the server is running.
+    pub rooms: Option<Rooms>,
+}
+
+impl Eraser {
+    /// Erases an account and adds it to the list. Returns whether it existed, and its erased room messages.
+    pub(crate) async fn erase(
+        &self,
+        config: &Arc<Config>,
+        account: &Account,
+        scope: Option<RoomScope>,
+    ) -> Result<(bool, Retracted), Failure> {
+        let done = self.delete(config, account, scope).await?;
+        // Not earlier: a backup that has the entry must not have the account.
+        let jid = account.jid();
+        let added = list::add(&*self.storage, &config.data_directory, &jid, scope).await;
+        added.map_err(|failure| {
+            failure.hint(
+                "the account is gone, but a restore could bring it back; run the command again",
+            )
+        })?;
+        Ok(done)
+    }
+
+    async fn delete(
+        &self,
+        config: &Arc<Config>,
+        account: &Account,
+        scope: Option<RoomScope>,
+    ) -> Result<(bool, Retracted), Failure> {
+        let mut messages = Retracted::default();
+        if let Some(scope) = scope {
+            let rooms = self
+                .rooms
+                .as_ref()
+                .ok_or_else(crate::commands::not_running)?;
+            let sender = BareJid::parse(&account.jid())
+                .map_err(|error| Failure::usage(error.to_string()))?;
+            // It sends nothing more, but still exists, so the search after a restore finds it again if this is interrupted.
+            self.change(config, account, Change::Enable(false)).await?;
+            let retraction = Retraction {
+                rooms,
+                storage: &*self.storage,
+                config,
+                sender: &sender,
+                host: (scope == RoomScope::Host).then_some(account.host.as_str()),
+            };
+            messages = retraction.run(None, true).await?;
+        }
+        // Also before the removal, which merges deleted words out of SQLite's search index.
+        self.delete_leftovers(account).await?;
+        let existed = self.change(config, account, Change::Remove).await?;
+        self.delete_leftovers(account).await?;
+        Ok((existed, messages))
+    }
+
+    /// The sweep runs to its end, because the archive of any destroyed room may have messages of the account.
+    async fn delete_leftovers(&self, account: &Account) -> Result<(), Failure> {
+        self.storage.erasure_forget(&account.jid()).await?;
+        while self.storage.sweep(Timestamp::default()).await? > 0 {}
+        Ok(())
+    }
+
+    /// Returns false if there is no such account.
+    async fn change(
+        &self,
+        config: &Arc<Config>,
+        account: &Account,
+        change: Change,
+    ) -> Result<bool, Failure> {
+        let changed = self
+            .changes
+            .change(config.clone(), account.clone(), change, None);
+        match changed.await {
+            Ok(_) => Ok(true),
+            Err(changes::Error::Missing(_)) => Ok(false),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Applies the entries that are due, whenever the list changes. In a cluster, the keeper runs this.
+    pub async fn run(self, config: ConfigWatch) {
+        let mut changes = Changes::default();
+        loop {
+            changes.next(&*self.storage).await;
+            let current = config.borrow().clone();
+            if let Err(failure) = self.apply_due(&current).await {
+                tracing::warn!(
+                    "cannot yet erase the accounts that a restore has brought back: {failure}"
+                );
+                changes.retry().await;
+            }
+        }
+    }
+
+    async fn apply_due(&self, config: &Arc<Config>) -> Result<(), Failure> {
+        let due = list::read(&*self.storage, true).await?;
+        for (account, _, scope) in returned(&*self.storage, config, &due).await? {
+            self.delete(config, &account, scope).await?;
+            tracing::warn!(
+                account = account.jid(),
+                "erased an account again that a restore had brought back"
+            );
+        }
+        for entry in &due {
+            self.storage.erasure_finish(entry).await?;
+        }
+        Ok(())
+    }
+}
+
+/// The accounts that the `due` entries have erased and that exist again, each with the widest scope of its erasures.
+async fn returned(
+    storage: &dyn Storage,
+    config: &Config,
+    due: &[String],
+) -> Result<Vec<(Account, AccountId, Option<RoomScope>)>, Failure> {
+    let mut all = Vec::new();
+    if due.is_empty() {
+        return Ok(all);
+    }
+    let mut salts: BTreeSet<&str> = BTreeSet::new();
+    let mut by_digest: HashMap<&str, Vec<(Timestamp, Option<RoomScope>)>> = HashMap::new();
+    for text in due {
+        if let Some(entry) = list::Entry::parse(text) {
+            salts.insert(entry.salt);
+            let erasures = by_digest.entry(entry.digest).or_default();
+            erasures.push((entry.at, entry.rooms));
+        }
+    }
+    for host in &config.hosts {
+        let mut after = String::new();
+        loop {
+            let page = storage.account_list(&host.name, Some(&after), None, PAGE);
+            let page = page.await?;
+            let Some(last) = page.last() else { break };
+            after = last.localpart.clone();
+            for found in page {
+                let account = Account {
+                    localpart: found.localpart,
+                    host: found.host,
+                };
+                let mut scopes = Vec::new();
+                for salt in &salts {
+                    let erasures = by_digest.get(list::digest(salt, &account.jid()).as_str());
+                    let later = erasures
+                        .into_iter()
+                        .flatten()
+                        .filter(|one| one.0 >= found.created_at);
+                    scopes.extend(later.map(|one| one.1));
+                }
+                if let Some(widest) = scopes.into_iter().max() {
+                    all.push((account, found.id, widest));
+                }
+            }
+        }
+    }
+    Ok(all)
+}
+
+/// Whether a restore has brought back accounts that have not been erased again yet.
+pub(crate) async fn has_returned(storage: &dyn Storage, config: &Config) -> Result<bool, Failure> {
+    let due = list::read(storage, true).await?;
+    Ok(!returned(storage, config, &due).await?.is_empty())
+}
+
+/// Disables the accounts that a restore has brought back. A server calls this before it accepts connections, because erasing them
+/// needs the keeper and the rooms, and can take long.
+pub async fn disable_returned(storage: &dyn Storage, config: &Config) {
+    // If the file is damaged, `keep_copy` reports that, and the database's entries still apply.
+    let _ = list::merge(storage, &config.data_directory).await;
+    if let Err(failure) = disable_due(storage, config).await {
+        tracing::warn!("cannot disable the accounts that a restore has brought back: {failure}");
+    }
+}
+
+async fn disable_due(storage: &dyn Storage, config: &Config) -> Result<(), Failure> {
+    let due = list::read(storage, true).await?;
+    for (_, id, _) in returned(storage, config, &due).await? {
+        storage.account_set_disabled(id, true, &[]).await?;
+    }
+    Ok(())
+}
+
+/// Keeps this server's copy of the list and the database's complete, until it is dropped.
+pub async fn keep_copy(storage: Arc<dyn Storage>, directory: PathBuf) {
+    let (mut changes, mut has_failed) = (Changes::default(), false);
+    loop {
+        changes.next(&*storage).await;
+        match list::merge(&*storage, &directory).await {
+            Ok(_) => has_failed = false,
+            Err(failure) => {
+                if !std::mem::replace(&mut has_failed, true) {
+                    tracing::warn!("{failure}");
+                }
+                changes.retry().await;
+            }
+        }
+    }
+}
+
+/// The version of the list that was handled last.
+#[derive(Default)]
+struct Changes(Option<Vec<u8>>);
+
+impl Changes {
+    /// Waits until the list has another version. The first call returns as soon as the database answers.
+    async fn next(&mut self, storage: &dyn Storage) {
+        loop {
+            if let Ok(version) = storage.meta_get(list::VERSION_KEY).await {
+                let version = Some(version.unwrap_or_default());
+                if self.0 != version {
+                    self.0 = version;
+                    return;
+                }
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Pauses, and has the current version handled again.
+    async fn retry(&mut self) {
+        self.0 = None;
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}

@@ -1,0 +1,130 @@
+//! The rights that an API token or a console link carries, and the rule that nobody grants more than they have.
+
+use std::collections::BTreeSet;
+
+use aws_lc_rs::digest::{SHA256, digest};
+use base64::Engine as _;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use eider_config::Config;
+use eider_storage::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::operations::invitations::served;
+use crate::operations::{
+    ALL_READ_SCOPES, ALL_SCOPES, ARCHIVE_SCOPE, Caller, FrontEnd, Identity, Limit, table,
+};
+use crate::protocol::{Failure, FailureKind};
+
+/// The total length of the hosts' names. A console session carries them in its cookie.
+const HOSTS_BYTES: usize = 1_000;
+
+/// Scopes and hosts.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Grant {
+    /// The scopes, which may include `all` and `all:read`.
+    pub scopes: Vec<String>,
+    /// Empty for all hosts, including future ones.
+    pub hosts: Vec<String>,
+}
+
+impl Grant {
+    /// Checks the scopes that `caller` wants to pass on. The operation must name the hosts in its `concerns`, so that they have
+    /// been authorized.
+    ///
+    /// # Errors
+    /// If a scope or a host is unknown, or the caller lacks a scope.
+    pub fn new(
+        caller: &Caller,
+        scopes: Vec<String>,
+        hosts: &[String],
+        config: &Config,
+    ) -> Result<Self, Failure> {
+        let (known, scopes) = (known_scopes(), BTreeSet::from_iter(scopes));
+        let unknown = scopes.iter().find(|scope| !known.contains(*scope));
+        if scopes.is_empty() || unknown.is_some() {
+            let what = match unknown {
+                Some(scope) => format!("{scope:?} is not a scope"),
+                None => "at least one scope is required".to_owned(),
+            };
+            let hint = format!("the scopes are: {}", Vec::from_iter(known).join(", "));
+            return Err(Failure::new(FailureKind::Usage, what).hint(hint));
+        }
+        if let Some(scope) = scopes.iter().find(|scope| !caller.has_scope(scope)) {
+            let what = format!("you cannot grant the scope {scope}, because you do not have it");
+            return Err(Failure::new(FailureKind::Forbidden, what));
+        }
+        let hosts = hosts.iter().map(|host| served(Some(host), config));
+        let hosts = hosts.collect::<Result<BTreeSet<_>, _>>()?;
+        if hosts.iter().map(String::len).sum::<usize>() > HOSTS_BYTES {
+            let what =
+                format!("the names of the hosts are longer than {HOSTS_BYTES} bytes together");
+            return Err(Failure::new(FailureKind::Usage, what));
+        }
+        Ok(Self {
+            scopes: Vec::from_iter(scopes),
+            hosts: Vec::from_iter(hosts),
+        })
+    }
+
+    /// The caller who holds these rights. Its address is not set yet.
+    pub fn caller(self, identity: Identity) -> Caller {
+        Caller {
+            identity,
+            front_end: FrontEnd::Http,
+            scopes: Limit::Only(self.scopes),
+            hosts: match self.hosts.is_empty() {
+                true => Limit::All,
+                false => Limit::Only(self.hosts),
+            },
+            peer: None,
+        }
+    }
+}
+
+fn known_scopes() -> BTreeSet<String> {
+    let special = [ALL_SCOPES, ALL_READ_SCOPES, ARCHIVE_SCOPE].map(str::to_owned);
+    table()
+        .map(|entry| entry.declaration.scope())
+        .chain(special)
+        .collect()
+}
+
+/// The hash of a token's or a link's secret. Secrets are random, so a fast hash is enough.
+pub fn hash(secret: &str) -> String {
+    BASE64_URL_SAFE_NO_PAD.encode(digest(&SHA256, secret.as_bytes()))
+}
+
+/// The time `seconds` after `now`.
+pub fn later(now: Timestamp, seconds: u32) -> Timestamp {
+    Timestamp(now.0.saturating_add(i64::from(seconds) * 1_000_000))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nobody_grants_a_scope_that_they_lack() {
+        let may_grant = |own: &[&str], wanted: &str| {
+            let scopes = own.iter().map(|scope| (*scope).to_owned()).collect();
+            let caller = Grant {
+                scopes,
+                hosts: Vec::new(),
+            }
+            .caller(Identity::SystemUser);
+            Grant::new(&caller, vec![wanted.to_owned()], &[], &Config::default()).is_ok()
+        };
+        assert!(
+            may_grant(&["all"], "all")
+                && may_grant(&["all"], "all:read")
+                && may_grant(&["all"], "rooms:write")
+        );
+        assert!(may_grant(&["all:read"], "rooms:read") && !may_grant(&["all:read"], "rooms:write"));
+        assert!(!may_grant(&["all:read"], "all") && !may_grant(&["rooms:read"], "all:read"));
+        assert!(
+            !may_grant(&["all", "all:read"], "archive:read")
+                && may_grant(&["archive:read"], "archive:read")
+        );
+        assert!(!may_grant(&["all"], "rooms") && !may_grant(&["all"], ""));
+    }
+}

@@ -1,0 +1,424 @@
+//! Adds, changes and removes stored hosts. A change is validated against one version of the list, and is stored only if that is
+//! still the current one, so any member can make it.
+
+use std::collections::BTreeSet;
+
+use eider_config::{Config, Host, HostOptions};
+use eider_core::account::changes::Mark;
+use eider_core::peers::{FeatureLevel, messages};
+use eider_storage::{StoredHost, StoredHostState};
+use eider_tls::acme;
+use eider_xep::pep::token;
+use eider_xmpp::jid::prepare_domain;
+use serde_json::Value;
+
+use super::{
+    HOSTS_MAX, HostChanged, HostInfo, HostState, Snapshot, erase, load, own_name, together, unknown,
+};
+use crate::check;
+use crate::operations::{Context, FrontEnd, Limit};
+use crate::protocol::{Failure, FailureKind};
+
+/// The options that not every supported release knows, with the level that introduced each.
+const NEWER_OPTIONS: &[(&str, FeatureLevel)] = &[("rooms.lock_new", FeatureLevel::V0_2)];
+/// The maximum size of a host's stored options, as JSON.
+const OPTIONS_BYTES_MAX: usize = 128 * 1024;
+/// How often a change is tried while others change the list.
+const ATTEMPTS: usize = 10;
+
+/// The options that the administrator of a single host may change. An entry that ends with a dot stands for a section. All others
+/// are limits, or decide what the host may reach and which names it uses.
+const HOST_ADMIN_OPTIONS: &[&str] = &[
+    "allowlist",
+    "archive",
+    "blocklist",
+    "contact.",
+    "invitations",
+    "pubsub.creators",
+    "registration",
+    "rooms.creators",
+    "rooms.defaults.",
+];
+
+/// Whether the administrator of a single host may change this option.
+pub fn is_open_to_host_admins(key: &str) -> bool {
+    let covers = |open: &&str| key == *open || (open.ends_with('.') && key.starts_with(open));
+    HOST_ADMIN_OPTIONS.iter().any(covers)
+}
+
+/// The state and options to store, or `None` to delete the row.
+pub(super) type Row = Option<(StoredHostState, String)>;
+
+/// Adds a host, or serves a removed one again.
+pub(crate) async fn add(
+    context: &Context,
+    name: &str,
+    options: &HostOptions,
+    checks_dns: bool,
+) -> Result<HostChanged, Failure> {
+    let name = own_name(context, name)?;
+    together::prepare(context, &name, options).await?;
+    let edit = |snapshot: &Snapshot| {
+        let row = snapshot.row(&name);
+        match row.map(|row| row.state) {
+            Some(StoredHostState::Served) => {
+                let what = format!("the host {name} already exists");
+                Err(Failure::new(FailureKind::Exists, what).hint(format!("eider host show {name}")))
+            }
+            Some(StoredHostState::Erasing) => Err(half_erased(&name)),
+            _ => {
+                let options = edited(&name, row, options)?;
+                together::check_unchanged(&name, row, &options)?;
+                Ok(Some((StoredHostState::Served, options)))
+            }
+        }
+    };
+    let mut changed = change(context, &name, &edit).await?.result;
+    tracing::info!(host = name, "host added by command");
+    // The host has been stored, so a failure here must not be reported as a failure of the command.
+    if let Ok(snapshot) = Snapshot::read(context).await {
+        changed.findings =
+            check::hosts::check_one(context, &snapshot.config, &name, checks_dns).await;
+    }
+    Ok(changed)
+}
+
+/// Changes options. This must run on the member that received the request, because only that one knows the caller.
+pub(crate) async fn set(
+    context: &Context,
+    name: &str,
+    options: &HostOptions,
+) -> Result<HostChanged, Failure> {
+    let name = own_name(context, name)?;
+    if options.is_empty() {
+        return Err(Failure::usage("no option is named"));
+    }
+    let is_open = |key: &String| {
+        // An administrator may appoint others (XEP-0133 §4.29). A token must not: they would get scopes that it lacks.
+        let appoints = key == "admins" && context.caller.front_end == FrontEnd::AdHoc;
+        // Turning these off could undo the operator's choice.
+        let protects = matches!(
+            key.as_str(),
+            "registration_approval" | "registration_captcha"
+        ) && (options[key].as_bool() == Some(true) || options[key] == "true");
+        context.caller.hosts == Limit::All || appoints || protects || is_open_to_host_admins(key)
+    };
+    if let Some(key) = options.keys().find(|key| !is_open(key)) {
+        let what = format!("only an administrator of the whole server may change {key}");
+        return Err(Failure::new(FailureKind::Forbidden, what));
+    }
+    let edit = |snapshot: &Snapshot| match snapshot.row(&name) {
+        None => Err(unknown(&name)),
+        Some(row) if row.state == StoredHostState::Erasing => Err(half_erased(&name)),
+        Some(row) => {
+            let options = edited(&name, Some(row), options)?;
+            together::check_unchanged(&name, Some(row), &options)?;
+            Ok(Some((row.state, options)))
+        }
+    };
+    let changed = change(context, &name, &edit).await?.result;
+    tracing::info!(host = name, options = ?options.keys(), "host changed by command");
+    Ok(changed)
+}
+
+/// Stops serving a host, and optionally erases its data. This runs on the keeper.
+pub(crate) async fn remove(
+    context: &Context,
+    name: &str,
+    erases: bool,
+) -> Result<HostChanged, Failure> {
+    let name = own_name(context, name)?;
+    if !erases {
+        let edit = |snapshot: &Snapshot| match snapshot.row(&name) {
+            None => Err(unknown(&name)),
+            Some(row) if row.state == StoredHostState::Erasing => Err(half_erased(&name)),
+            Some(row) => Ok(Some((StoredHostState::Removed, row.options.clone()))),
+        };
+        let changed = change(context, &name, &edit).await?.result;
+        tracing::info!(host = name, "host removed by command");
+        return Ok(changed);
+    }
+    let _turn = erase::TURN.lock().await;
+    // A host that was deleted from the configuration file has data, but no row.
+    let snapshot = Snapshot::read(context).await?;
+    if snapshot.info(&name).is_none() && !erase::has_data(context.storage(), &name).await? {
+        return Err(unknown(&name));
+    }
+    let edit = |snapshot: &Snapshot| {
+        let options = snapshot.row(&name).map_or("{}", |row| row.options.as_str());
+        Ok(Some((StoredHostState::Erasing, options.to_owned())))
+    };
+    if !change(context, &name, &edit).await?.is_everywhere {
+        let what = format!("nothing was erased, because a running member may still serve {name}");
+        let hint = "check `eider cluster status` and the members' configuration files, then repeat the command";
+        return Err(Failure::new(FailureKind::Failed, what).hint(hint));
+    }
+    erase::run(context, &name).await?;
+    crate::operations::hooks::registry::erase_host(context, &name).await?;
+    dismiss_admins(context, &name).await?;
+    context.accounts().end_host_grants(&name).await?;
+    Mark::HostErased(&name).set(context.storage()).await?;
+    together::release(context, &name).await?;
+    // A new keeper may have finished the erasure first.
+    let forget = |snapshot: &Snapshot| match snapshot.row(&name) {
+        Some(row) if row.state != StoredHostState::Erasing => {
+            let what = format!("the host {name} was added again during its erasure");
+            Err(Failure::new(FailureKind::Failed, what))
+        }
+        _ => Ok(None),
+    };
+    let changed = change(context, &name, &forget).await?.result;
+    tracing::info!(host = name, "host erased by command");
+    Ok(changed)
+}
+
+/// Takes the accounts of an erased host out of the `admins` of other stored hosts, or the domain's next owner would get those too.
+async fn dismiss_admins(context: &Context, erased: &str) -> Result<(), Failure> {
+    let snapshot = Snapshot::read(context).await?;
+    for row in &snapshot.rows {
+        let name = row.name.as_str();
+        if name == erased || snapshot.is_in_file(name) || without_admins(row, erased).is_none() {
+            continue;
+        }
+        let edit = |now: &Snapshot| -> Result<Row, Failure> {
+            let row = now.row(name).ok_or_else(|| unknown(name))?;
+            let options = without_admins(row, erased).unwrap_or_else(|| row.options.clone());
+            Ok(Some((row.state, options)))
+        };
+        change(context, name, &edit).await?;
+        tracing::info!(
+            host = name,
+            erased,
+            "the accounts of an erased host no longer administer this one"
+        );
+    }
+    Ok(())
+}
+
+/// A host's stored options without its administrators from `domain`, or `None` if it has none.
+fn without_admins(row: &StoredHost, domain: &str) -> Option<String> {
+    let mut options: Value = serde_json::from_str(&row.options).ok()?;
+    let admins = options.get_mut("admins")?.as_array_mut()?;
+    let (count, suffix) = (admins.len(), format!("@{domain}"));
+    admins.retain(|admin| !admin.as_str().is_some_and(|admin| admin.ends_with(&suffix)));
+    (admins.len() < count).then(|| options.to_string())
+}
+
+fn half_erased(name: &str) -> Failure {
+    Failure::usage(format!(
+        "the host {name} is being erased, or its erasure was interrupted"
+    ))
+    .hint(format!(
+        "to finish it, run: eider host remove {name} --erase"
+    ))
+}
+
+/// The stored options with these changes, normalised, as JSON. Options that cannot be parsed at all are replaced.
+pub(super) fn edited(
+    name: &str,
+    row: Option<&StoredHost>,
+    changes: &HostOptions,
+) -> Result<String, Failure> {
+    let stored = row.and_then(|row| serde_json::from_str(&row.options).ok());
+    let mut options: HostOptions = stored.unwrap_or_default();
+    for (key, value) in changes {
+        // An unknown key can be unset if it is stored, for example after a downgrade.
+        if options.remove(key).is_none() || !value.is_null() {
+            options.insert(key.clone(), value.clone());
+        }
+    }
+    let mut all = Host::from_options(name, &options)
+        .map_err(Failure::usage)?
+        .options();
+    all.retain(|key, _| options.get(key).is_some_and(|value| !value.is_null()));
+    let json = serde_json::to_string(&all).unwrap_or_default();
+    match json.len() {
+        0..=OPTIONS_BYTES_MAX => Ok(json),
+        _ => Err(Failure::usage(format!(
+            "the options of a host may have at most {OPTIONS_BYTES_MAX} bytes"
+        ))),
+    }
+}
+
+pub(super) struct Applied {
+    result: HostChanged,
+    /// Whether every running member has confirmed it.
+    pub is_everywhere: bool,
+    /// Whether, besides, no member is still starting. Such a member may have read the hosts already, but cannot be asked yet.
+    pub is_unanimous: bool,
+}
+
+pub(super) async fn change(
+    context: &Context,
+    name: &str,
+    edit: &(dyn Fn(&Snapshot) -> Result<Row, Failure> + Sync),
+) -> Result<Applied, Failure> {
+    let live = context.commands.live.as_ref();
+    for _ in 0..ATTEMPTS {
+        let before = Snapshot::read(context).await?;
+        if before.is_in_file(name) {
+            if live.is_some_and(|live| live.reloader.sources().file.is_none()) {
+                let what = format!(
+                    "{name} comes from the server's start-up options, so commands cannot change it"
+                );
+                return Err(Failure::usage(what).hint(
+                    "restart the server with a configuration file that defines it, or add another host with `eider host add`",
+                ));
+            }
+            let what = format!(
+                "{name} is defined in the configuration file, so commands cannot change it"
+            );
+            return Err(Failure::usage(what).hint("edit the file, then run `eider reload`"));
+        }
+        let (row, version) = (edit(&before)?, token());
+        let info = validate(&before, name, &row)?;
+        check_known_to_members(context, &row)?;
+        let row = row
+            .as_ref()
+            .map(|(state, options)| (*state, options.as_str()));
+        let versions = (before.version.as_slice(), version.as_bytes());
+        if context.storage().host_put(name, row, versions).await? {
+            return Ok(apply(context, info).await);
+        }
+    }
+    let what = "other commands are changing the hosts at the same time";
+    Err(Failure::new(FailureKind::Failed, what).hint("try again"))
+}
+
+/// Refuses options that an older member does not know, because it would stop serving the host.
+fn check_known_to_members(context: &Context, row: &Row) -> Result<(), Failure> {
+    let (Some(live), Some((StoredHostState::Served, options))) = (&context.commands.live, row)
+    else {
+        return Ok(());
+    };
+    let options: HostOptions = serde_json::from_str(options).unwrap_or_default();
+    for &(key, level) in NEWER_OPTIONS {
+        if options.contains_key(key) && !live.accounts.sessions.peers.all_support(level) {
+            let what = format!("{key} can be set once all cluster members have been upgraded");
+            return Err(Failure::new(FailureKind::Failed, what).hint("eider cluster status"));
+        }
+    }
+    Ok(())
+}
+
+/// Checks the configuration that would result, and describes the host in it.
+pub(super) fn validate(before: &Snapshot, name: &str, row: &Row) -> Result<HostInfo, Failure> {
+    let Some((state, options)) = row.clone() else {
+        return Ok(HostInfo::stored(name, HostState::Erased));
+    };
+    if before.row(name).is_none() && before.rows.len() >= HOSTS_MAX as usize {
+        let what = format!("the database already has the maximum of {HOSTS_MAX} hosts");
+        return Err(Failure::usage(what).hint("removed hosts count until they are erased"));
+    }
+    match state {
+        StoredHostState::Removed => return Ok(HostInfo::stored(name, HostState::Removed)),
+        StoredHostState::Erasing => return Ok(HostInfo::stored(name, HostState::Erasing)),
+        StoredHostState::Served => {}
+    }
+    // Merged last, the host cannot displace another one.
+    let mut rows = before.rows.clone();
+    rows.retain(|row| row.name != name);
+    rows.push(StoredHost {
+        name: name.to_owned(),
+        state,
+        options,
+    });
+    let (after, mut problems) = before.config.clone().with_stored_hosts(&rows);
+    match problems
+        .remove(name)
+        .or_else(|| takeover(&before.config, &after, name))
+    {
+        Some(problem) => Err(Failure::usage(problem)),
+        None => Ok(HostInfo::stored(name, HostState::Served)),
+    }
+}
+
+/// Why a host would take something that is another's: a name in its certificate, or a component.
+fn takeover(before: &Config, after: &Config, name: &str) -> Option<String> {
+    if after.public_name.as_deref() == Some(name) && before.host(name).is_none() {
+        return Some(format!("{name} is the server's public_name"));
+    }
+    let components: BTreeSet<_> = after.components_of(name).collect();
+    let owners = after.domain_owners();
+    for domain in acme::names_of(after, name) {
+        let domain = prepare_domain(&domain).map_or_else(|_| domain.clone(), String::from);
+        let owner = owners.get(&domain).filter(|owner| *owner != name);
+        if let Some(owner) = owner.filter(|_| !components.contains(domain.as_str())) {
+            return Some(format!("the domain {domain} is in use by {owner}"));
+        }
+    }
+    components.iter().find_map(|component| {
+        let mut others = before.hosts.iter().filter(|host| host.name != name);
+        let owner = others.find(|host| {
+            before
+                .components_of(&host.name)
+                .any(|one| one == *component)
+        })?;
+        Some(format!(
+            "the component {component} belongs to {}, and would move to {name}",
+            owner.name
+        ))
+    })
+}
+
+/// Has all members load a change that has been stored.
+async fn apply(context: &Context, info: HostInfo) -> Applied {
+    let is_served = info.state == HostState::Served;
+    let mut result = HostChanged {
+        info,
+        members: Vec::new(),
+        pending_members: Vec::new(),
+        findings: Vec::new(),
+    };
+    let Some(live) = &context.commands.live else {
+        return Applied {
+            result,
+            is_everywhere: true,
+            is_unanimous: true,
+        };
+    };
+    let host = result.info.host.clone();
+    let message = messages::HostsChanged { host };
+    let peers = &live.accounts.sessions.peers;
+    let (loaded, mut outcomes) = tokio::join!(
+        load(context.storage(), &live.reloader),
+        peers.ask_all_by_run(&message)
+    );
+    if let Err(error) = &loaded {
+        tracing::warn!(%error, "a change of a host is stored, but not applied yet");
+    }
+    let asked = outcomes.len();
+    outcomes.retain(|(_, serves)| *serves == Some(is_served));
+    let is_everywhere = loaded.is_ok() && outcomes.len() == asked;
+    let mut is_unanimous = is_everywhere && live.cluster.is_none();
+    if let Some(cluster) = &live.cluster {
+        let confirmed = outcomes
+            .iter()
+            .filter_map(|(run, _)| cluster.member_of(*run));
+        result.members.extend(confirmed);
+        if let Ok(status) = cluster.status(true).await {
+            result
+                .members
+                .extend(loaded.is_ok().then_some(status.member));
+            let mut up = status
+                .members
+                .iter()
+                .filter(|one| one.up && one.role != "removed");
+            is_unanimous = is_everywhere && up.all(|one| result.members.contains(&one.member));
+            let all = status
+                .members
+                .into_iter()
+                .filter(|one| one.role != "removed");
+            let pending = all
+                .map(|one| one.member)
+                .filter(|id| !result.members.contains(id));
+            result.pending_members = pending.collect();
+        }
+        result.members.sort();
+    }
+    Applied {
+        result,
+        is_everywhere,
+        is_unanimous,
+    }
+}

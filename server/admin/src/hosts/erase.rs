@@ -1,0 +1,164 @@
+//! Deletes the data of a host that is no longer served. Each step is a small transaction, and a repetition continues with what is
+//! left.
+
+use eider_core::account::changes;
+use eider_core::account::changes::{Account, Change};
+use eider_core::messages::notices::{Notices, Texts};
+use eider_core::peers::messages;
+use eider_storage::{RoomsListed, Storage, Timestamp};
+use tokio::sync::Mutex;
+
+use crate::operations::Context;
+use crate::protocol::{Failure, FailureKind, Reply};
+use crate::runtime::maintenance::files;
+
+/// Accounts, rooms or nodes per query, and other rows per transaction.
+const BATCH: u32 = 100;
+
+/// Held during an erasure. Otherwise a second one could go on after the first has finished and the host was added again.
+pub(super) static TURN: Mutex<()> = Mutex::const_new(());
+
+/// Whether the database has accounts, rooms or nodes of a host.
+pub(super) async fn has_data(storage: &dyn Storage, host: &str) -> Result<bool, Failure> {
+    Ok(storage.account_count(host).await? > 0 || !storage.host_services(host, 1).await?.is_empty())
+}
+
+/// Deletes everything.
+pub(super) async fn run(context: &Context, host: &str) -> Result<(), Failure> {
+    let storage = context.storage();
+    let mut eraser = Eraser {
+        context,
+        host,
+        done: 0,
+    };
+    // They would give access to a later host of the same name.
+    for token in storage.token_list(None, "", u32::MAX).await? {
+        if token.hosts.iter().any(|own| own == host) {
+            storage.token_remove(None, &token.name).await?;
+        }
+    }
+    eraser.accounts().await?;
+    loop {
+        let services = storage.host_services(host, BATCH).await?;
+        for service in &services {
+            eraser.service(service).await?;
+        }
+        if services.len() < BATCH as usize {
+            break;
+        }
+    }
+    while eraser
+        .step(storage.host_erase_step(host, BATCH).await?)
+        .await?
+    {}
+    // The archives of rooms, and the items of large nodes.
+    while eraser
+        .step(storage.sweep(Timestamp::default()).await?)
+        .await?
+    {}
+    let clear = |texts: &mut Texts| *texts = Texts::default();
+    let Some(live) = &context.commands.live else {
+        // The files have expired with their accounts, and the server deletes them when it starts.
+        let notices = Notices::load(
+            context.commands.storage.clone(),
+            context.accounts().sessions,
+        );
+        return Ok(notices.await?.change(host, clear).await?);
+    };
+    live.notices.change(host, clear).await?;
+    live.accounts
+        .sessions
+        .peers
+        .ask_all(&messages::NoticesChanged {})
+        .await;
+    let Some(uploads) = &live.files else {
+        return Ok(());
+    };
+    let deleted = match uploads.store() {
+        Some(store) => files::remove_ended(storage, store, None)
+            .await
+            .map_err(|e| e.to_string()),
+        None => Err("the upload store is unavailable".to_owned()),
+    };
+    deleted.map(drop).map_err(|why| {
+        let what = format!("cannot delete the uploaded files: {why}");
+        Failure::new(FailureKind::Failed, what).hint("run `eider check`, then repeat the command")
+    })
+}
+
+struct Eraser<'a> {
+    context: &'a Context,
+    host: &'a str,
+    done: u64,
+}
+
+impl Eraser<'_> {
+    /// Reports a step that has deleted `rows`, and returns whether there may be more.
+    async fn step(&mut self, rows: u64) -> Result<bool, Failure> {
+        // The file may define the host by now, or a new keeper may have finished the erasure and the host was added again.
+        // Without a server, the configuration is that from before the command.
+        let commands = &self.context.commands;
+        if commands.live.is_some() && commands.config.get().host(self.host).is_some() {
+            let what = format!(
+                "the erasure has stopped, because {} is served again",
+                self.host
+            );
+            return Err(Failure::new(FailureKind::Failed, what));
+        }
+        self.done += rows;
+        let progress = Reply::Progress {
+            what: format!("erasing {}", self.host),
+            done: self.done,
+            silent: Vec::new(),
+        };
+        // The caller may be gone.
+        let _ = self.context.replies.send(progress).await;
+        Ok(rows > 0)
+    }
+
+    /// Accounts are removed in the usual way, which also clears the members' caches and notifies contacts.
+    async fn accounts(&mut self) -> Result<(), Failure> {
+        let (context, mut after) = (self.context, None::<String>);
+        let changes = context.accounts();
+        loop {
+            let page = context
+                .storage()
+                .account_list(self.host, after.as_deref(), None, BATCH);
+            let page = page.await?;
+            if page.is_empty() {
+                return Ok(());
+            }
+            for found in page {
+                after = Some(found.localpart.clone());
+                let account = Account {
+                    localpart: found.localpart,
+                    host: found.host,
+                };
+                let config = context.commands.config.get();
+                match changes.change(config, account, Change::Remove, None).await {
+                    Ok(_) | Err(changes::Error::Missing(_)) => self.step(1).await?,
+                    Err(error) => return Err(error.into()),
+                };
+            }
+        }
+    }
+
+    async fn service(&mut self, service: &str) -> Result<(), Failure> {
+        let storage = self.context.storage();
+        loop {
+            let rooms = storage
+                .room_list(service, RoomsListed::All, None, BATCH)
+                .await?;
+            for room in &rooms {
+                storage.room_destroy(room.id, None).await?;
+            }
+            let nodes = storage.pubsub_nodes(service, None, BATCH).await?;
+            for node in &nodes {
+                storage.pubsub_delete(service, node.id, None).await?;
+            }
+            if !self.step((rooms.len() + nodes.len()) as u64).await? {
+                return Ok(());
+            }
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! Administration of a server: the control socket and its commands, health checks and the metrics endpoint, logging,
+//! configuration reloads, and background maintenance.
+
+pub mod about;
+pub mod account_status;
+pub mod accounts;
+mod acting;
+pub mod ad_hoc;
+pub mod address;
+pub mod api;
+pub mod audit;
+mod calls;
+pub mod check;
+pub mod cluster_recovery;
+pub mod commands;
+pub mod console_links;
+pub mod courier;
+pub mod erasure;
+pub mod grant;
+pub mod groups;
+pub mod hosts;
+pub mod migration;
+pub mod monitoring;
+mod namespace;
+pub mod operations;
+mod paging;
+pub mod protocol;
+pub mod runtime;
+pub mod socket;

@@ -1,0 +1,4 @@
+//! Moving between servers: import and export.
+
+pub mod export;
+pub mod import;

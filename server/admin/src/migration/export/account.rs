@@ -1,0 +1,197 @@
+//! XEP-0227 §4.2 to §4.9: an account's keys, roster, vCard, private XML, lists and preferences.
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use eider_core::account::privacy::Lists;
+use eider_storage::{
+    AccountId, AccountSummary, ArchiveDefault, ArchivePreferences, Credentials, LoginRecord,
+    RosterItem, ScramKeys, Subscription,
+};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::payload::mam::{DefaultPolicy, Preferences};
+use eider_xmpp::payload::privacy;
+use eider_xmpp::payload::roster::{self, ItemView};
+use eider_xmpp::sasl::scram::ScramHash;
+use eider_xmpp::{datetime, ns};
+
+use super::output::Output;
+use super::uploads::Copier;
+use super::{Error, Export, Reader, settings};
+
+impl Export {
+    /// Writes the `user` element. Uploaded files are copied if there is a copier.
+    pub(super) async fn user(
+        &mut self,
+        out: &mut Output,
+        account: &AccountSummary,
+        files: Option<&Copier>,
+    ) -> Result<(), Error> {
+        let (id, name) = (account.id, account.localpart.as_str());
+        let jid = format!("{name}@{}", account.host);
+        out.open("user", &[("xmlns", ns::PIE), ("name", name)]);
+        match self.storage.account_by_id(id).await? {
+            None => self.skip(format!("{jid} was removed during the export")),
+            Some(record) => {
+                // The schema puts these first.
+                self.offline_messages(out, &record, &jid).await?;
+                self.login(out, account, &record);
+                if self.reader != Reader::User {
+                    self.settings(out, &jid, id, settings::OF_ACCOUNT).await?;
+                }
+                lists(out, &jid, &record)?;
+                self.contacts(out, id, &jid).await?;
+                self.stored_xml(out, id, &jid).await?;
+                self.nodes(out, &jid).await?;
+                self.archive(out, id, &jid, None).await?;
+                self.uploads(out, account, files).await?;
+                self.done.accounts += 1;
+            }
+        }
+        out.close("user");
+        Ok(())
+    }
+
+    fn login(&self, out: &mut Output, account: &AccountSummary, record: &LoginRecord) {
+        let mut about = Element::new("account", ns::EIDER_EXPORT)
+            .with_attr("created", datetime::format(account.created_at.0))
+            .with_attr_opt("disabled", record.disabled.then_some("true"));
+        for keys in credentials(&record.credentials) {
+            match self.reader {
+                Reader::User => {}
+                // A server that ignores the extension must not let a disabled account log in.
+                _ if record.disabled => about.push(keys),
+                _ => out.element(&keys, ns::PIE),
+            }
+        }
+        out.element(&about, ns::PIE);
+        if let Some(last) = &record.last_activity {
+            let last = Element::new("last-activity", ns::EIDER_EXPORT)
+                .with_attr("stamp", datetime::format(last.at.0))
+                .with_text(&last.status);
+            out.element(&last, ns::PIE);
+        }
+        if let Some(preferences) = &record.archive_preferences {
+            out.element(&archive_preferences(preferences), ns::PIE);
+        }
+    }
+
+    async fn contacts(&mut self, out: &mut Output, id: AccountId, jid: &str) -> Result<(), Error> {
+        let items = self.storage.roster_items(id).await?.items;
+        let shown = items.iter().filter(|item| !item.hidden).map(contact);
+        out.element(&roster::query(None, shown), ns::PIE);
+        let requests = self.storage.pending_list(id).await?;
+        for request in requests {
+            if let Some(presence) = self.parse(jid, &request.stanza) {
+                out.element(&presence.with_attr("from", request.from), ns::PIE);
+            }
+        }
+        Ok(out.drain().await?)
+    }
+
+    async fn stored_xml(
+        &mut self,
+        out: &mut Output,
+        id: AccountId,
+        jid: &str,
+    ) -> Result<(), Error> {
+        let vcard = self.storage.vcard_get(id).await?;
+        if let Some(vcard) = vcard.and_then(|vcard| self.parse(jid, vcard.xml.as_bytes())) {
+            out.element(&vcard, ns::PIE);
+        }
+        let private = self.storage.private_list(id).await?;
+        if !private.is_empty() {
+            let elements = private
+                .iter()
+                .filter_map(|xml| self.parse(jid, xml.as_bytes()));
+            let query = Element::new("query", ns::PRIVATE).with_children(elements);
+            out.element(&query, ns::PIE);
+        }
+        Ok(out.drain().await?)
+    }
+}
+
+/// §4.3: one `scram-credentials` element for each hash.
+fn credentials(credentials: &Credentials) -> Vec<Element> {
+    let all = [&credentials.sha1, &credentials.sha256, &credentials.sha512];
+    let pairs = ScramHash::ALL.into_iter().zip(all);
+    pairs
+        .filter_map(|(hash, keys)| Some(scram(hash, keys.as_ref()?)))
+        .collect()
+}
+
+/// A password that clients normalise in different ways has several keys. The standard elements take the first.
+fn scram(hash: ScramHash, keys: &ScramKeys) -> Element {
+    let halves = |key: &[u8]| {
+        let (first, more) = key.split_at(hash.len_bytes().min(key.len()));
+        (BASE64_STANDARD.encode(first), BASE64_STANDARD.encode(more))
+    };
+    let (server_key, more_server_keys) = halves(&keys.server_key);
+    let (stored_key, more_stored_keys) = halves(&keys.stored_key);
+    let more = (!more_stored_keys.is_empty()).then(|| {
+        Element::new("more-keys", ns::EIDER_EXPORT)
+            .with_attr("server", more_server_keys)
+            .with_attr("stored", more_stored_keys)
+    });
+    let child =
+        |name: &'static str, text: String| Element::new(name, ns::PIE_SCRAM).with_text(text);
+    Element::new("scram-credentials", ns::PIE_SCRAM)
+        .with_attr("mechanism", format!("SCRAM-{}", hash.as_str()))
+        .with_child(child("iter-count", keys.iterations.to_string()))
+        .with_child(child("salt", BASE64_STANDARD.encode(&keys.salt)))
+        .with_child(child("server-key", server_key))
+        .with_child(child("stored-key", stored_key))
+        .with_children(more)
+}
+
+fn contact(item: &RosterItem) -> Element {
+    let view = ItemView {
+        jid: &item.jid,
+        name: item.name.as_deref(),
+        subscription: match item.subscription {
+            Subscription::None => "none",
+            Subscription::To => "to",
+            Subscription::From => "from",
+            Subscription::Both => "both",
+        },
+        ask: item.ask,
+        approved: item.approved,
+        groups: &item.groups,
+    };
+    view.to_element()
+}
+
+/// §4.8: the privacy lists, whose default list includes the blocked addresses, and the block list itself (XEP-0191).
+fn lists(out: &mut Output, jid: &str, record: &LoginRecord) -> Result<(), Error> {
+    let blocked = &record.block_list.jids;
+    if !blocked.is_empty() {
+        let item = |jid: &String| Element::new("item", ns::BLOCKING).with_attr("jid", jid);
+        let list = Element::new("blocklist", ns::BLOCKING).with_children(blocked.iter().map(item));
+        out.element(&list, ns::PIE);
+    }
+    // An import of lists that the user has never set would add some.
+    let (Ok(owner), Some(_)) = (BareJid::parse(jid), &record.privacy_lists) else {
+        return Ok(());
+    };
+    let Lists { default, lists } = Lists::of(&owner, record)?;
+    let mut query = privacy::names(None, default.as_deref(), std::iter::empty());
+    for (name, items) in &lists {
+        query = query.with_children(privacy::list(name, items).first_child().cloned());
+    }
+    out.element(&query, ns::PIE);
+    Ok(())
+}
+
+/// XEP-0441.
+fn archive_preferences(stored: &ArchivePreferences) -> Element {
+    let preferences = Preferences {
+        default: match stored.default {
+            ArchiveDefault::Always => DefaultPolicy::Always,
+            ArchiveDefault::Never => DefaultPolicy::Never,
+            ArchiveDefault::Roster => DefaultPolicy::Roster,
+        },
+        always: stored.always.clone(),
+        never: stored.never.clone(),
+    };
+    preferences.to_element()
+}

@@ -1,0 +1,147 @@
+//! XEP-0227 §4.5 and §4.11: offline messages and archives, with the stanza-ids that clients know.
+
+use eider_core::messages::stanza_ids::{imported_id, imported_time};
+use eider_storage::{
+    AccountId, ArchiveFilter, ArchivedRow, Direction, LoginRecord, PageRequest, Position,
+};
+use eider_xmpp::ns;
+use eider_xmpp::payload::delay::{self, Delay};
+use eider_xmpp::payload::{forwarding, stanza_id};
+use eider_xmpp::stanza::{Child, Stanza};
+
+use super::output::Output;
+use super::{Error, Export, PAGE_ROWS};
+
+/// The bytes of stanzas that one query reads, beyond the first stanza.
+const PAGE_BYTES: u64 = 256 * 1024;
+
+/// A stored message, as its owner's clients have seen it.
+struct Message {
+    stanza: Stanza,
+    id: String,
+    at: i64,
+    /// Whether the id is from another server. A waiting message then has a separate row in the archive.
+    is_imported: bool,
+}
+
+impl Export {
+    /// Writes the messages that none of the account's clients has acknowledged.
+    pub(super) async fn offline_messages(
+        &mut self,
+        out: &mut Output,
+        account: &LoginRecord,
+        jid: &str,
+    ) -> Result<(), Error> {
+        let host = jid.rsplit('@').next().unwrap_or(jid);
+        let mut after = account.watermark.acked_up_to;
+        out.open("offline-messages", &[]);
+        loop {
+            let page = self
+                .storage
+                .archive_debts(account.id, after, PAGE_ROWS, PAGE_BYTES)
+                .await?;
+            for row in &page.rows {
+                let Some(message) = self.message(account.id, jid, row) else {
+                    continue;
+                };
+                let delay = delay::fragment(host, message.at);
+                let id = stanza_id::fragment(jid, &message.id);
+                let mut stanza = message.stanza.rewrite().append(&delay);
+                if row.flags.archived || message.is_imported {
+                    stanza = stanza.append(&id);
+                }
+                stanza.build().write_str_with_ns(&mut out.text, ns::CLIENT);
+                out.text.push('\n');
+            }
+            out.drain().await?;
+            after = page.up_to;
+            if page.complete {
+                break;
+            }
+        }
+        out.close("offline-messages");
+        Ok(())
+    }
+
+    /// Writes the archive of an account or a room. A room's results after `senders_after` name the real sender.
+    pub(super) async fn archive(
+        &mut self,
+        out: &mut Output,
+        owner: AccountId,
+        jid: &str,
+        senders_after: Option<Position>,
+    ) -> Result<(), Error> {
+        let filter = ArchiveFilter::default();
+        let mut request = PageRequest {
+            direction: Direction::Forward,
+            anchor: None,
+            limit: PAGE_ROWS,
+            bytes_max: PAGE_BYTES,
+            count_max: 0,
+        };
+        out.open("archive", &[("xmlns", ns::PIE_MAM)]);
+        loop {
+            let page = self.storage.archive_query(owner, &filter, &request).await?;
+            for row in &page.rows {
+                if let Some(message) = self.message(owner, jid, row) {
+                    let is_named = senders_after.is_some_and(|after| row.pos > after);
+                    result(out, &message, is_named.then(|| sender(row, jid)).flatten());
+                }
+            }
+            out.drain().await?;
+            (self.progress)(self.done.messages);
+            request.anchor = page.rows.last().map(|row| row.pos);
+            if page.complete || request.anchor.is_none() {
+                break;
+            }
+        }
+        out.close("archive");
+        Ok(())
+    }
+
+    fn message(&mut self, owner: AccountId, jid: &str, row: &ArchivedRow) -> Option<Message> {
+        let Ok(stored) = Stanza::parse_stored(row.bytes.clone()) else {
+            self.skip(format!(
+                "{jid} has a damaged message at position {}",
+                row.pos.0
+            ));
+            return None;
+        };
+        self.done.messages += 1;
+        let own_time = imported_time(&stored, jid);
+        let is_added = |child: &Child<'_>| {
+            let is_time =
+                child.is("delay", ns::DELAY) && child.attr("from").as_deref() == Some(jid);
+            is_time || stanza_id::is_by(child, jid)
+        };
+        let stanza = stored.rewrite().strip(&is_added).build();
+        Some(Message {
+            id: self.ids.of(owner, jid, row.pos, &stored),
+            at: own_time.unwrap_or(row.at.0),
+            is_imported: imported_id(&stored, jid).is_some(),
+            stanza,
+        })
+    }
+}
+
+/// An imported message whose sender is unknown has the occupant's address instead.
+fn sender(row: &ArchivedRow, room: &str) -> Option<String> {
+    match &row.peer_resource {
+        _ if row.peer == room => None,
+        Some(resource) => Some(format!("{}/{resource}", row.peer)),
+        None => Some(row.peer.clone()),
+    }
+}
+
+fn result(out: &mut Output, message: &Message, sender: Option<String>) {
+    let mut attributes = vec![("xmlns", ns::MAM), ("id", message.id.as_str())];
+    attributes.extend(sender.as_deref().map(|sender| ("sender", sender)));
+    out.open("result", &attributes);
+    let delay = Delay {
+        unix_micros: message.at,
+        from: None,
+        reason: None,
+    };
+    forwarding::write(&mut out.text, &message.stanza, Some(&delay));
+    out.close("result");
+}

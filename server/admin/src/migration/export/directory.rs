@@ -1,0 +1,214 @@
+//! XEP-0227 §5.1: the files of an export. Only their owner can read them (§6).
+
+use std::io;
+use std::path::Path;
+
+use eider_base::clock;
+use eider_config::Host;
+use eider_import::xep0227::INCOMPLETE;
+use eider_muc::RoomConfig;
+use eider_storage::{AccountId, AccountSummary, RoomFound, RoomsListed};
+use eider_uploads::store::Files;
+use eider_xmpp::element::Element;
+use eider_xmpp::ns;
+use tokio::fs::DirBuilder;
+
+use super::output::{Output, create};
+use super::uploads::Copier;
+use super::{Error, Export, Exported, PAGE_ROWS, Reader};
+
+const MAIN_FILE: &str = "server-data.xml";
+/// The longest file name of common file systems.
+const NAME_BYTES: usize = 255;
+
+/// What to export.
+pub enum Selection<'a> {
+    /// Hosts with their accounts, rooms, shared groups and pubsub services.
+    Hosts(Vec<&'a Host>),
+    /// One account.
+    Account(Box<AccountSummary>),
+}
+
+/// Creates a directory and its parents, unless they exist.
+pub async fn create_directory(path: &Path) -> io::Result<()> {
+    let mut builder = DirBuilder::new();
+    builder.recursive(true).mode(0o700);
+    builder.create(path).await
+}
+
+impl Export {
+    /// Fills an empty directory. Until everything is on disk, it contains a marker that makes `eider import` refuse it.
+    ///
+    /// # Errors
+    /// If a query fails, or a file cannot be written.
+    pub async fn write(mut self, root: &Path, selection: Selection<'_>) -> Result<Exported, Error> {
+        let marker = create(&root.join(INCOMPLETE)).await?.into_std().await;
+        let files = Files::of(&self.config);
+        if let Some(files) = &files {
+            files.look(&*self.storage).await;
+        }
+        let tree = Copier {
+            files,
+            root: root.to_owned(),
+        };
+        let mut main = Output::file(&root.join(MAIN_FILE)).await?;
+        main.open("server-data", &[("xmlns", ns::PIE)]);
+        match selection {
+            Selection::Account(account) => {
+                let mut out = open_host(&mut main, root, &account.host).await?;
+                self.user_file(&mut out, &account, &tree).await?;
+                out.close("host");
+                out.finish().await?;
+            }
+            Selection::Hosts(hosts) => {
+                for host in hosts {
+                    let mut out = open_host(&mut main, root, &host.name).await?;
+                    self.host(&mut out, host, &tree).await?;
+                    out.close("host");
+                    out.finish().await?;
+                }
+            }
+        }
+        main.close("server-data");
+        main.finish().await?;
+        let synced = tokio::task::spawn_blocking(move || rustix::fs::syncfs(marker)).await;
+        synced.map_err(io::Error::other)?.map_err(io::Error::from)?;
+        tokio::fs::remove_file(root.join(INCOMPLETE)).await?;
+        Ok(self.done)
+    }
+
+    async fn host(&mut self, out: &mut Output, host: &Host, tree: &Copier) -> Result<(), Error> {
+        let mut after = None::<String>;
+        loop {
+            let page = self
+                .storage
+                .account_list(&host.name, after.as_deref(), None, PAGE_ROWS)
+                .await?;
+            let Some(last) = page.last() else { break };
+            after = Some(last.localpart.clone());
+            for account in &page {
+                self.user_file(out, account, tree).await?;
+            }
+        }
+        self.rooms(out, &host.rooms_domain(), &tree.root).await?;
+        self.groups(out, &host.name).await?;
+        let service = host.pubsub_domain();
+        let attributes = [("xmlns", ns::EIDER_EXPORT), ("jid", service.as_str())];
+        out.open("pubsub-service", &attributes);
+        self.nodes(out, &service).await?;
+        out.close("pubsub-service");
+        Ok(())
+    }
+
+    /// Prosody finds an account by its file's name, and expects a complete document there.
+    async fn user_file(
+        &mut self,
+        host: &mut Output,
+        account: &AccountSummary,
+        tree: &Copier,
+    ) -> Result<(), Error> {
+        let (name, domain) = (&account.localpart, &account.host);
+        if self.reader != Reader::Prosody {
+            let mut out = include(host, &tree.root, domain, name, account.id).await?;
+            self.user(&mut out, account, Some(tree)).await?;
+            return Ok(out.finish().await?);
+        }
+        let file = format!("{name}@{domain}.xml");
+        if file.len() > NAME_BYTES {
+            self.skip(format!("{name}@{domain} is too long for a file name"));
+            return Ok(());
+        }
+        let mut out = Output::file(&tree.root.join(file)).await?;
+        self.document(&mut out, account, Some(tree)).await?;
+        Ok(out.finish().await?)
+    }
+
+    async fn rooms(&mut self, host: &mut Output, service: &str, root: &Path) -> Result<(), Error> {
+        let mut after = None::<String>;
+        loop {
+            let page = self
+                .storage
+                .room_list(service, RoomsListed::All, after.as_deref(), PAGE_ROWS)
+                .await?;
+            let Some(last) = page.last() else {
+                return Ok(());
+            };
+            after = Some(last.name.clone());
+            for name in page.into_iter().map(|room| room.name) {
+                let found = self.storage.room_find(service, &name, clock::timestamp());
+                let Some(RoomFound::Room(room, affiliations, _)) = found.await? else {
+                    continue;
+                };
+                let jid = format!("{name}@{service}");
+                match serde_json::from_slice::<RoomConfig>(&room.settings.config) {
+                    Err(_) => self.skip(format!("{jid} has a damaged configuration")),
+                    // It is still being created.
+                    Ok(config) if !config.is_open => {}
+                    Ok(config) => {
+                        let mut out = include(host, root, service, &name, room.id).await?;
+                        self.room(&mut out, &jid, &room, &config, affiliations)
+                            .await?;
+                        out.finish().await?;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Groups that come from a directory are left to it.
+    async fn groups(&mut self, out: &mut Output, host: &str) -> Result<(), Error> {
+        let mut last = None::<String>;
+        loop {
+            let first = last.as_deref().unwrap_or_default();
+            // A group can have thousands of members, and each page starts with the last of the previous one.
+            let mut page = self.storage.group_list(host, first, 10).await?;
+            page.retain(|group| Some(&group.name) != last.as_ref());
+            let Some(group) = page.last() else {
+                return Ok(());
+            };
+            last = Some(group.name.clone());
+            for group in page.into_iter().filter(|group| !group.from_directory) {
+                let member =
+                    |name: String| Element::new("member", ns::EIDER_EXPORT).with_attr("name", name);
+                let element = Element::new("group", ns::EIDER_EXPORT)
+                    .with_attr("name", group.name)
+                    .with_attr_opt("room", group.room.map(|(jid, _)| jid))
+                    .with_children(group.members.into_iter().map(member));
+                out.element(&element, ns::PIE);
+            }
+            out.drain().await?;
+        }
+    }
+}
+
+async fn open_host(main: &mut Output, root: &Path, host: &str) -> io::Result<Output> {
+    let file = format!("{host}.xml");
+    main.element(&reference(&file), ns::PIE);
+    let mut out = Output::file(&root.join(file)).await?;
+    out.open("host", &[("xmlns", ns::PIE), ("jid", host)]);
+    Ok(out)
+}
+
+/// Creates the file of an account or a room, and refers to it in its host's. If the name is too long, or would need escapes in
+/// a URI, which few importers decode, the file is named after the number.
+async fn include(
+    host: &mut Output,
+    root: &Path,
+    domain: &str,
+    name: &str,
+    id: AccountId,
+) -> io::Result<Output> {
+    let is_plain = |c: char| c.is_alphanumeric() || "-._~+".contains(c);
+    let path = match name.chars().all(is_plain) && name.len() + ".xml".len() <= NAME_BYTES {
+        true => format!("{domain}/{name}.xml"),
+        false => format!("{domain}/@{id}.xml"),
+    };
+    host.element(&reference(&path), ns::PIE);
+    host.drain().await?;
+    create_directory(&root.join(domain)).await?;
+    Output::file(&root.join(path)).await
+}
+
+fn reference(path: &str) -> Element {
+    Element::new("include", ns::XINCLUDE).with_attr("href", path)
+}

@@ -1,0 +1,77 @@
+//! A room with its configuration, subject, affiliations, vCard and archive, which XEP-0227 leaves to extensions.
+
+use eider_muc::RoomConfig;
+use eider_storage::{Position, RoomAffiliation, RoomRecord};
+use eider_xmpp::element::Element;
+use eider_xmpp::{datetime, ns};
+
+use super::output::Output;
+use super::{Error, Export, form, settings};
+
+impl Export {
+    /// Writes the `room` element.
+    pub(super) async fn room(
+        &mut self,
+        out: &mut Output,
+        jid: &str,
+        room: &RoomRecord,
+        config: &RoomConfig,
+        affiliations: Vec<RoomAffiliation>,
+    ) -> Result<(), Error> {
+        let created = datetime::format(room.created_at.0);
+        let attributes = [
+            ("xmlns", ns::EIDER_EXPORT),
+            ("jid", jid),
+            ("created", created.as_str()),
+        ];
+        out.open("room", &attributes);
+        out.element(&configuration(jid, config), ns::EIDER_EXPORT);
+        let subject = Some(&room.settings.subject).filter(|subject| !subject.is_empty());
+        if let Some(message) = subject.and_then(|subject| self.parse(jid, subject)) {
+            let subject = Element::new("subject", ns::EIDER_EXPORT).with_child(message);
+            out.element(&subject, ns::EIDER_EXPORT);
+        }
+        out.open("affiliations", &[]);
+        for one in affiliations
+            .into_iter()
+            .filter(|one| one.affiliation != "none")
+        {
+            out.element(&affiliation(one), ns::EIDER_EXPORT);
+            out.drain().await?;
+        }
+        out.close("affiliations");
+        let vcard = self.storage.room_vcard(room.id).await?;
+        if let Some(vcard) = vcard.and_then(|xml| self.parse(jid, xml.as_bytes())) {
+            out.element(&vcard, ns::EIDER_EXPORT);
+        }
+        self.settings(out, jid, room.id, settings::OF_ROOM).await?;
+        // The next server would show everybody who has sent the messages from the room's anonymous time.
+        let hidden = Position(i64::from(config.shows_jids) * config.anonymous_up_to);
+        self.archive(out, room.id, jid, Some(hidden)).await?;
+        out.close("room");
+        self.done.rooms += 1;
+        Ok(())
+    }
+}
+
+/// The form of XEP-0045 §10.1.3, without its lists of owners and admins.
+fn configuration(jid: &str, config: &RoomConfig) -> Element {
+    const OMITTED: [&str; 3] = [
+        "FORM_TYPE",
+        "muc#roomconfig_roomadmins",
+        "muc#roomconfig_roomowners",
+    ];
+    let fields = config.form(jid, &[], &[]).fields.into_iter();
+    let fields = fields
+        .filter_map(|field| Some((field.var?, field.values)))
+        .filter(|(var, _)| !OMITTED.contains(&var.as_str()));
+    Element::new("config", ns::EIDER_EXPORT).with_child(form(ns::MUC_ROOM_CONFIG, fields.collect()))
+}
+
+fn affiliation(one: RoomAffiliation) -> Element {
+    Element::new("affiliation", ns::EIDER_EXPORT)
+        .with_attr("jid", one.jid)
+        .with_attr("affiliation", one.affiliation)
+        .with_attr_opt("nick", one.nick)
+        .with_attr_opt("reason", one.reason)
+}

@@ -1,0 +1,216 @@
+//! What an account or a room has only on Eider. An export carries each setting as JSON, and an import stores it again.
+
+use eider_base::clock;
+use eider_core::account::clients::DEVICE_PASSWORDS_MAX;
+use eider_core::account::user_search;
+use eider_muc::RoomConfig;
+use eider_storage::{
+    AccountId, AccountSource, ContactPolicy, DevicePassword, Error, RoomAffiliation, RoomFound,
+    RoomSettings, StatusUpdate, Storage, Trust,
+};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::Export;
+use super::output::Output;
+
+const TRUST: &str = "trust";
+const CONTACT_POLICY: &str = "contact-policy";
+const SOURCE: &str = "source";
+const DEVICE_PASSWORDS: &str = "device-passwords";
+const SEARCH_LISTED: &str = "search-listed";
+const HATS: &str = "hats";
+
+/// The settings of an account.
+pub const OF_ACCOUNT: &[&str] = &[
+    TRUST,
+    CONTACT_POLICY,
+    SOURCE,
+    DEVICE_PASSWORDS,
+    SEARCH_LISTED,
+];
+/// The settings of a room.
+pub const OF_ROOM: &[&str] = &[HATS];
+
+const INVALID: Error = Error::Impossible("the setting's value is invalid");
+
+/// The JSON of a value, unless it is the default.
+fn encode<T: Serialize + Default + PartialEq>(value: T) -> Option<String> {
+    (value != T::default()).then(|| serde_json::to_string(&value).expect("it has a JSON form"))
+}
+
+fn decode<T: DeserializeOwned + Default>(text: Option<&str>) -> Result<T, Error> {
+    text.map_or_else(
+        || Ok(T::default()),
+        |text| serde_json::from_str(text).map_err(|_| INVALID),
+    )
+}
+
+impl Export {
+    /// Writes those of these settings that differ from their defaults.
+    pub(super) async fn settings(
+        &self,
+        out: &mut Output,
+        owner: &str,
+        id: AccountId,
+        names: &[&str],
+    ) -> Result<(), Error> {
+        for name in names {
+            if let Some(value) = get(&*self.storage, owner, id, name).await? {
+                let setting = Element::new("setting", ns::EIDER_EXPORT).with_attr("name", *name);
+                out.element(&setting.with_text(value), "");
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The value of a setting of the account or room `owner`, unless it is the default.
+///
+/// # Errors
+/// If the database fails.
+pub async fn get(
+    storage: &dyn Storage,
+    owner: &str,
+    id: AccountId,
+    name: &str,
+) -> Result<Option<String>, Error> {
+    if name == HATS {
+        let (_, config, affiliations) = room(storage, owner).await?;
+        let worn = affiliations.into_iter().filter(|one| !one.hats.is_empty());
+        let worn: Vec<_> = worn.map(|one| (one.jid, one.hats)).collect();
+        return Ok(encode((config.hats, worn)));
+    }
+    if name == SEARCH_LISTED {
+        return Ok(encode(storage.search_is_listed(id).await? == Some(true)));
+    }
+    let Some(record) = storage.account_by_id(id).await? else {
+        return Ok(None);
+    };
+    Ok(match name {
+        TRUST => encode(record.status.trust),
+        CONTACT_POLICY => encode(record.status.contact_policy),
+        SOURCE => encode((record.status.source, record.status.subject)),
+        DEVICE_PASSWORDS => encode(record.device_passwords),
+        _ => None,
+    })
+}
+
+/// Stores a result of [`get`].
+///
+/// # Errors
+/// `Impossible` if the name or the value is invalid. Others if the database fails.
+pub async fn put(
+    storage: &dyn Storage,
+    owner: &BareJid,
+    id: AccountId,
+    name: &str,
+    text: Option<&str>,
+) -> Result<(), Error> {
+    let updates = match name {
+        TRUST => vec![StatusUpdate::Trust(decode::<Trust>(text)?)],
+        CONTACT_POLICY => vec![StatusUpdate::ContactPolicy(decode::<ContactPolicy>(text)?)],
+        SOURCE => {
+            let (source, subject): (AccountSource, Option<String>) = decode(text)?;
+            let subject = subject.map(StatusUpdate::Subject);
+            subject
+                .into_iter()
+                .chain([StatusUpdate::Source(source)])
+                .collect()
+        }
+        DEVICE_PASSWORDS => return put_device_passwords(storage, id, decode(text)?).await,
+        SEARCH_LISTED => return user_search::index(storage, owner, id, Some(decode(text)?)).await,
+        HATS => return put_hats(storage, owner.as_str(), id, text).await,
+        _ => return Err(INVALID),
+    };
+    for update in &updates {
+        storage.account_update(id, update, &[]).await?;
+    }
+    Ok(())
+}
+
+async fn put_device_passwords(
+    storage: &dyn Storage,
+    id: AccountId,
+    new: Vec<DevicePassword>,
+) -> Result<(), Error> {
+    let is_valid = |one: &DevicePassword| {
+        let all = [
+            &one.credentials.sha1,
+            &one.credentials.sha256,
+            &one.credentials.sha512,
+        ];
+        let mut keys = all.into_iter().flatten();
+        one.id != 0
+            && one.name.len() <= 1024
+            && keys.all(|keys| {
+                let parts = [&keys.salt, &keys.stored_key, &keys.server_key];
+                keys.iterations > 0 && parts.iter().all(|part| (1..=1024).contains(&part.len()))
+            })
+    };
+    if new.len() > DEVICE_PASSWORDS_MAX || !new.iter().all(is_valid) {
+        return Err(INVALID);
+    }
+    let old = storage.account_by_id(id).await?;
+    let old = old
+        .map(|record| record.device_passwords)
+        .unwrap_or_default();
+    match storage.device_passwords_swap(id, &old, &new).await? {
+        true => Ok(()),
+        false => Err(Error::Conflict("the device passwords have changed")),
+    }
+}
+
+async fn room(
+    storage: &dyn Storage,
+    jid: &str,
+) -> Result<(RoomSettings, RoomConfig, Vec<RoomAffiliation>), Error> {
+    let (name, service) = jid.split_once('@').unwrap_or_default();
+    let Some(RoomFound::Room(room, affiliations, _)) =
+        storage.room_find(service, name, clock::timestamp()).await?
+    else {
+        let settings = RoomConfig::default().stored(None);
+        return Ok((settings, RoomConfig::default(), Vec::new()));
+    };
+    let config = serde_json::from_slice(&room.settings.config).unwrap_or_default();
+    Ok((room.settings, config, affiliations))
+}
+
+/// XEP-0317: the room's hats, and who wears which.
+async fn put_hats(
+    storage: &dyn Storage,
+    jid: &str,
+    id: AccountId,
+    text: Option<&str>,
+) -> Result<(), Error> {
+    let (before, mut config, mut affiliations) = room(storage, jid).await?;
+    let worn: Vec<(String, String)>;
+    (config.hats, worn) = decode(text)?;
+    let mut worn = std::collections::BTreeMap::from_iter(worn);
+    affiliations.retain_mut(|one| {
+        let hats = worn.remove(&one.jid).unwrap_or_default();
+        std::mem::replace(&mut one.hats, hats) != one.hats
+    });
+    for (jid, hats) in worn {
+        affiliations.push(RoomAffiliation {
+            jid: BareJid::parse(&jid)
+                .map_err(|_| INVALID)?
+                .as_str()
+                .to_owned(),
+            affiliation: "none".to_owned(),
+            nick: None,
+            reason: None,
+            hats,
+        });
+    }
+    let settings = RoomSettings {
+        subject: before.subject,
+        ..config.stored(None)
+    };
+    storage
+        .room_change(id, Some(&settings), &affiliations)
+        .await
+}

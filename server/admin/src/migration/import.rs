@@ -1,0 +1,193 @@
+//! Stores what `eider import` has read from another server, without stanzas or hooks.
+//!
+//! Messages are recognised by their old ids (`messages.rs`). Everything else is a set of values, each of which is compared with
+//! the digest of its last import (`merge.rs`). A batch can therefore be repeated at any time.
+
+mod account;
+mod convert;
+pub mod failure;
+mod files;
+mod merge;
+mod messages;
+mod owner;
+mod pep;
+mod removals;
+mod retractions;
+mod room;
+mod unwanted;
+
+use std::time::Duration;
+
+use eider_core::peers::FeatureLevel;
+use eider_import::record::Record;
+use eider_storage::Error;
+
+pub use self::files::file;
+use self::owner::Owner;
+pub use self::removals::compare;
+use self::unwanted::Unwanted;
+use crate::erasure::lookup::ErasedAccounts;
+use crate::operations::Context;
+use crate::operations::import::{ImportBatch, ImportOutcome, ImportSkip};
+use crate::protocol::{Failure, FailureKind};
+
+/// The limit on the records of one batch.
+const RECORDS_MAX: usize = 10_000;
+
+/// A member that has just started takes a moment to learn the versions of the others.
+const VERSION_ATTEMPTS: u32 = 10;
+const VERSION_INTERVAL: Duration = Duration::from_millis(300);
+
+/// Why a record was not stored.
+enum Problem {
+    /// It is skipped for this reason.
+    Skip(String),
+    /// The batch ends, and can be repeated.
+    Storage(Error),
+}
+
+impl From<Error> for Problem {
+    fn from(error: Error) -> Problem {
+        match error {
+            Error::Full(_) | Error::TooLong(_) | Error::Impossible(_) => {
+                Problem::Skip(error.to_string())
+            }
+            error => Problem::Storage(error),
+        }
+    }
+}
+
+impl From<String> for Problem {
+    fn from(reason: String) -> Problem {
+        Problem::Skip(reason)
+    }
+}
+
+/// Also for a conflict, since that was with a concurrent change, and a repetition resolves it.
+fn failure(error: Error) -> Failure {
+    Failure {
+        kind: FailureKind::Database,
+        ..Failure::from(error)
+    }
+}
+
+fn over(limit: &str) -> String {
+    format!("it exceeds the option limits.{limit}")
+}
+
+impl ImportOutcome {
+    fn skip(&mut self, index: u32, reason: String) {
+        self.skipped.push(ImportSkip { index, reason });
+    }
+
+    fn refusal(problem: Problem) -> Result<ImportOutcome, Failure> {
+        match problem {
+            Problem::Skip(reason) => Ok(ImportOutcome {
+                refused: Some(reason),
+                ..ImportOutcome::default()
+            }),
+            Problem::Storage(error) => Err(failure(error)),
+        }
+    }
+
+    /// Lists each record once. One with several values counts as skipped only if none of them was stored.
+    fn tidy(mut self) -> ImportOutcome {
+        self.stored.sort_unstable();
+        self.stored.dedup();
+        let stored = &self.stored;
+        let partly = self
+            .skipped
+            .extract_if(.., |one| stored.binary_search(&one.index).is_ok());
+        self.notes.extend(partly);
+        self.notes
+            .retain(|one| stored.binary_search(&one.index).is_ok());
+        self.skipped.sort_by_key(|one| one.index);
+        self.skipped.dedup_by_key(|one| one.index);
+        self
+    }
+}
+
+/// Checks that an import can start.
+///
+/// # Errors
+/// If a member may run version 0.1, which would delete the password of an account whose record has none.
+pub async fn start(context: &Context) -> Result<(), Failure> {
+    let accounts = context.accounts();
+    for _ in 0..VERSION_ATTEMPTS {
+        if accounts.sessions.peers.all_support(FeatureLevel::V0_2) {
+            return Ok(());
+        }
+        tokio::time::sleep(VERSION_INTERVAL).await;
+    }
+    let what = "nothing can be imported until all members of the cluster are upgraded";
+    Err(Failure::new(FailureKind::Failed, what)
+        .hint("`eider cluster status` lists them; start or remove those that are down"))
+}
+
+/// Stores a batch at its owner's home.
+///
+/// # Errors
+/// If the database fails, or the owner is moving to another member.
+pub async fn batch(context: &Context, batch: ImportBatch) -> Result<ImportOutcome, Failure> {
+    if batch.records.len() > RECORDS_MAX {
+        return Err(Failure::usage(format!(
+            "a batch can have at most {RECORDS_MAX} records"
+        )));
+    }
+    let accounts = context.accounts();
+    let peers = &accounts.sessions.peers;
+    let Some(_stay) = peers.stay(peers.slot(&batch.owner)) else {
+        let what = format!("{} is moving to another member", batch.owner);
+        return Err(Failure::new(FailureKind::Database, what).hint("run the command again"));
+    };
+    let erased = ErasedAccounts::load(context.storage()).await?;
+    let mut outcome = ImportOutcome::default();
+    let mut owner = match Owner::open(context, &accounts, &batch, &erased, &mut outcome).await {
+        Ok(owner) => owner,
+        Err(problem) => return ImportOutcome::refusal(problem),
+    };
+    let stored = Box::pin(store(&mut owner, &batch, &erased, &mut outcome)).await;
+    // Also after an error, because a part may have been stored.
+    owner.invalidate().await;
+    stored.map_err(failure)?;
+    Ok(outcome.tidy())
+}
+
+async fn store(
+    owner: &mut Owner<'_>,
+    batch: &ImportBatch,
+    erased: &ErasedAccounts,
+    outcome: &mut ImportOutcome,
+) -> Result<(), Error> {
+    let (mut values, mut messages) = (Vec::new(), Vec::new());
+    let unwanted = Unwanted::load(owner, &batch.records, erased).await?;
+    for (record, index) in batch.records.iter().zip(0..) {
+        if let Some(reason) = unwanted.reason(owner, record) {
+            outcome.skip(index, reason.to_owned());
+            continue;
+        }
+        match record {
+            Record::Archived(message) => messages.push(messages::Old::new(index, message, false)),
+            Record::Offline(message) if !batch.is_room => {
+                messages.push(messages::Old::new(index, message, true));
+            }
+            record => match convert::values(owner, index, record, &mut outcome.notes) {
+                Ok(converted) => values.extend(converted),
+                Err(reason) => {
+                    // A room whose configuration is unusable has been created, but stays locked.
+                    outcome.stored.retain(|stored| *stored != index);
+                    outcome.skip(index, reason);
+                    removals::protect(owner, batch.pass, record).await?;
+                }
+            },
+        }
+    }
+    merge::values(owner, batch.pass, values, outcome).await?;
+    owner.finish().await?;
+    messages::store(owner, batch.pass, messages, outcome).await?;
+    retractions::apply(owner, &batch.records).await?;
+    if batch.last {
+        removals::remove_stale(owner, batch.pass, &batch.keep, outcome).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,308 @@
+//! Reads and writes the values of an imported account.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use eider_config::Limits;
+use eider_core::account::privacy::Lists;
+use eider_core::account::user_search;
+use eider_import::record::{Contact, Keys};
+use eider_net::stream::Kick;
+use eider_storage::{
+    Error, LastActivity, LoginRecord, PendingRequest, RosterItem, Storage, Subscription, Timestamp,
+    VCard,
+};
+use eider_xep::avatar::Avatars;
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::payload::vcard;
+
+use super::convert::{credentials, credentials_text, empty_private};
+use super::merge::{Key, decode, encode};
+use super::{Problem, over, pep};
+
+/// The limit on privacy lists and their items is checked by the size of their stored form.
+const PRIVACY_BYTES_MAX: usize = 1 << 20;
+
+/// A roster, with the changes that are not stored yet.
+#[derive(Default)]
+struct Roster {
+    version: i64,
+    items: BTreeMap<String, RosterItem>,
+    put: Vec<RosterItem>,
+    remove: Vec<String>,
+}
+
+/// An account, as far as it has been read.
+pub(super) struct AccountValues {
+    jid: BareJid,
+    pub record: LoginRecord,
+    roster: Option<Roster>,
+    /// Set if its sessions must be closed.
+    pub kick: Option<Kick>,
+}
+
+fn contact_text(item: &RosterItem) -> String {
+    encode(&Contact {
+        jid: item.jid.clone(),
+        name: item.name.clone(),
+        groups: item.groups.clone(),
+        to: matches!(item.subscription, Subscription::To | Subscription::Both),
+        from: matches!(item.subscription, Subscription::From | Subscription::Both),
+        ask: item.ask,
+        approved: item.approved,
+    })
+}
+
+fn roster_item(contact: Contact) -> RosterItem {
+    RosterItem {
+        subscription: match (contact.to, contact.from) {
+            (false, false) => Subscription::None,
+            (true, false) => Subscription::To,
+            (false, true) => Subscription::From,
+            (true, true) => Subscription::Both,
+        },
+        jid: contact.jid,
+        name: contact.name,
+        groups: contact.groups,
+        ask: contact.ask,
+        approved: contact.approved,
+        ..RosterItem::default()
+    }
+}
+
+impl AccountValues {
+    pub fn new(jid: &BareJid, record: LoginRecord) -> AccountValues {
+        AccountValues {
+            jid: jid.clone(),
+            record,
+            roster: None,
+            kick: None,
+        }
+    }
+
+    async fn roster(&mut self, storage: &dyn Storage) -> Result<&mut Roster, Error> {
+        if self.roster.is_none() {
+            let stored = storage.roster_items(self.record.id).await?;
+            let items = stored.items.into_iter();
+            self.roster = Some(Roster {
+                version: stored.version,
+                items: items.map(|item| (item.jid.clone(), item)).collect(),
+                ..Roster::default()
+            });
+        }
+        Ok(self.roster.get_or_insert_default())
+    }
+
+    fn privacy_lists(&self) -> Result<Lists, Error> {
+        let stored = self.record.privacy_lists.as_deref();
+        stored.map_or_else(|| Ok(Lists::default()), decode)
+    }
+
+    pub async fn get(&mut self, storage: &dyn Storage, key: &Key) -> Result<Option<String>, Error> {
+        let id = self.record.id;
+        Ok(match key {
+            Key::Disabled => self.record.disabled.then(String::new),
+            Key::Credentials => credentials_text(&self.record.credentials),
+            Key::Contact(jid) => self.roster(storage).await?.items.get(jid).map(contact_text),
+            Key::Request(from) => {
+                let all = storage.pending_list(id).await?;
+                let request = all.iter().find(|request| request.from == *from);
+                request.map(|request| String::from_utf8_lossy(&request.stanza).into_owned())
+            }
+            Key::VCard => storage.vcard_get(id).await?.map(|card| card.xml),
+            Key::Private(namespace, name) => {
+                let stored = storage.private_get(id, namespace, name).await?;
+                stored.filter(|xml| *xml != empty_private(namespace, name))
+            }
+            Key::Blocked(jid) => self.record.block_list.jids.contains(jid).then(String::new),
+            Key::PrivacyList(name) => {
+                let lists = self.privacy_lists()?;
+                let is_default = lists.default.as_ref() == Some(name);
+                lists
+                    .lists
+                    .get(name)
+                    .map(|items| encode(&(is_default, items)))
+            }
+            Key::ArchivePreferences => self.record.archive_preferences.as_ref().map(encode),
+            Key::LastActivity => {
+                let last = self.record.last_activity.as_ref();
+                last.map(|last| encode(&(last.at, &last.status)))
+            }
+            key => pep::get(storage, self.jid.as_str(), key).await?,
+        })
+    }
+
+    pub async fn put(
+        &mut self,
+        storage: &dyn Storage,
+        limits: &Limits,
+        key: &Key,
+        text: Option<&str>,
+        at: Timestamp,
+    ) -> Result<(), Problem> {
+        let id = self.record.id;
+        match (key, text) {
+            (Key::Disabled, _) => {
+                self.kick = text.map(|_| Kick::AccountGone);
+                storage
+                    .account_set_disabled(id, text.is_some(), &[])
+                    .await?;
+            }
+            (Key::Credentials, Some(text)) => {
+                let keys: Vec<Keys> = decode(text)?;
+                self.kick = self.kick.or(Some(Kick::CredentialsChanged));
+                storage
+                    .account_set_keys(id, &credentials(&keys)?, &[])
+                    .await?;
+            }
+            (Key::Contact(jid), _) => self.put_contact(storage, limits, jid, text).await?,
+            (Key::Request(from), Some(xml)) => {
+                let (from, stanza) = (from.clone(), xml.to_owned().into());
+                let request = PendingRequest { from, stanza, at };
+                if !storage
+                    .pending_put(id, &request, limits.pending_requests)
+                    .await?
+                {
+                    return Err(over("pending_requests").into());
+                }
+            }
+            (Key::Request(from), None) => _ = storage.pending_remove(id, from).await?,
+            (Key::VCard, _) => self.put_vcard(storage, text).await?,
+            (Key::Private(namespace, name), _) => {
+                let (empty, max) = (empty_private(namespace, name), limits.private_bytes);
+                let xml = text.unwrap_or(&empty);
+                storage
+                    .private_set(id, namespace, name, xml, max.into())
+                    .await?;
+            }
+            (Key::Blocked(jid), _) => {
+                self.put_blocked(storage, limits, jid, text.is_some())
+                    .await?
+            }
+            (Key::PrivacyList(name), _) => self.put_privacy_list(storage, name, text).await?,
+            (Key::ArchivePreferences, Some(text)) => {
+                storage.archive_preferences_set(id, &decode(text)?).await?;
+            }
+            (Key::LastActivity, Some(text)) => {
+                let (at, status) = decode(text)?;
+                let last = LastActivity { at, status };
+                storage.account_set_last_activity(id, &last).await?;
+            }
+            (Key::Credentials | Key::ArchivePreferences | Key::LastActivity, None) => {
+                return Err("it cannot be removed".to_owned().into());
+            }
+            (key, _) => pep::put(storage, limits, self.jid.as_str(), key, text, at).await?,
+        }
+        Ok(())
+    }
+
+    async fn put_contact(
+        &mut self,
+        storage: &dyn Storage,
+        limits: &Limits,
+        jid: &str,
+        text: Option<&str>,
+    ) -> Result<(), Problem> {
+        let roster = self.roster(storage).await?;
+        let Some(text) = text else {
+            roster.remove.push(jid.to_owned());
+            return Ok(());
+        };
+        if !roster.items.contains_key(jid) && roster.items.len() >= limits.roster_items as usize {
+            return Err(over("roster_items").into());
+        }
+        let item = roster_item(decode(text)?);
+        roster.items.insert(jid.to_owned(), item.clone());
+        roster.put.push(item);
+        Ok(())
+    }
+
+    async fn put_vcard(&self, storage: &dyn Storage, xml: Option<&str>) -> Result<(), Error> {
+        let card = xml.map(|xml| {
+            let photo = Element::parse_stored(xml)
+                .ok()
+                .and_then(|card| vcard::photo(&card));
+            VCard {
+                xml: xml.to_owned(),
+                photo_hash: photo.as_ref().map(Avatars::hash).unwrap_or_default(),
+            }
+        });
+        storage.vcard_set(self.record.id, card.as_ref()).await?;
+        user_search::vcard_changed(storage, &self.jid, self.record.id).await
+    }
+
+    async fn put_blocked(
+        &mut self,
+        storage: &dyn Storage,
+        limits: &Limits,
+        jid: &str,
+        is_blocked: bool,
+    ) -> Result<(), Problem> {
+        let (id, jids, max) = (self.record.id, [jid.to_owned()], limits.blocked_jids);
+        self.record.block_list = match is_blocked {
+            true if self.record.block_list.jids.len() >= max as usize => {
+                return Err(over("blocked_jids").into());
+            }
+            true => storage.blocking_add(id, &jids, max).await?,
+            false => storage.blocking_remove(id, Some(&jids[..])).await?,
+        };
+        Ok(())
+    }
+
+    /// The block list follows the default list, as it does when a client changes that.
+    async fn put_privacy_list(
+        &mut self,
+        storage: &dyn Storage,
+        name: &str,
+        text: Option<&str>,
+    ) -> Result<(), Problem> {
+        let mut lists = self.privacy_lists()?;
+        let mut blocked = BTreeSet::from_iter(self.record.block_list.jids.iter().cloned());
+        for jid in lists.blocks(&self.jid) {
+            blocked.remove(jid.as_str());
+        }
+        lists.default.take_if(|default| default == name);
+        lists.lists.remove(name);
+        if let Some(text) = text {
+            let (is_default, items): (bool, _) = decode(text)?;
+            lists.lists.insert(name.to_owned(), items);
+            if is_default {
+                lists.default = Some(name.to_owned());
+            }
+        }
+        let blocks = lists.blocks(&self.jid).into_iter();
+        blocked.extend(blocks.map(|jid| jid.as_str().to_owned()));
+        let (json, blocked) = (encode(&lists), Vec::from_iter(blocked));
+        if json.len() > PRIVACY_BYTES_MAX {
+            return Err("the account's privacy lists are too large"
+                .to_owned()
+                .into());
+        }
+        let json = (!lists.lists.is_empty()).then_some(json.as_str());
+        let (id, version) = (self.record.id, self.record.block_list.version);
+        let changed = || Error::Conflict("the block list has changed");
+        if !storage.privacy_set(id, json, &blocked, version).await? {
+            return Err(changed().into());
+        }
+        self.record = storage.account_by_id(id).await?.ok_or_else(changed)?;
+        Ok(())
+    }
+
+    pub async fn flush(&mut self, storage: &dyn Storage) -> Result<(), Error> {
+        let Some(Roster {
+            version,
+            put,
+            remove,
+            ..
+        }) = self.roster.take()
+        else {
+            return Ok(());
+        };
+        if !put.is_empty() || !remove.is_empty() {
+            storage
+                .roster_write(self.record.id, version, &put, &remove)
+                .await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,200 @@
+//! Stores a file that was uploaded to another server, under the id that its old URL leads to.
+
+use std::io;
+use std::path::Path;
+
+use eider_base::clock;
+use eider_import::record;
+use eider_storage::{AccountId, Error, ImportMark, NO_OWNER, Upload, UploadLimits, UploadPurpose};
+use eider_uploads::store;
+use eider_uploads::store::{Backend, BlobStore, Files};
+use eider_xep::upload::{end, file_name};
+use eider_xmpp::payload::upload::Purpose;
+use tokio::io::AsyncReadExt as _;
+
+use super::{Problem, convert, failure, owner};
+use crate::operations::Context;
+use crate::operations::import::{ImportFile, ImportOutcome};
+use crate::protocol::{Failure, FailureKind};
+
+/// Bytes that are copied at once.
+const CHUNK_BYTES: usize = 256 * 1024;
+
+/// Quotas apply from the account's next upload on.
+const UNLIMITED: UploadLimits = UploadLimits {
+    per_day: u32::MAX,
+    bytes_max: i64::MAX as u64,
+    lasting_bytes_max: i64::MAX as u64,
+    host_bytes_max: None,
+};
+
+async fn copy(store: &dyn BlobStore, id: &str, path: &Path, size: u64) -> io::Result<()> {
+    let folder = match store.backend() {
+        Backend::Directory(folder) => folder,
+        Backend::Bucket(bucket) => return bucket.put_file(id, path, size).await,
+    };
+    let (mut file, mut part) = (tokio::fs::File::open(path).await?, folder.begin(id).await?);
+    let mut chunk = vec![0; CHUNK_BYTES];
+    while let read @ 1.. = file.read(&mut chunk).await? {
+        part.write(&chunk[..read]).await?;
+    }
+    part.sync().await?;
+    part.keep().await
+}
+
+/// The row of a file.
+async fn describe(
+    context: &Context,
+    owner: &str,
+    given: &record::Upload,
+) -> Result<Upload, Problem> {
+    let (jid, host) = owner::locate(&context.config, owner, false)?;
+    let account = context
+        .storage()
+        .account_id(jid.domain(), jid.localpart().unwrap_or_default());
+    let made_at = convert::time(Some(given.at));
+    let (asked, purpose) = match given.purpose.as_deref() {
+        Some("profile") => (Purpose::Profile, UploadPurpose::Profile),
+        Some("permanent") => (Purpose::Permanent, UploadPurpose::Permanent),
+        Some("ephemeral") => (
+            Purpose::Ephemeral(given.expires_at.unwrap_or(i64::MAX)),
+            UploadPurpose::Ephemeral,
+        ),
+        _ => (Purpose::Message, UploadPurpose::Message),
+    };
+    let expires_at = end(&context.config, asked, made_at);
+    if expires_at <= clock::timestamp() {
+        return Err("it is older than the option uploads.message_days allows"
+            .to_owned()
+            .into());
+    }
+    let is_type = |kind: &String| {
+        kind.len() <= 255
+            && kind.bytes().all(|b| (b' '..=b'~').contains(&b))
+            && store::is_telling(kind)
+    };
+    Ok(Upload {
+        id: store::imported_id(&given.url_path),
+        account: account
+            .await?
+            .ok_or_else(|| format!("{jid} does not exist"))?,
+        host: host.name.clone(),
+        name: file_name(convert::plain(&given.name)?),
+        content_type: given.content_type.clone().filter(is_type),
+        size: given.size,
+        purpose,
+        made_at,
+        stored_at: None,
+        expires_at,
+    })
+}
+
+/// The mark that keeps a later pass from bringing back a file that was deleted on Eider.
+fn mark(account: AccountId, id: &str) -> ImportMark {
+    ImportMark {
+        key: format!("upload {id}"),
+        digest: account.0.to_be_bytes().to_vec(),
+    }
+}
+
+/// Records a file that the store has.
+async fn record(context: &Context, upload: &Upload) -> Result<(), Error> {
+    let storage = context.storage();
+    if storage.upload_get(&upload.id).await?.is_none() {
+        storage.upload_reserve(upload, UNLIMITED).await?;
+    }
+    storage
+        .upload_store(&upload.id, None, UNLIMITED.bytes_max, upload.made_at)
+        .await?;
+    match storage.upload_get(&upload.id).await? {
+        Some(row)
+            if row.stored_at.is_some()
+                && row.account == upload.account
+                && row.expires_at == upload.expires_at =>
+        {
+            storage
+                .import_mark(NO_OWNER, 0, &[mark(upload.account, &upload.id)])
+                .await
+        }
+        _ => Err(Error::Conflict(
+            "an earlier file with this URL is still being removed",
+        )),
+    }
+}
+
+/// Stores a file and its row.
+///
+/// # Errors
+/// `NotFound` if the server cannot open the file. Others if the store or the database fails.
+pub async fn file(context: &Context, request: ImportFile) -> Result<ImportOutcome, Failure> {
+    let (storage, path) = (context.storage(), &request.upload.file);
+    let mut outcome = ImportOutcome::default();
+    let mut upload = match describe(context, &request.owner, &request.upload).await {
+        Ok(upload) => upload,
+        Err(Problem::Storage(error)) => return Err(failure(error)),
+        Err(Problem::Skip(reason)) => return Ok(outcome.skipping(reason)),
+    };
+    let own = mark(upload.account, &upload.id);
+    if storage
+        .import_marks(NO_OWNER, std::slice::from_ref(&own.key))
+        .await?
+        .contains(&own)
+    {
+        return Ok(outcome);
+    }
+    let row = storage.upload_get(&upload.id).await?;
+    if row.is_some_and(|row| row.account != upload.account || row.expires_at != upload.expires_at) {
+        return Ok(
+            outcome.skipping("Eider has or recently had another file with this URL".to_owned())
+        );
+    }
+    let unreadable = |error| {
+        Failure::new(
+            FailureKind::NotFound,
+            format!("{}: {error}", path.display()),
+        )
+    };
+    if !tokio::fs::metadata(path)
+        .await
+        .map_err(unreadable)?
+        .is_file()
+    {
+        return Ok(outcome.skipping("it is not a regular file".to_owned()));
+    }
+    let opened = tokio::fs::File::open(path).await.map_err(unreadable)?;
+    upload.size = opened.metadata().await.map_err(unreadable)?.len();
+    let files = match &context.commands.live {
+        Some(live) => live.files.clone(),
+        None => Files::of(&context.config).map(std::sync::Arc::new),
+    };
+    let Some(files) = files else {
+        return Ok(
+            outcome.skipping("neither uploads.directory nor uploads.bucket is set".to_owned())
+        );
+    };
+    if files.store().is_none() {
+        files.look(storage).await;
+    }
+    let failed = |why: String| {
+        Failure::new(
+            FailureKind::Failed,
+            format!("cannot store {}: {why}", path.display()),
+        )
+    };
+    let trouble = || files.trouble().borrow().clone().map(|trouble| trouble.why);
+    let store = files
+        .store()
+        .ok_or_else(|| failed(trouble().unwrap_or_default()))?;
+    let copied = copy(store, &upload.id, path, upload.size).await;
+    copied.map_err(|error| failed(error.to_string()))?;
+    record(context, &upload).await.map_err(failure)?;
+    outcome.stored.push(0);
+    Ok(outcome)
+}
+
+impl ImportOutcome {
+    fn skipping(mut self, reason: String) -> ImportOutcome {
+        self.skip(0, reason);
+        self
+    }
+}

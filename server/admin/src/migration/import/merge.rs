@@ -1,0 +1,198 @@
+//! Decides which imported values to store. A value is replaced or removed only while Eider still has what the last import stored.
+//!
+//! A value is written before its mark. If the process dies between the two, the next attempt finds the value and adds the mark.
+
+use std::collections::{BTreeMap, HashMap};
+
+use aws_lc_rs::digest::{SHA256, digest};
+use eider_import::Kind;
+use eider_import::record::Keys;
+use eider_storage::{Error, ImportMark, Timestamp};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::Problem;
+use super::owner::Owner;
+use crate::operations::import::ImportOutcome;
+
+/// The limit on a stored key, which must fit into an index.
+const KEY_BYTES_MAX: usize = 2_500;
+const DIGEST_BYTES: usize = 16;
+
+/// What a value is about. The JSON form is stored. Items sort before their nodes, so they are removed first.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Key {
+    Disabled,
+    Credentials,
+    Contact(String),
+    Request(String),
+    VCard,
+    /// The namespace and the name.
+    Private(String, String),
+    Node(String),
+    /// The node and the item's id.
+    Item(String, String),
+    /// The node and the JID.
+    NodeAffiliation(String, String),
+    /// The node and the JID.
+    NodeSubscriber(String, String),
+    Blocked(String),
+    PrivacyList(String),
+    ArchivePreferences,
+    LastActivity,
+    Configuration,
+    Subject,
+    Affiliation(String),
+    /// A message that waited on the old server, by its key among the imported ids.
+    Offline(String),
+    /// See `migration/export/settings.rs`.
+    Setting(String),
+}
+
+impl Key {
+    pub fn kind(&self) -> Kind {
+        match self {
+            Key::Disabled | Key::Credentials => Kind::Account,
+            Key::Contact(_) => Kind::Contact,
+            Key::Request(_) => Kind::Request,
+            Key::VCard => Kind::VCard,
+            Key::Private(..) => Kind::Private,
+            Key::Node(_) | Key::NodeAffiliation(..) | Key::NodeSubscriber(..) => Kind::Node,
+            Key::Item(..) => Kind::Item,
+            Key::Blocked(_) => Kind::Blocked,
+            Key::PrivacyList(_) => Kind::PrivacyList,
+            Key::ArchivePreferences => Kind::ArchivePreferences,
+            Key::LastActivity => Kind::LastActivity,
+            Key::Configuration | Key::Subject => Kind::Room,
+            Key::Affiliation(_) => Kind::Affiliation,
+            Key::Offline(_) => Kind::Offline,
+            Key::Setting(_) => Kind::Setting,
+        }
+    }
+}
+
+/// A value from the old server.
+pub(super) struct Value {
+    /// The index of its record.
+    pub index: u32,
+    pub key: Key,
+    /// In a form that is equal for equal values.
+    pub text: String,
+    /// For keys that were derived from a password with a random salt, a fingerprint that changes only with the password. Its
+    /// digest follows that of the text in the mark.
+    pub fingerprint: Option<String>,
+    /// Its time, which is stored but not compared.
+    pub at: Timestamp,
+}
+
+pub(super) fn encode(value: &impl Serialize) -> String {
+    serde_json::to_string(value).expect("texts, numbers and lists")
+}
+
+pub(super) fn decode<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
+    serde_json::from_str(text).map_err(|error| Error::Corrupt(error.to_string()))
+}
+
+/// The start of the text's SHA-256; empty without a text.
+pub(super) fn digest_of(text: Option<&str>) -> Vec<u8> {
+    text.map_or_else(Vec::new, |text| {
+        digest(&SHA256, text.as_bytes()).as_ref()[..DIGEST_BYTES].to_vec()
+    })
+}
+
+/// Whether Eider still has what the last import stored. A login may have added keys for other hashes to a password, whereas a
+/// password change replaces all keys.
+fn is_as_imported(key: &Key, current: Option<&str>, imported: &[u8]) -> Result<bool, Error> {
+    let (Key::Credentials, Some(text)) = (key, current) else {
+        return Ok(digest_of(current) == imported);
+    };
+    let all: Vec<Keys> = decode(text)?;
+    Ok((1..(1_u32 << all.len())).any(|subset| {
+        let chosen = (0..all.len()).filter(|index| (subset >> index) & 1 == 1);
+        let keys: Vec<&Keys> = chosen.map(|index| &all[index]).collect();
+        digest_of(Some(&encode(&keys))) == imported
+    }))
+}
+
+/// Returns whether the value was written. `mark` is from its last import.
+async fn merge(owner: &mut Owner<'_>, value: &Value, mark: &[u8]) -> Result<bool, Problem> {
+    let (text, imported) = (
+        Some(value.text.as_str()),
+        mark.get(..DIGEST_BYTES).unwrap_or_default(),
+    );
+    // Removing an account ends its affiliations and the subscriptions to it. They are reported, because restoring them could
+    // also undo what a user has revoked.
+    let may_have_ended =
+        owner.is_recreating && matches!(value.key, Key::Contact(_) | Key::Affiliation(_));
+    if digest_of(text) == imported && !may_have_ended {
+        return Ok(false);
+    }
+    let current = owner.get(&value.key).await?;
+    if current.as_deref() == text {
+        return Ok(false);
+    }
+    // An interrupted import may have stored keys with another salt, and not their mark.
+    let is_ours = value.key == Key::Credentials && owner.is_unfinished;
+    if !is_as_imported(&value.key, current.as_deref(), imported)? && !is_ours {
+        let reason = match value.key {
+            Key::Credentials => "its password was set or changed on Eider, which keeps that one",
+            _ => "it was set or changed on Eider, which keeps its own version",
+        };
+        return Err(reason.to_owned().into());
+    }
+    owner.put(&value.key, text, value.at).await?;
+    Ok(true)
+}
+
+/// Stores the values that are new or have changed on the old server, and marks all as found by this pass.
+pub(super) async fn values(
+    owner: &mut Owner<'_>,
+    pass: i64,
+    values: Vec<Value>,
+    outcome: &mut ImportOutcome,
+) -> Result<(), Error> {
+    if values.is_empty() {
+        return Ok(());
+    }
+    let keys: Vec<String> = values.iter().map(|value| encode(&value.key)).collect();
+    let known = owner.storage.import_marks(owner.id, &keys).await?;
+    let known: HashMap<_, _> = known.into_iter().map(|one| (one.key, one.digest)).collect();
+    let mut marks = BTreeMap::new();
+    for (value, key) in values.iter().zip(keys) {
+        if key.len() > KEY_BYTES_MAX {
+            outcome.skip(value.index, "its name is too long".to_owned());
+            continue;
+        }
+        if marks.contains_key(&key) {
+            outcome.skip(
+                value.index,
+                "an earlier record has the same address".to_owned(),
+            );
+            continue;
+        }
+        let imported = known.get(&key).cloned().unwrap_or_default();
+        let fingerprint = digest_of(value.fingerprint.as_deref());
+        if imported.get(DIGEST_BYTES..) == Some(&fingerprint[..]) && !fingerprint.is_empty() {
+            marks.insert(key, imported);
+            continue;
+        }
+        let digest = match merge(owner, value, &imported).await {
+            Ok(is_written) => {
+                outcome.stored.extend(is_written.then_some(value.index));
+                [digest_of(Some(&value.text)), fingerprint].concat()
+            }
+            Err(Problem::Skip(reason)) => {
+                outcome.skip(value.index, reason);
+                imported
+            }
+            Err(Problem::Storage(error)) => return Err(error),
+        };
+        marks.insert(key, digest);
+    }
+    owner.flush().await?;
+    let marks = marks
+        .into_iter()
+        .map(|(key, digest)| ImportMark { key, digest });
+    let marks: Vec<_> = marks.collect();
+    owner.storage.import_mark(owner.id, pass, &marks).await
+}

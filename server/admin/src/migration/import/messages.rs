@@ -1,0 +1,310 @@
+//! Stores imported archives and offline messages. A message and its id are committed together, so none is stored twice.
+//!
+//! History goes to its own range of positions, below the live rows. A message that is newer than the first live row, and one that
+//! waits for an account which is in use, is appended by the archive writer instead. An offline message is a row that exists only
+//! for its debt; clients recognise it in the archive by its stanza-id.
+
+use std::collections::{BTreeMap, HashSet};
+use std::time::{Duration, Instant};
+
+use eider_base::clock;
+use eider_core::messages::message::kind;
+use eider_core::sessions::ledger::Holders;
+use eider_import::record::Message;
+use eider_muc::importing::Speakers;
+use eider_storage::{
+    Commit, CommitError, Error, ImportMark, ImportPlace, NewMessage, OwnerRow, Position, RowFlags,
+    Timestamp,
+};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::vcard::hex;
+use eider_xmpp::payload::{delay, hints, stanza_id};
+use eider_xmpp::stanza::{Child, Kind, Stanza};
+
+use super::convert::{self, address, plain};
+use super::merge::{Key, digest_of, encode};
+use super::owner::{Owner, Values};
+use crate::operations::import::ImportOutcome;
+
+/// The limit on an old id.
+const ID_BYTES_MAX: usize = 256;
+/// While users are online, messages are stored in steps of this many, so that theirs wait for little.
+const STEP_ROWS: usize = 32;
+/// After a step, the import pauses for this many times as long as the step has taken.
+const PAUSE_FACTOR: u32 = 3;
+/// A batch holds up the move of its slot, so its pauses must not add up to long.
+const PAUSE_MAX: Duration = Duration::from_millis(15);
+
+/// A message from the old server.
+pub(super) struct Old<'a> {
+    index: u32,
+    message: &'a Message,
+    is_offline: bool,
+    /// Its key among the imported ids. Keys that are not stanza-ids start with a character that XML cannot carry.
+    pub key: String,
+}
+
+impl<'a> Old<'a> {
+    pub fn new(index: u32, message: &'a Message, is_offline: bool) -> Old<'a> {
+        let id = old_id(message).map(str::to_owned).unwrap_or_else(|| {
+            let content = format!("{} {}", message.at, message.xml);
+            format!("\u{1}{}", hex(&digest_of(Some(&content))))
+        });
+        let key = if is_offline { format!("\u{2}{id}") } else { id };
+        Old {
+            index,
+            message,
+            is_offline,
+            key,
+        }
+    }
+}
+
+fn old_id(message: &Message) -> Option<&str> {
+    let id = message.id.as_deref();
+    id.filter(|id| (1..=ID_BYTES_MAX).contains(&id.len()) && plain(id).is_ok())
+}
+
+/// A message in an account's archive, its other party, and whether the account has sent it.
+fn of_account(
+    owner: &Owner<'_>,
+    old: &Old<'_>,
+    stanza: Stanza,
+) -> Result<(Stanza, Jid, bool), String> {
+    let own = owner.jid.to_jid();
+    let given = old
+        .message
+        .peer
+        .as_deref()
+        .and_then(|peer| address(peer).ok());
+    if stanza.bad_from() || stanza.bad_to() {
+        return Err("its sender or recipient is not a valid address".to_owned());
+    }
+    let is_outgoing = !old.is_offline
+        && stanza
+            .from()
+            .is_none_or(|from| from.bare_str() == own.as_str());
+    let (stanza, other) = match (is_outgoing, stanza.from().cloned()) {
+        (true, from) => {
+            let to = stanza
+                .to()
+                .cloned()
+                .or(given)
+                .unwrap_or_else(|| own.clone());
+            (stanza.addressed(&from.unwrap_or(own), &to), to)
+        }
+        (false, from) => {
+            let from = from.or(given).ok_or("it has no sender")?;
+            let to = stanza.to().cloned().unwrap_or(own);
+            (stanza.addressed(&from, &to), from)
+        }
+    };
+    Ok((stanza, other, is_outgoing))
+}
+
+/// Adds a message to a commit, as a row with the time `at`.
+fn add(
+    owner: &Owner<'_>,
+    speakers: Option<&Speakers>,
+    old: &Old<'_>,
+    at: Timestamp,
+    commit: &mut Commit,
+) -> Result<(), String> {
+    let (by, message) = (owner.jid.as_str(), old.message);
+    let stanza = convert::stanza(&message.xml, Kind::Message, &owner.config.limits)?;
+    let (stanza, peer, outgoing) = match speakers {
+        Some(speakers) => {
+            let sender = message.peer.as_deref().and_then(|peer| address(peer).ok());
+            let (stanza, sender) = speakers.reflected(&stanza, sender)?;
+            (stanza, sender, false)
+        }
+        None => of_account(owner, old, stanza)?,
+    };
+    // Only an offline message may keep the id in its XML, because an archived one must be found by it.
+    let id = old_id(message).map(str::to_owned);
+    let id = id.or_else(|| stanza_id::id_by(&stanza, by).filter(|_| old.is_offline));
+    let id = id.map(|id| stanza_id::fragment(by, &id));
+    let sent = convert::time(Some(message.at));
+    let is_delayed = speakers.is_some() && stanza.has("delay", ns::DELAY);
+    let delay = (sent != at && !is_delayed).then(|| delay::fragment(by, sent.0));
+    let is_replaced = |child: &Child<'_>| {
+        stanza_id::is_by(child, by)
+            || (speakers.is_none() && delay::is_by_host(child, owner.jid.domain()))
+    };
+    let mut stored = stanza.rewrite().strip(&is_replaced);
+    for fragment in id.iter().chain(&delay) {
+        stored = stored.append(fragment);
+    }
+    let stored = stored.build();
+    commit.imported_ids.push(old.key.clone());
+    commit.rows.push(OwnerRow {
+        owner: owner.id,
+        at,
+        message: commit.messages.len(),
+        own_bytes: None,
+        peer: peer.bare_str().to_owned(),
+        peer_resource: peer.resource().map(str::to_owned),
+        flags: RowFlags {
+            archived: !old.is_offline,
+            debt: old.is_offline,
+            outgoing,
+        },
+        kind: kind(&stored),
+        acked_up_to: Position(0),
+    });
+    let is_searchable = owner.config.archive.full_text && !old.is_offline;
+    commit.messages.push(NewMessage {
+        text: is_searchable
+            .then(|| hints::readable_text(&stored))
+            .flatten(),
+        bytes: stored.into_bytes(),
+    });
+    Ok(())
+}
+
+/// Stores those of the messages that no earlier batch had.
+pub(super) async fn store(
+    owner: &mut Owner<'_>,
+    pass: i64,
+    mut messages: Vec<Old<'_>>,
+    outcome: &mut ImportOutcome,
+) -> Result<(), Error> {
+    if messages.is_empty() {
+        return Ok(());
+    }
+    let storage = owner.storage;
+    // Before the rows, so that none is left without a mark. The digest is not used.
+    let waiting = messages.iter().filter(|old| old.is_offline);
+    let waiting: BTreeMap<_, _> = waiting
+        .map(|old| (encode(&Key::Offline(old.key.clone())), vec![1]))
+        .collect();
+    if !waiting.is_empty() {
+        let marks = waiting
+            .into_iter()
+            .map(|(key, digest)| ImportMark { key, digest });
+        storage
+            .import_mark(owner.id, pass, &marks.collect::<Vec<_>>())
+            .await?;
+    }
+    let keys: Vec<String> = messages.iter().map(|old| old.key.clone()).collect();
+    let known = storage.import_positions(owner.id, &keys).await?;
+    let known: HashSet<String> = known.into_iter().map(|(key, _)| key).collect();
+    let mut seen = HashSet::new();
+    messages.retain(|old| {
+        let is_first = seen.insert(old.key.clone());
+        if !is_first {
+            outcome.skip(old.index, "an earlier message has the same id".to_owned());
+        }
+        is_first && !known.contains(&old.key)
+    });
+    if messages.is_empty() {
+        return Ok(());
+    }
+    owner.is_changed = true;
+    if owner.accounts.sessions.is_empty() {
+        return store_new(owner, &messages, outcome).await;
+    }
+    for some in messages.chunks(STEP_ROWS) {
+        let began = Instant::now();
+        store_new(owner, some, outcome).await?;
+        tokio::time::sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
+    }
+    Ok(())
+}
+
+async fn store_new(
+    owner: &Owner<'_>,
+    messages: &[Old<'_>],
+    outcome: &mut ImportOutcome,
+) -> Result<(), Error> {
+    let storage = owner.storage;
+    let speakers = match &owner.values {
+        Values::Room(room) => {
+            Some(Speakers::load(storage, &owner.jid, owner.id, &room.settings).await?)
+        }
+        Values::Account(_) => None,
+    };
+    let ImportPlace {
+        next,
+        mut not_before,
+        not_after,
+    } = storage.import_place(owner.id).await?;
+    let acked_up_to = storage.archive_watermark(owner.id).await?.acked_up_to;
+    let is_in_use = not_after.is_some()
+        || acked_up_to >= next
+        || !owner.accounts.sessions.of(owner.jid.as_str()).is_empty();
+    let (mut history, mut late) = (Commit::default(), Commit::default());
+    for old in messages {
+        let at = convert::time(Some(old.message.at)).max(not_before);
+        let is_late = not_after.is_some_and(|live| at > live) || (old.is_offline && is_in_use);
+        let added = match is_late {
+            true => add(owner, speakers.as_ref(), old, clock::timestamp(), &mut late),
+            false => add(owner, speakers.as_ref(), old, at, &mut history).map(|()| not_before = at),
+        };
+        match added {
+            Ok(()) => outcome.stored.push(old.index),
+            Err(reason) => outcome.skip(old.index, reason),
+        }
+    }
+    if !history.rows.is_empty() {
+        let rows = history.rows.iter().zip(next.0..);
+        let debts: Vec<i64> = rows
+            .filter(|(row, _)| row.flags.debt)
+            .map(|(_, pos)| pos)
+            .collect();
+        // The watermark passes the history, or the first login would search all of it for debts.
+        let mut raised = acked_up_to;
+        if !is_in_use && !owner.is_room() {
+            let owed = storage.archive_debts(owner.id, acked_up_to, 1, 0).await?;
+            let end = next.0 + history.rows.len() as i64;
+            if owed.complete && owed.rows.is_empty() {
+                raised = Position(debts.first().copied().unwrap_or(end) - 1);
+            }
+        }
+        storage
+            .import_history(owner.id, next, history, raised)
+            .await?;
+        owe(owner, &debts);
+    }
+    append(owner, late, acked_up_to).await
+}
+
+/// Commits messages after the owner's live rows.
+async fn append(owner: &Owner<'_>, mut late: Commit, acked_up_to: Position) -> Result<(), Error> {
+    if late.rows.is_empty() {
+        return Ok(());
+    }
+    late.rows
+        .iter_mut()
+        .for_each(|row| row.acked_up_to = acked_up_to);
+    let is_debt: Vec<bool> = late.rows.iter().map(|row| row.flags.debt).collect();
+    let positions = match owner.storage.archive_commit(late).await {
+        Ok(positions) => positions,
+        Err(CommitError::Failed(error)) => return Err(error),
+        Err(CommitError::Unknown(unknown)) => {
+            let stored = owner.storage.archive_resolve(&unknown).await?;
+            stored.ok_or_else(|| Error::Unavailable("the commit was lost".into()))?
+        }
+    };
+    let debts = positions
+        .iter()
+        .zip(is_debt)
+        .filter(|(pos, is_debt)| *is_debt && pos.0 > 0);
+    owe(owner, &debts.map(|(pos, _)| pos.0).collect::<Vec<_>>());
+    Ok(())
+}
+
+/// Makes the account's sessions, if it has any, fetch these debts.
+fn owe(owner: &Owner<'_>, positions: &[i64]) {
+    if positions.is_empty() {
+        return;
+    }
+    owner.accounts.sessions.with(owner.jid.as_str(), |entry| {
+        let Some(entry) = entry else { return };
+        for position in positions {
+            entry.ledger.add(*position, Holders::new());
+        }
+        entry.pass_on();
+    });
+}

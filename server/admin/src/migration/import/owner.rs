@@ -1,0 +1,342 @@
+//! Finds or creates the account or room of a batch.
+//!
+//! A mark that outlasts the owner records that an import has created it. So a later pass neither brings back what was removed on
+//! Eider, nor gives a history to whoever else has taken the name.
+
+use eider_base::clock;
+use eider_config::{Config, Host};
+use eider_core::account::changes::AccountChanges;
+use eider_core::spec::Component;
+use eider_import::record::Record;
+use eider_storage::{
+    AccountId, AccountOrigin, Credentials, Error, ImportMark, NO_OWNER, RoomFound, Storage,
+    Timestamp, Trust,
+};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::payload::vcard::hex;
+
+use super::account::AccountValues;
+use super::merge::{Key, digest_of};
+use super::room::RoomValues;
+use super::{Problem, convert};
+use crate::erasure::lookup::ErasedAccounts;
+use crate::migration::export::settings;
+use crate::operations::Context;
+use crate::operations::import::{ImportBatch, ImportOutcome};
+
+/// The mark of a name whose owner is about to be created. Afterwards it is the owner's id.
+const CREATING: &[u8] = b"creating";
+
+/// The stored state of an owner.
+pub(super) enum Values {
+    Account(Box<AccountValues>),
+    Room(Box<RoomValues>),
+}
+
+/// The account or room of a batch.
+pub(super) struct Owner<'a> {
+    pub context: &'a Context,
+    pub accounts: &'a AccountChanges,
+    pub storage: &'a dyn Storage,
+    pub config: &'a Config,
+    pub host: &'a Host,
+    pub jid: BareJid,
+    pub id: AccountId,
+    pub values: Values,
+    /// Whether an import has created it, and has not yet stored a whole batch for it.
+    pub is_unfinished: bool,
+    /// Whether the command was given `--recreate`.
+    pub is_recreating: bool,
+    /// Whether anything was written.
+    pub is_changed: bool,
+}
+
+/// The key of a name's mark. It is a digest, so that the name of an erased account is not kept.
+fn name_key(jid: &BareJid) -> String {
+    hex(&digest_of(Some(jid.as_str())))
+}
+
+async fn mark_name(storage: &dyn Storage, jid: &BareJid, digest: &[u8]) -> Result<(), Error> {
+    let mark = ImportMark {
+        key: name_key(jid),
+        digest: digest.to_vec(),
+    };
+    storage.import_mark(NO_OWNER, 0, &[mark]).await
+}
+
+async fn find(
+    storage: &dyn Storage,
+    jid: &BareJid,
+    is_room: bool,
+) -> Result<Option<(AccountId, Values)>, Error> {
+    let (domain, name) = (jid.domain(), jid.localpart().unwrap_or_default());
+    if !is_room {
+        let found = storage.account_login(domain, name).await?;
+        let values = |record| Values::Account(Box::new(AccountValues::new(jid, record)));
+        return Ok(found.map(|record| (record.id, values(record))));
+    }
+    Ok(
+        match storage.room_find(domain, name, clock::timestamp()).await? {
+            Some(RoomFound::Room(record, affiliations, _)) => {
+                let values = RoomValues::new(jid, &record, affiliations);
+                Some((record.id, Values::Room(Box::new(values))))
+            }
+            Some(RoomFound::Gone(_)) | None => None,
+        },
+    )
+}
+
+async fn create(
+    storage: &dyn Storage,
+    host: &Host,
+    jid: &BareJid,
+    first: Option<&Record>,
+) -> Result<(), Problem> {
+    let (domain, name) = (jid.domain(), jid.localpart().unwrap_or_default());
+    match first {
+        Some(Record::Account(account)) => {
+            // A disabled account gets its keys once it is disabled.
+            let credentials = match account.disabled || host.is_from_source(name) {
+                true => Credentials::default(),
+                false => convert::credentials(&account.keys)?,
+            };
+            let (origin, at) = (AccountOrigin::default(), convert::time(account.created_at));
+            mark_name(storage, jid, CREATING).await?;
+            let max = host.max_accounts;
+            storage
+                .account_create_within((domain, name), &credentials, &origin, at, max, &[])
+                .await?;
+        }
+        Some(Record::Room(room)) => {
+            let (settings, at) = (
+                eider_muc::importing::locked(),
+                convert::time(room.created_at),
+            );
+            mark_name(storage, jid, CREATING).await?;
+            // The room stands in for its first owner until `Owner::finish`.
+            storage
+                .room_create(domain, name, &settings, jid.as_str(), u32::MAX, at)
+                .await?;
+        }
+        _ => return Err(format!("{jid} does not exist").into()),
+    }
+    Ok(())
+}
+
+/// The owner that an import may write to, and whether an import has created it and not yet stored a batch for it.
+async fn claim(
+    storage: &dyn Storage,
+    host: &Host,
+    jid: &BareJid,
+    batch: &ImportBatch,
+    is_erased: bool,
+) -> Result<(AccountId, Values, bool), Problem> {
+    let mark = storage
+        .import_marks(NO_OWNER, &[name_key(jid)])
+        .await?
+        .pop();
+    let mark = mark.map(|mark| mark.digest);
+    let was_removed = || {
+        format!(
+            "{jid} was imported before, and has been removed on Eider since; --recreate imports it again"
+        )
+    };
+    let mut found = find(storage, jid, batch.is_room).await?;
+    let is_new = found.is_none();
+    let is_imported =
+        |(id, _): &(AccountId, Values)| mark.as_deref() == Some(&id.0.to_be_bytes()[..]);
+    if let Some((id, values)) = found.take_if(|found| is_imported(found)) {
+        return Ok((id, values, false));
+    }
+    if is_erased && (is_new || !batch.recreate) {
+        return Err(format!("{jid} was erased on Eider; to import it anyway, create it with `eider user add`, and add --recreate").into());
+    }
+    if is_new {
+        if mark.as_ref().is_some_and(|mark| mark != CREATING) && !batch.recreate {
+            return Err(was_removed().into());
+        }
+        let is_wanted = |first: &&Record| matches!(first, Record::Room(_)) == batch.is_room;
+        create(storage, host, jid, batch.records.first().filter(is_wanted)).await?;
+        found = find(storage, jid, batch.is_room).await?;
+    }
+    let (id, values) = found.ok_or_else(was_removed)?;
+    let is_unfinished = is_new || mark.as_deref() == Some(CREATING);
+    let is_ours = match &values {
+        _ if is_new => true,
+        // An administrator or an interrupted import has added it, and not a registration.
+        Values::Account(account) => {
+            account.record.status.trust == Trust::Trusted
+                && (batch.recreate || is_unfinished || mark.is_none())
+        }
+        Values::Room(room) => is_unfinished && room.is_imported(),
+    };
+    if !is_ours {
+        return Err(format!("{jid} exists on Eider, and may be somebody else's; remove it, and import with --recreate").into());
+    }
+    if !is_unfinished {
+        mark_name(storage, jid, &id.0.to_be_bytes()).await?;
+    }
+    Ok((id, values, is_unfinished))
+}
+
+/// The address of an owner, and its host.
+pub(super) fn locate<'c>(
+    config: &'c Config,
+    owner: &str,
+    is_room: bool,
+) -> Result<(BareJid, &'c Host), String> {
+    let jid = BareJid::parse(owner).ok();
+    let jid = jid.filter(|jid| jid.as_str() == owner && jid.localpart().is_some());
+    let jid = jid.ok_or_else(|| format!("{owner:?} is not a valid address"))?;
+    let domain = jid.domain();
+    let host = match (is_room, Component::of(config, domain)) {
+        (true, Some((Component::Rooms, host))) => Ok(host),
+        (true, _) => Err(format!(
+            "{domain} is not a group chat service of this server"
+        )),
+        (false, _) => {
+            (config.host(domain)).ok_or_else(|| format!("{domain} is not a host of this server"))
+        }
+    }?;
+    Ok((jid, host))
+}
+
+impl<'a> Owner<'a> {
+    pub async fn open(
+        context: &'a Context,
+        accounts: &'a AccountChanges,
+        batch: &ImportBatch,
+        erased: &ErasedAccounts,
+        outcome: &mut ImportOutcome,
+    ) -> Result<Owner<'a>, Problem> {
+        let (config, storage) = (&*context.config, context.storage());
+        let (jid, host) = locate(config, &batch.owner, batch.is_room)?;
+        let is_erased = erased.has(jid.as_str());
+        let (id, values, is_unfinished) = claim(storage, host, &jid, batch, is_erased).await?;
+        let has_first = is_unfinished && !batch.records.is_empty();
+        outcome.stored.extend(has_first.then_some(0));
+        Ok(Owner {
+            context,
+            accounts,
+            storage,
+            config,
+            host,
+            jid,
+            id,
+            values,
+            is_unfinished,
+            is_recreating: batch.recreate,
+            is_changed: is_unfinished,
+        })
+    }
+
+    /// The account or room at this address, if it exists. Unlike [`Owner::open`], this writes nothing.
+    pub async fn existing(
+        context: &'a Context,
+        accounts: &'a AccountChanges,
+        address: &str,
+        is_room: bool,
+    ) -> Result<Option<Owner<'a>>, Error> {
+        let (config, storage) = (&*context.config, context.storage());
+        let Ok((jid, host)) = locate(config, address, is_room) else {
+            return Ok(None);
+        };
+        let found = find(storage, &jid, is_room).await?;
+        Ok(found.map(|(id, values)| Owner {
+            context,
+            accounts,
+            storage,
+            config,
+            host,
+            jid,
+            id,
+            values,
+            is_unfinished: false,
+            is_recreating: false,
+            is_changed: false,
+        }))
+    }
+
+    /// Completes the creation of the owner, once its first values are stored.
+    pub async fn finish(&mut self) -> Result<(), Error> {
+        let (storage, id) = (self.storage, self.id);
+        if std::mem::take(&mut self.is_unfinished) {
+            mark_name(storage, &self.jid, &id.0.to_be_bytes()).await?;
+        }
+        // Also if an earlier batch was interrupted after the mark.
+        if let Values::Room(room) = &mut self.values
+            && room.is_imported()
+        {
+            self.is_changed = true;
+            room.dismiss_stand_in(storage).await?;
+        }
+        Ok(())
+    }
+
+    pub fn is_room(&self) -> bool {
+        matches!(self.values, Values::Room(_))
+    }
+
+    /// The value that Eider has now.
+    pub async fn get(&mut self, key: &Key) -> Result<Option<String>, Error> {
+        if let Key::Setting(name) = key {
+            // Settings are the last values, and bypass the values that have been read.
+            self.flush().await?;
+            return settings::get(self.storage, self.jid.as_str(), self.id, name).await;
+        }
+        match &mut self.values {
+            Values::Account(account) => account.get(self.storage, key).await,
+            Values::Room(room) => room.get(self.storage, key).await,
+        }
+    }
+
+    /// Replaces or removes a value that [`Owner::get`] has read. It is stored after [`Owner::flush`] at the latest.
+    pub async fn put(
+        &mut self,
+        key: &Key,
+        text: Option<&str>,
+        at: Timestamp,
+    ) -> Result<(), Problem> {
+        self.is_changed = true;
+        if let Key::Setting(name) = key {
+            return Ok(settings::put(self.storage, &self.jid, self.id, name, text).await?);
+        }
+        match &mut self.values {
+            Values::Account(account) => {
+                account
+                    .put(self.storage, &self.config.limits, key, text, at)
+                    .await
+            }
+            Values::Room(room) => room.put(self.storage, key, text, at).await,
+        }
+    }
+
+    /// Stores the values that are written together.
+    pub async fn flush(&mut self) -> Result<(), Error> {
+        match &mut self.values {
+            Values::Account(account) => account.flush(self.storage).await,
+            Values::Room(room) => room.flush(self.storage).await,
+        }
+    }
+
+    /// Makes a running server read the owner again, and closes the sessions that may no longer be logged in.
+    pub async fn invalidate(&self) {
+        let Some(live) = self
+            .context
+            .commands
+            .live
+            .as_ref()
+            .filter(|_| self.is_changed)
+        else {
+            return;
+        };
+        let Values::Account(account) = &self.values else {
+            return live.rooms.reload(&self.jid).await;
+        };
+        self.accounts.invalidate(&self.jid, self.id);
+        live.avatars.forget(self.id);
+        if let Some(reason) = account.kick {
+            self.accounts.kick_locally(&self.jid.to_jid(), reason).await;
+        }
+    }
+}

@@ -1,0 +1,293 @@
+//! Converts, reads and writes the PEP nodes and items of an imported account. No subscriber is notified.
+
+use bytes::Bytes;
+use eider_config::Limits;
+use eider_import::record::{Item, Node};
+use eider_pubsub::{AccessModel, Amount, NodeConfig};
+use eider_storage::{
+    Error, PubsubAlong, PubsubItem, PubsubKeep, PubsubNode, PubsubRelation, PubsubTerms, Storage,
+    Timestamp,
+};
+use eider_xmpp::jid::BareJid;
+
+use super::convert::{Converted, address, element, plain};
+use super::merge::{Key, encode};
+use super::{Problem, over};
+
+const ACCESS_MODEL: &str = "pubsub#access_model";
+const SUBSCRIBED: &str = "subscribed";
+
+fn name(text: &str) -> Result<String, String> {
+    match plain(text)?.is_empty() {
+        true => Err("its node or id is empty".to_owned()),
+        false => Ok(text.to_owned()),
+    }
+}
+
+pub(super) fn node_values(node: &Node, notes: &mut Vec<String>) -> Result<Converted, String> {
+    let (name, mut config) = (name(&node.node)?, NodeConfig::default());
+    for (var, values) in &node.config {
+        let values: Result<Vec<&str>, _> = values.iter().map(|value| plain(value)).collect();
+        let next = values
+            .ok()
+            .and_then(|values| config.submit(&[(var.as_str(), values)]).ok());
+        match next.filter(|next| !next.is_collection()) {
+            Some(next) => config = next,
+            None if var == ACCESS_MODEL => {
+                notes.push("its access model is unknown, so only the owner can read it".to_owned());
+                // Members could read it too.
+                let private = Node {
+                    node: name,
+                    config: node
+                        .config
+                        .clone()
+                        .into_iter()
+                        .chain([(var.clone(), vec!["whitelist".to_owned()])])
+                        .collect(),
+                    ..Node::default()
+                };
+                return node_values(&private, notes);
+            }
+            None => notes.push(format!(
+                "the value of {var} is invalid, so it has the default"
+            )),
+        }
+    }
+    let mut values = vec![(Key::Node(name.clone()), Some(encode(&config)))];
+    for (jid, affiliation) in &node.affiliations {
+        match (address(jid), affiliation.as_str()) {
+            (_, "owner" | "none") => {}
+            (Ok(jid), "publisher" | "publish-only" | "member" | "outcast") => {
+                let key = Key::NodeAffiliation(name.clone(), jid.bare_str().to_owned());
+                values.push((key, Some(affiliation.clone())));
+            }
+            _ => notes.push(format!(
+                "the affiliation of {jid:?} is invalid, and was left out"
+            )),
+        }
+    }
+    for jid in &node.subscribers {
+        match address(jid) {
+            Ok(jid) => {
+                let key = Key::NodeSubscriber(name.clone(), jid.as_str().to_owned());
+                values.push((key, Some(SUBSCRIBED.to_owned())));
+            }
+            Err(reason) => notes.push(format!("a subscriber was left out: {reason}")),
+        }
+    }
+    Ok(values)
+}
+
+pub(super) fn item_value(
+    owner: &BareJid,
+    item: &Item,
+    limits: &Limits,
+) -> Result<(Key, Option<String>), String> {
+    let payload = match item.xml.trim().len() {
+        0 => String::new(),
+        bytes if bytes > limits.pep_item_bytes as usize => return Err(over("pep_item_bytes")),
+        _ => element(&item.xml, limits)?.to_xml(),
+    };
+    let publisher = item.publisher.as_ref().and_then(|jid| address(jid).ok());
+    let publisher = publisher
+        .as_ref()
+        .map_or(owner.as_str(), |jid| jid.as_str());
+    let key = Key::Item(name(&item.node)?, name(&item.id)?);
+    Ok((key, Some(format!("{publisher}\n{payload}"))))
+}
+
+pub(super) async fn get(
+    storage: &dyn Storage,
+    service: &str,
+    key: &Key,
+) -> Result<Option<String>, Error> {
+    let state = |found: Vec<PubsubRelation>| found.into_iter().next().map(|one| one.state);
+    Ok(match key {
+        Key::Node(node) => {
+            let found = storage.pubsub_node(service, node).await?;
+            found.map(|node| encode(&config_of(&node)))
+        }
+        Key::Item(node, id) => {
+            let found = storage.pubsub_items_by_id(service, node, std::slice::from_ref(id));
+            let text = |item: PubsubItem| {
+                format!(
+                    "{}\n{}",
+                    item.publisher,
+                    String::from_utf8_lossy(&item.payload)
+                )
+            };
+            found.await?.pop().map(text)
+        }
+        Key::NodeAffiliation(node, jid) => state(
+            storage
+                .pubsub_affiliations(service, Some(node), Some(jid))
+                .await?,
+        ),
+        Key::NodeSubscriber(node, jid) => state(
+            storage
+                .pubsub_subscriptions(service, Some(node), Some(jid))
+                .await?,
+        ),
+        _ => None,
+    })
+}
+
+fn config_of(node: &PubsubNode) -> NodeConfig {
+    serde_json::from_slice(&node.config).unwrap_or_default()
+}
+
+fn kept(config: &NodeConfig, limits: &Limits) -> PubsubKeep {
+    PubsubKeep {
+        items: u32::from(config.persist_items) * config.max_items.or_max(limits.pep_items),
+        seconds: match config.item_expire {
+            Amount::Max => None,
+            Amount::Of(seconds) => Some(seconds),
+        },
+    }
+}
+
+/// The node of this name. A missing one is created with `config`.
+async fn ensure(
+    storage: &dyn Storage,
+    limits: &Limits,
+    (service, node): (&str, &str),
+    config: &str,
+) -> Result<PubsubNode, Problem> {
+    if let Some(found) = storage.pubsub_node(service, node).await? {
+        return Ok(found);
+    }
+    let now = eider_base::clock::timestamp();
+    match storage
+        .pubsub_create(service, node, config.as_bytes(), limits.pep_nodes, now)
+        .await
+    {
+        Ok(()) | Err(Error::Conflict(_)) => {}
+        Err(error) => return Err(error.into()),
+    }
+    let found = storage.pubsub_node(service, node).await?;
+    found.ok_or_else(|| over("pep_nodes").into())
+}
+
+async fn put_node(
+    storage: &dyn Storage,
+    limits: &Limits,
+    (service, name): (&str, &str),
+    text: Option<&str>,
+) -> Result<(), Problem> {
+    let Some(text) = text else {
+        if !storage
+            .pubsub_item_heads(service, name, 1)
+            .await?
+            .is_empty()
+        {
+            return Err("it has items that were published on Eider"
+                .to_owned()
+                .into());
+        }
+        if let Some(node) = storage.pubsub_node(service, name).await? {
+            storage.pubsub_delete(service, node.id, None).await?;
+        }
+        return Ok(());
+    };
+    let node = ensure(storage, limits, (service, name), text).await?;
+    if node.config != text.as_bytes() {
+        let (keep, along) = (
+            kept(&super::merge::decode(text)?, limits),
+            PubsubAlong::default(),
+        );
+        storage
+            .pubsub_configure(service, node.id, text.as_bytes(), node.version, keep, along)
+            .await?;
+    }
+    Ok(())
+}
+
+async fn publish(
+    storage: &dyn Storage,
+    limits: &Limits,
+    (service, name): (&str, &str),
+    item: PubsubItem,
+) -> Result<(), Problem> {
+    let owner_only = NodeConfig {
+        access_model: AccessModel::Whitelist,
+        max_items: Amount::Max,
+        ..NodeConfig::default()
+    };
+    let node = ensure(storage, limits, (service, name), &encode(&owner_only)).await?;
+    let terms = PubsubTerms {
+        keep: kept(&config_of(&node), limits),
+        version: node.version,
+        service_bytes: limits.pep_bytes,
+        replaces_others: true,
+    };
+    if terms.keep.items == 0 {
+        return Err("its node does not store items".to_owned().into());
+    }
+    storage
+        .pubsub_publish(service, node.id, &item, terms, None)
+        .await?;
+    Ok(())
+}
+
+pub(super) async fn put(
+    storage: &dyn Storage,
+    limits: &Limits,
+    service: &str,
+    key: &Key,
+    text: Option<&str>,
+    at: Timestamp,
+) -> Result<(), Problem> {
+    let (name, other) = match (key, text) {
+        (Key::Node(name), _) => {
+            return put_node(storage, limits, (service, name.as_str()), text).await;
+        }
+        (Key::Item(name, id), Some(text)) => {
+            let (publisher, payload) = text.split_once('\n').unwrap_or_default();
+            let item = PubsubItem {
+                id: id.clone(),
+                publisher: publisher.to_owned(),
+                payload: payload.to_owned().into(),
+                at,
+            };
+            return publish(storage, limits, (service, name.as_str()), item).await;
+        }
+        (
+            Key::Item(name, other)
+            | Key::NodeAffiliation(name, other)
+            | Key::NodeSubscriber(name, other),
+            _,
+        ) => (name, other),
+        _ => return Err("it does not belong to an account".to_owned().into()),
+    };
+    let node = storage.pubsub_node(service, name).await?;
+    let node = node.ok_or_else(|| "its node does not exist".to_owned())?.id;
+    let relation = PubsubRelation {
+        node: name.clone(),
+        jid: other.clone(),
+        subid: String::new(),
+        state: text.unwrap_or("none").to_owned(),
+        options: Bytes::new(),
+        ends_at: None,
+    };
+    match (key, text) {
+        (Key::NodeAffiliation(..), _) => {
+            storage.pubsub_affiliate(service, node, &[relation]).await?
+        }
+        (Key::NodeSubscriber(..), Some(_)) => {
+            storage
+                .pubsub_subscribe(service, node, &relation, limits.pep_subscriptions)
+                .await?;
+        }
+        (Key::NodeSubscriber(..), None) => {
+            _ = storage
+                .pubsub_unsubscribe(service, node, other, None)
+                .await?
+        }
+        _ => {
+            _ = storage
+                .pubsub_retract(service, node, &[relation.jid], None)
+                .await?
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,175 @@
+//! Removes the imported values that a later pass lacks, or lists them for a dry run.
+
+use eider_import::{Kind, Record};
+use eider_storage::{Error, ImportMark, Timestamp};
+
+use super::merge::{Key, decode, digest_of, encode};
+use super::messages::Old;
+use super::owner::Owner;
+use super::{Problem, convert};
+use crate::operations::Context;
+use crate::operations::import::{ImportCompare, ImportComparison, ImportOutcome, ImportedValue};
+use crate::protocol::Failure;
+
+/// Marks that are read at once, and the limit on the values that an answer lists.
+const PAGE_MARKS: u32 = 100;
+/// No run has this number, so all marks are stale for it.
+const NO_PASS: i64 = -1;
+
+/// Describes a value in the report. `None` for those that an import never removes.
+fn label(key: &Key) -> Option<String> {
+    Some(match key {
+        Key::Credentials | Key::ArchivePreferences | Key::LastActivity | Key::Configuration => {
+            return None;
+        }
+        Key::Disabled => "disabled state".to_owned(),
+        Key::Contact(jid) => format!("contact {jid}"),
+        Key::Request(jid) => format!("subscription request of {jid}"),
+        Key::VCard => "vCard".to_owned(),
+        Key::Private(namespace, name) => format!("private XML {name} in {namespace}"),
+        Key::Node(node) => format!("PEP node {node}"),
+        Key::Item(node, id) => format!("PEP item {id} of {node}"),
+        Key::NodeAffiliation(node, jid) => format!("affiliation of {jid} with {node}"),
+        Key::NodeSubscriber(node, jid) => format!("subscription of {jid} to {node}"),
+        Key::Blocked(jid) => format!("blocked address {jid}"),
+        Key::PrivacyList(name) => format!("privacy list {name}"),
+        Key::Subject => "subject".to_owned(),
+        Key::Affiliation(jid) => format!("affiliation of {jid}"),
+        Key::Offline(id) => format!(
+            "offline message {}",
+            id.trim_start_matches(char::is_control)
+        ),
+        Key::Setting(name) => format!("setting {name}"),
+    })
+}
+
+/// The value of a mark, unless it is never removed or has been changed on Eider.
+async fn removable(
+    owner: &mut Owner<'_>,
+    key: &Key,
+    mark: &ImportMark,
+) -> Result<Option<ImportedValue>, Error> {
+    let Some(label) = label(key) else {
+        return Ok(None);
+    };
+    let kind = key.kind();
+    if kind != Kind::Offline && digest_of(owner.get(key).await?.as_deref()) != mark.digest {
+        return Ok(None);
+    }
+    let key = mark.key.clone();
+    Ok(Some(ImportedValue { key, kind, label }))
+}
+
+/// Returns false if the value has to stay.
+async fn remove(owner: &mut Owner<'_>, key: &Key) -> Result<bool, Error> {
+    if let Key::Offline(id) = key {
+        owner.is_changed = true;
+        owner.storage.import_withdraw(owner.id, id).await?;
+        return Ok(true);
+    }
+    match owner.put(key, None, Timestamp::default()).await {
+        Ok(()) => Ok(true),
+        Err(Problem::Skip(_)) => Ok(false),
+        Err(Problem::Storage(error)) => Err(error),
+    }
+}
+
+/// Keeps the earlier version of a record that was refused, for example because it has outgrown a limit.
+pub(super) async fn protect(owner: &Owner<'_>, pass: i64, record: &Record) -> Result<(), Error> {
+    let Some(key) = convert::key_of_refused(record) else {
+        return Ok(());
+    };
+    let marks = owner
+        .storage
+        .import_marks(owner.id, &[encode(&key)])
+        .await?;
+    if marks.is_empty() {
+        return Ok(());
+    }
+    owner.storage.import_mark(owner.id, pass, &marks).await
+}
+
+/// Removes the values that this pass has not found, except those of the kinds in `keep`.
+pub(super) async fn remove_stale(
+    owner: &mut Owner<'_>,
+    pass: i64,
+    keep: &[Kind],
+    outcome: &mut ImportOutcome,
+) -> Result<(), Error> {
+    let (storage, mut after) = (owner.storage, String::new());
+    loop {
+        let mut stale = storage
+            .import_stale(owner.id, pass, &after, PAGE_MARKS)
+            .await?;
+        let Some(last) = stale.last() else {
+            return Ok(());
+        };
+        after.clone_from(&last.key);
+        for mark in &mut stale {
+            let key: Key = decode(&mark.key)?;
+            let value = removable(owner, &key, mark).await?;
+            // The mark stays too, so that a later pass can still update the value.
+            if keep.contains(&key.kind()) || label(&key).is_none() {
+                outcome.kept += u32::from(value.is_some());
+                continue;
+            }
+            mark.digest.clear();
+            if value.is_some() && remove(owner, &key).await? {
+                outcome.removed += 1;
+                if outcome.removed <= PAGE_MARKS {
+                    outcome.removals.extend(value);
+                }
+            }
+        }
+        owner.flush().await?;
+        storage.import_mark(owner.id, pass, &stale).await?;
+    }
+}
+
+/// The keys that an import of this record would mark as found.
+fn keys_of(owner: &Owner<'_>, record: &Record) -> Vec<Key> {
+    if let Record::Offline(message) = record {
+        return vec![Key::Offline(Old::new(0, message, true).key)];
+    }
+    match convert::values(owner, 0, record, &mut Vec::new()) {
+        Ok(values) => values.into_iter().map(|value| value.key).collect(),
+        Err(_) => Vec::from_iter(convert::key_of_refused(record)),
+    }
+}
+
+/// Answers a dry run, on any member.
+///
+/// # Errors
+/// If the database fails.
+pub async fn compare(
+    context: &Context,
+    request: ImportCompare,
+) -> Result<ImportComparison, Failure> {
+    let (accounts, mut comparison) = (context.accounts(), ImportComparison::default());
+    let Some(mut owner) =
+        Owner::existing(context, &accounts, &request.owner, request.is_room).await?
+    else {
+        return Ok(comparison);
+    };
+    for record in &request.records {
+        for key in keys_of(&owner, record) {
+            comparison.found.push(encode(&key));
+        }
+    }
+    let Some(after) = &request.after else {
+        return Ok(comparison);
+    };
+    let marks = context
+        .storage()
+        .import_stale(owner.id, NO_PASS, after, PAGE_MARKS)
+        .await?;
+    for mark in &marks {
+        let key: Key = decode(&mark.key)?;
+        let value = removable(&mut owner, &key, mark).await?;
+        comparison.removable.extend(value);
+    }
+    comparison.next = marks
+        .get(PAGE_MARKS as usize - 1)
+        .map(|last| last.key.clone());
+    Ok(comparison)
+}

@@ -1,0 +1,143 @@
+//! Applies the retractions (XEP-0424) and moderations (XEP-0425) in a room's imported archive, because an earlier pass may have
+//! stored the messages that the old server has deleted since. Tombstones are left alone, so this can be repeated.
+
+use std::collections::{BTreeMap, HashMap};
+
+use eider_import::record::{Message, Record};
+use eider_muc::importing;
+use eider_storage::{
+    ArchiveFilter, ArchivedRow, Commit, CommitError, Direction, Error, PageRequest, Position,
+    Timestamp, Tombstone,
+};
+use eider_xmpp::ns;
+use eider_xmpp::payload::retraction;
+use eider_xmpp::stanza::{Kind, Stanza};
+
+use super::convert::{self, address};
+use super::owner::{Owner, Values};
+use super::room::RoomValues;
+
+/// A message that retracts another.
+struct Retraction {
+    /// The old stanza-id of the other message.
+    target: String,
+    stanza: Stanza,
+    at: Timestamp,
+    /// The sender's real bare JID, if it is known.
+    sender: Option<String>,
+    /// Whether it may retract anybody's message.
+    is_moderation: bool,
+}
+
+/// The target of a moderation in version 0.2 of XEP-0425.
+fn older_target(stanza: &Stanza) -> Option<String> {
+    let applied = stanza.child("apply-to", ns::FASTENING)?;
+    let moderated = applied.child("moderated", ns::MODERATION_0)?;
+    moderated.child("retract", ns::RETRACTION_0)?;
+    applied.attr("id").map(str::to_owned)
+}
+
+fn occupant_id(stanza: &Stanza) -> Option<String> {
+    let id = stanza.find("occupant-id", ns::OCCUPANT_ID)?;
+    id.attr("id").map(Into::into)
+}
+
+impl Retraction {
+    fn of(owner: &Owner<'_>, room: &RoomValues, message: &Message) -> Option<Retraction> {
+        let stanza = convert::stanza(&message.xml, Kind::Message, &owner.config.limits).ok()?;
+        let target = retraction::target(&stanza).or_else(|| older_target(&stanza))?;
+        let sender = message.peer.as_deref().and_then(|peer| address(peer).ok());
+        let sender = sender.map(|sender| sender.bare_str().to_owned());
+        let sender = sender.filter(|sender| sender != owner.jid.as_str());
+        // A source may have a moderation as a message of the moderator, and not of the room.
+        let affiliation = sender.as_deref().map(|sender| room.affiliation(sender));
+        let is_moderation = stanza.from()?.as_str() == owner.jid.as_str()
+            || matches!(affiliation, Some("owner" | "admin"));
+        Some(Retraction {
+            target,
+            stanza,
+            at: convert::time(Some(message.at)),
+            sender,
+            is_moderation,
+        })
+    }
+
+    /// What replaces a row, if this may retract it.
+    fn tombstone(&self, owner: &Owner<'_>, row: ArchivedRow) -> Option<Tombstone> {
+        let said = Stanza::parse_stored(row.bytes).ok()?;
+        let is_own = self.sender.as_ref() == Some(&row.peer)
+            || occupant_id(&said).is_some_and(|id| Some(id) == occupant_id(&self.stanza));
+        if !is_own && !self.is_moderation {
+            return None;
+        }
+        let left = importing::retracted(&said, &owner.jid, self.stanza.id().as_deref(), self.at)?;
+        Some(Tombstone {
+            owner: owner.id,
+            pos: row.pos,
+            bytes: left.into_bytes(),
+        })
+    }
+}
+
+async fn row(owner: &Owner<'_>, position: Position) -> Result<Option<ArchivedRow>, Error> {
+    let filter = ArchiveFilter {
+        ids: Some(vec![position]),
+        ..ArchiveFilter::default()
+    };
+    let page = PageRequest {
+        direction: Direction::Forward,
+        anchor: None,
+        limit: 1,
+        bytes_max: 0,
+        count_max: 0,
+    };
+    let mut found = owner
+        .storage
+        .archive_query(owner.id, &filter, &page)
+        .await?;
+    Ok(found.rows.pop())
+}
+
+/// Replaces the imported messages that these records retract with tombstones.
+pub(super) async fn apply(owner: &mut Owner<'_>, records: &[Record]) -> Result<(), Error> {
+    let Values::Room(room) = &owner.values else {
+        return Ok(());
+    };
+    let mut retractions = Vec::new();
+    for record in records {
+        // Few messages have to be parsed again.
+        if let Record::Archived(message) = record
+            && message.xml.contains(":message-retract:")
+        {
+            retractions.extend(Retraction::of(owner, room, message));
+        }
+    }
+    if retractions.is_empty() {
+        return Ok(());
+    }
+    let targets: Vec<String> = retractions.iter().map(|one| one.target.clone()).collect();
+    let positions = owner.storage.import_positions(owner.id, &targets).await?;
+    let positions: HashMap<String, Position> = positions.into_iter().collect();
+    let mut tombstones = BTreeMap::new();
+    for one in retractions {
+        if let Some(position) = positions.get(&one.target)
+            && let Some(row) = row(owner, *position).await?
+            && let Some(tombstone) = one.tombstone(owner, row)
+        {
+            tombstones.entry(position.0).or_insert(tombstone);
+        }
+    }
+    if tombstones.is_empty() {
+        return Ok(());
+    }
+    owner.is_changed = true;
+    let commit = Commit {
+        tombstones: tombstones.into_values().collect(),
+        ..Commit::default()
+    };
+    match owner.storage.archive_commit(commit).await {
+        Ok(_) => Ok(()),
+        Err(CommitError::Failed(error)) => Err(error),
+        Err(unknown) => Err(Error::Unknown(unknown.to_string())),
+    }
+}

@@ -1,0 +1,155 @@
+//! Reads and writes the values of an imported room.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use eider_muc::importing;
+use eider_storage::{
+    AccountId, Error, RoomAffiliation, RoomRecord, RoomSettings, Storage, Timestamp,
+};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::delay::Delay;
+use eider_xmpp::stanza::Stanza;
+
+use super::Problem;
+use super::merge::{Key, decode, encode};
+
+const NONE: &str = "none";
+
+/// A room, with the changes that are not stored yet.
+pub(super) struct RoomValues {
+    jid: BareJid,
+    id: AccountId,
+    pub settings: RoomSettings,
+    has_new_settings: bool,
+    affiliations: BTreeMap<String, RoomAffiliation>,
+    new_affiliations: Vec<RoomAffiliation>,
+}
+
+impl RoomValues {
+    pub fn new(
+        jid: &BareJid,
+        record: &RoomRecord,
+        affiliations: Vec<RoomAffiliation>,
+    ) -> RoomValues {
+        let affiliations = affiliations.into_iter();
+        RoomValues {
+            jid: jid.clone(),
+            id: record.id,
+            settings: record.settings.clone(),
+            has_new_settings: false,
+            affiliations: affiliations.map(|one| (one.jid.clone(), one)).collect(),
+            new_affiliations: Vec::new(),
+        }
+    }
+
+    /// Whether an import has just created it. Only then is it its own owner.
+    pub fn is_imported(&self) -> bool {
+        self.affiliation(self.jid.as_str()) != NONE
+    }
+
+    /// The name of an address's affiliation.
+    pub fn affiliation(&self, jid: &str) -> &str {
+        let found = self.affiliations.get(jid);
+        found.map_or(NONE, |one| one.affiliation.as_str())
+    }
+
+    /// Removes the room's own affiliation.
+    pub async fn dismiss_stand_in(&mut self, storage: &dyn Storage) -> Result<(), Error> {
+        let own = self.jid.clone();
+        self.affiliate(own.as_str(), (NONE.to_owned(), None, None));
+        self.flush(storage).await
+    }
+
+    pub async fn get(&self, storage: &dyn Storage, key: &Key) -> Result<Option<String>, Error> {
+        Ok(match key {
+            Key::Configuration => importing::configuration_of(&self.settings),
+            Key::Subject => {
+                let message = Stanza::parse_stored(self.settings.subject.clone()).ok();
+                message.and_then(|message| {
+                    let text = message.find("subject", ns::CLIENT)?.text();
+                    Some(encode(&(message.from()?.as_str(), text)))
+                })
+            }
+            Key::Affiliation(jid) => {
+                let found = self
+                    .affiliations
+                    .get(jid)
+                    .filter(|one| one.affiliation != NONE);
+                found.map(|one| encode(&(&one.affiliation, &one.nick, &one.reason)))
+            }
+            Key::VCard => storage.room_vcard(self.id).await?,
+            _ => None,
+        })
+    }
+
+    pub async fn put(
+        &mut self,
+        storage: &dyn Storage,
+        key: &Key,
+        text: Option<&str>,
+        at: Timestamp,
+    ) -> Result<(), Problem> {
+        match (key, text) {
+            (Key::Configuration, Some(text)) => {
+                self.settings = importing::configured(&self.settings, text)
+            }
+            (Key::Subject, Some(text)) => {
+                let (from, text): (String, String) = decode(text)?;
+                let message = Element::new("message", ns::CLIENT)
+                    .with_attr("from", from)
+                    .with_attr("type", "groupchat")
+                    .with_child(Element::new("subject", ns::CLIENT).with_text(text))
+                    .with_child(Delay::new(at.0, self.jid.clone()).to_element());
+                self.settings.subject = Stanza::from_element(&message).into_bytes();
+            }
+            (Key::Subject, None) => self.settings.subject = Bytes::new(),
+            (Key::Affiliation(jid), Some(text)) => {
+                self.affiliate(jid, decode(text)?);
+                return Ok(());
+            }
+            (Key::Affiliation(jid), None) => {
+                self.affiliate(jid, (NONE.to_owned(), None, None));
+                return Ok(());
+            }
+            (Key::VCard, card) => {
+                self.settings = importing::with_card(&self.settings, card);
+                storage
+                    .room_vcard_set(self.id, card, &self.settings)
+                    .await?;
+                return Ok(());
+            }
+            _ => return Err("it does not belong to a room".to_owned().into()),
+        }
+        self.has_new_settings = true;
+        Ok(())
+    }
+
+    fn affiliate(
+        &mut self,
+        jid: &str,
+        (affiliation, nick, reason): (String, Option<String>, Option<String>),
+    ) {
+        let hats = self.affiliations.remove(jid).map(|old| old.hats);
+        let new = RoomAffiliation {
+            jid: jid.to_owned(),
+            affiliation,
+            nick,
+            reason,
+            hats: hats.unwrap_or_default(),
+        };
+        self.affiliations.insert(jid.to_owned(), new.clone());
+        self.new_affiliations.push(new);
+    }
+
+    pub async fn flush(&mut self, storage: &dyn Storage) -> Result<(), Error> {
+        let affiliations = std::mem::take(&mut self.new_affiliations);
+        let settings = std::mem::take(&mut self.has_new_settings).then_some(&self.settings);
+        if settings.is_none() && affiliations.is_empty() {
+            return Ok(());
+        }
+        storage.room_change(self.id, settings, &affiliations).await
+    }
+}

@@ -1,0 +1,4 @@
+//! Alerts, and the metrics that administrators see.
+
+pub mod alerts;
+pub mod metrics;

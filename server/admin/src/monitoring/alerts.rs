@@ -1,0 +1,155 @@
+//! Evaluates the [conditions](eider_base::metrics::conditions), and announces in the log, to hooks and by XMPP when an alert begins
+//! or ends.
+//!
+//! Each member measures its own values, and reports the alerts about itself. The keeper also collects the values of the other
+//! members, and reports the alerts about the cluster. A single server does both.
+
+pub mod grafana;
+mod measuring;
+mod messages;
+pub mod prometheus;
+mod report;
+mod saved;
+mod tracker;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use eider_base::clock;
+use eider_base::lifecycle::{Lifecycle, Readiness};
+use eider_base::metrics::Metrics;
+use eider_base::metrics::conditions::{DATABASE_UP, Scope, Urgency};
+use eider_config::Config;
+use eider_core::peers::messages::AlertReport;
+use serde_json::{Value, json};
+
+use self::measuring::Meter;
+use self::messages::Outbox;
+pub use self::report::{Alert, Board, LimitUse, Report};
+use self::saved::Saved;
+use self::tracker::{Change, Moment, State, Tracker};
+use crate::accounts::date;
+use crate::commands::{Answers, Commands, Live};
+use crate::socket::Starting;
+
+/// The file in the data directory with the alerts about this member.
+const FILE: &str = "alerts.json";
+
+struct Evaluator {
+    metrics: Arc<Metrics>,
+    meter: Meter,
+    /// The alerts about this member.
+    own: Saved,
+    /// The alerts about the cluster, which only the keeper has.
+    shared: Saved,
+    outbox: Outbox,
+}
+
+/// Evaluates the conditions from the moment the server is ready until its shutdown begins.
+pub async fn run(answers: Starting, metrics: Arc<Metrics>, lifecycle: Lifecycle) {
+    let evaluating = async {
+        let mut readiness = lifecycle.readiness();
+        let _ = readiness.wait_for(|now| *now != Readiness::Starting).await;
+        let mut evaluator = None;
+        loop {
+            // The commands are not held during the pause, because the shutdown waits until their parts are dropped.
+            let Answers::Everything(commands) = answers.borrow().clone() else {
+                return;
+            };
+            let config = commands.config.get();
+            let evaluator = evaluator.get_or_insert_with(|| Evaluator::new(&metrics, &config));
+            evaluator.evaluate(&commands, &config).await;
+            drop(commands);
+            let interval = Duration::from_secs(config.alerts.interval_seconds.into());
+            tokio::time::sleep(interval).await;
+        }
+    };
+    lifecycle.soft_stop().run_until_cancelled(evaluating).await;
+}
+
+/// The report of each other member, by its run.
+pub async fn ask_others(live: &Live) -> Vec<(u64, Option<Report>)> {
+    let peers = &live.accounts.sessions.peers;
+    let replies = peers.ask_all_by_run(&AlertReport {}).await.into_iter();
+    let parse = |reply: Value| serde_json::from_value(reply).ok();
+    replies
+        .map(|(run, reply)| (run, reply.and_then(parse)))
+        .collect()
+}
+
+/// This member's reply to [`ask_others`]. While it starts or stops, its report is empty.
+pub fn answer(answers: &Starting) -> Value {
+    match &*answers.borrow() {
+        Answers::Everything(commands) => {
+            let report = commands.live.as_ref().map(|live| live.alerts.report());
+            json!(report.unwrap_or_default())
+        }
+        _ => json!({}),
+    }
+}
+
+impl Evaluator {
+    fn new(metrics: &Arc<Metrics>, config: &Config) -> Self {
+        let own = Tracker::new(Scope::Member, metrics.values().member);
+        Self {
+            metrics: metrics.clone(),
+            meter: Meter::default(),
+            own: Saved::new(own, Some(config.data_directory.join(FILE))),
+            shared: Saved::new(Tracker::new(Scope::Cluster, None), None),
+            outbox: Outbox::default(),
+        }
+    }
+
+    async fn evaluate(&mut self, commands: &Commands, config: &Config) {
+        let Some(live) = &commands.live else { return };
+        let (metrics, options) = (self.metrics.values(), &config.alerts);
+        let values = self.meter.measure(options, &metrics, Instant::now());
+        let can_store = metrics.get(DATABASE_UP, &[]) != Some(0.0);
+        let storage = can_store.then_some(&*commands.storage);
+        let now = || Moment {
+            instant: Instant::now(),
+            date: date(clock::timestamp()),
+        };
+
+        self.own.load(storage).await;
+        let mut changes = self.own.update(options, &values, &now());
+        // Only the keeper and a single server serve components.
+        if live.components.is_some() {
+            self.shared.load(storage).await;
+            let others = ask_others(live).await.into_iter();
+            let others = others.filter_map(|(_, report)| report);
+            let mut all: Vec<_> = others.flat_map(|report| report.values).collect();
+            all.extend(values.iter().cloned());
+            changes.extend(self.shared.update(options, &all, &now()));
+        }
+        live.alerts.publish(Report {
+            alerts: [self.own.tracker.alerts(), self.shared.tracker.alerts()].concat(),
+            limits: measuring::limits(&metrics),
+            values,
+        });
+
+        // A crash before they are saved repeats the announcement. The other order could lose it.
+        for change in &changes {
+            log(change);
+            live.hooks.alert(None, json!(change));
+        }
+        self.outbox.add(&options.recipients, &changes);
+        self.outbox.flush(live, config, can_store).await;
+        self.own.save(storage).await;
+        self.shared.save(storage).await;
+    }
+}
+
+fn log(change: &Change) {
+    let (summary, remedy) = (&change.alert.summary, &change.alert.remedy);
+    let alert = &change.alert.name;
+    match (change.state, change.alert.severity) {
+        (State::Resolved, _) => tracing::info!(%alert, "an alert has ended: {summary}"),
+        (State::Firing, Urgency::Warning) => {
+            tracing::warn!(%alert, "an alert has begun: {summary} {remedy}");
+        }
+        (State::Firing, Urgency::Critical) => {
+            tracing::error!(%alert, "an alert has begun: {summary} {remedy}");
+        }
+    }
+}

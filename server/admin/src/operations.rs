@@ -1,0 +1,228 @@
+//! The table of administrative operations. Each is declared once, in the file of its topic. Front ends, authorization,
+//! forwarding between members and the offline mode of the command line all read that declaration.
+
+/// Declares the inputs of operations. Derives that every input needs are added here, and so is the description that a front end
+/// needs to build a form or a schema.
+macro_rules! inputs {
+    ($(
+        $(#[doc = $summary:literal])+
+        pub struct $name:ident {$(
+            $(#[doc = $description:literal])+
+            $(#[serde($option:ident)])?
+            $(#[schema($($schema:tt)+)])?
+            pub $field:ident: $kind:ty,
+        )*}
+    )+) => {$(
+        $(#[doc = $summary])+
+        #[derive(Debug, Clone, serde::Serialize, serde::Deserialize, utoipa::ToSchema)]
+        pub struct $name {$(
+            $(#[doc = $description])+
+            $(#[serde($option)])?
+            $(#[schema($($schema)+)])?
+            pub $field: $kind,
+        )*}
+
+        impl crate::Input for $name {
+            const SUMMARY: &'static str = concat!($($summary),+);
+            const FIELDS: &'static [(&'static str, &'static str)] =
+                &[$((stringify!($field), concat!($($description),+))),*];
+
+            #[inline(never)]
+            fn into_request(self) -> crate::Request {
+                crate::Request(Box::new(self))
+            }
+        }
+    )+};
+}
+
+/// Implements [`Operation::concerns`] with the addresses in these fields, in this order.
+macro_rules! concerns {
+    ($($field:ident),+ $(,)?) => {
+        fn concerns(&self) -> Vec<&str> {
+            crate::addresses_in(&[$(crate::AddressField::values(&self.$field)),+])
+        }
+    };
+}
+
+/// Implements [`Operation::audit`] with these fields. Never name a field that can contain a secret.
+macro_rules! audit {
+    ($($field:ident),+ $(,)?) => {
+        fn audit(&self) -> serde_json::Value {
+            serde_json::json!({ $((stringify!($field)): self.$field),+ })
+        }
+    };
+}
+
+pub mod alerts;
+pub mod archive;
+pub mod audit;
+mod call;
+mod caller;
+pub mod certificates;
+pub mod check;
+pub mod cluster;
+pub mod components;
+mod context;
+pub mod custom;
+mod declaration;
+pub mod devices;
+pub mod erasure;
+pub mod export;
+pub mod federation;
+pub mod groups;
+pub mod hooks;
+pub mod hosts;
+pub mod import;
+pub mod invitations;
+pub mod mechanisms;
+pub mod messages;
+pub mod metrics;
+pub mod notices;
+pub mod pubsub;
+pub mod rebind;
+pub mod reports;
+mod request;
+pub mod retraction;
+pub mod rooms;
+pub mod rosters;
+pub mod server;
+pub mod sessions;
+pub mod sources;
+pub mod strangers;
+#[cfg(test)]
+mod tests;
+pub mod tokens;
+pub mod transfers;
+pub mod uploads;
+pub mod users;
+pub mod vcards;
+
+use eider_config::Config;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use utoipa::ToSchema;
+
+pub use self::call::parse_output;
+pub use self::caller::{
+    ALL_READ_SCOPES, ALL_SCOPES, ARCHIVE_SCOPE, Caller, Identity, Limit, authorize, host_of,
+};
+pub use self::context::Context;
+pub use self::declaration::{Declaration, FrontEnd, Needs, Paging, Placement, Tag};
+pub use self::request::{Entry, Invocation, Request, Schemas, schema_of};
+use crate::protocol::Failure;
+
+/// Every built-in operation.
+pub fn table() -> impl Iterator<Item = &'static Entry> {
+    const TOPICS: &[&[Entry]] = &[
+        alerts::OPERATIONS,
+        archive::OPERATIONS,
+        audit::OPERATIONS,
+        certificates::OPERATIONS,
+        check::OPERATIONS,
+        cluster::OPERATIONS,
+        components::OPERATIONS,
+        custom::OPERATIONS,
+        devices::OPERATIONS,
+        erasure::OPERATIONS,
+        export::OPERATIONS,
+        federation::OPERATIONS,
+        groups::OPERATIONS,
+        hosts::OPERATIONS,
+        hooks::OPERATIONS,
+        import::OPERATIONS,
+        invitations::OPERATIONS,
+        mechanisms::OPERATIONS,
+        messages::OPERATIONS,
+        metrics::OPERATIONS,
+        notices::OPERATIONS,
+        pubsub::OPERATIONS,
+        reports::OPERATIONS,
+        retraction::OPERATIONS,
+        rooms::OPERATIONS,
+        rosters::OPERATIONS,
+        server::OPERATIONS,
+        sessions::OPERATIONS,
+        sources::OPERATIONS,
+        rebind::OPERATIONS,
+        strangers::OPERATIONS,
+        tokens::OPERATIONS,
+        transfers::OPERATIONS,
+        uploads::OPERATIONS,
+        users::OPERATIONS,
+        vcards::OPERATIONS,
+    ];
+    TOPICS.iter().copied().flatten()
+}
+
+/// The arguments of an operation. The `inputs!` macro implements this from the doc comments.
+pub trait Input: Serialize + DeserializeOwned + ToSchema + Send + Sync + 'static {
+    /// What the operation does.
+    const SUMMARY: &'static str;
+    /// The name and description of each field.
+    const FIELDS: &'static [(&'static str, &'static str)];
+
+    /// Erases the type. This is not generic, so that a crate that sends the request does not compile the operation again.
+    fn into_request(self) -> Request;
+}
+
+/// An administrative operation, implemented on the type of its input.
+pub trait Operation: Input {
+    /// Its result.
+    type Output: Serialize + DeserializeOwned + ToSchema + Send;
+
+    /// Its name, scope, placement and front ends.
+    const DECLARATION: Declaration;
+
+    /// The addresses and domains that it reads or changes. A caller who is limited to some hosts must administer the host of
+    /// each. If there are none, it concerns the whole server, and such a caller is refused.
+    fn concerns(&self) -> Vec<&str> {
+        Vec::new()
+    }
+
+    /// The address for [`Placement::Home`], or the member's id for [`Placement::Member`]; by default, the first address that
+    /// it concerns.
+    fn place(&self, _config: &Config) -> Option<&str> {
+        self.concerns().first().copied()
+    }
+
+    /// The arguments for the audit log, which must not include a secret. Only what is named here may be recorded.
+    fn audit(&self) -> Value {
+        Value::Null
+    }
+
+    /// Runs it on this member. The caller has been authorized.
+    ///
+    /// # Errors
+    /// Why it was not done.
+    // Not `#[async_trait]`: with it, the compiler proves the whole server `Sync` again for each operation, which takes minutes.
+    fn run(self, context: &Context) -> impl Future<Output = Result<Self::Output, Failure>> + Send;
+}
+
+/// The types of the fields that `concerns!` accepts.
+trait AddressField {
+    fn values(&self) -> &[String];
+}
+
+impl AddressField for String {
+    fn values(&self) -> &[String] {
+        std::slice::from_ref(self)
+    }
+}
+
+impl AddressField for Option<String> {
+    fn values(&self) -> &[String] {
+        self.as_slice()
+    }
+}
+
+impl AddressField for Vec<String> {
+    fn values(&self) -> &[String] {
+        self
+    }
+}
+
+fn addresses_in<'a>(fields: &[&'a [String]]) -> Vec<&'a str> {
+    let values = fields.iter().copied().flatten();
+    values.map(String::as_str).collect()
+}

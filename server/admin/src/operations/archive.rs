@@ -1,0 +1,233 @@
+//! Operations that read an account's archived messages. They are disabled by default, need a reason, and are audited.
+
+use eider_storage::{
+    AccountId, ArchiveFilter, ArchivedRow, Direction, PageRequest, Position, Timestamp,
+};
+use eider_xep::archive::has_fulltext;
+use eider_xmpp::stanza::Stanza;
+use eider_xmpp::{datetime, ns};
+use serde::{Deserialize, Serialize};
+
+use super::{Context, Declaration, Entry, Operation, Paging};
+use crate::accounts::date;
+use crate::acting;
+use crate::protocol::{Failure, FailureKind};
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<ArchiveConversations>(),
+    Entry::of::<ArchiveMessages>(),
+];
+
+/// The longest reason, search text or thread id.
+const TEXT_BYTES: usize = 500;
+/// The most rows that one request reads.
+const ROWS_MAX: u32 = 1_000;
+/// The most bytes of stanzas that one request reads, beyond the first stanza.
+const BYTES_MAX: u64 = 512 * 1024;
+
+inputs! {
+    /// Lists the addresses that an account has archived messages with, in alphabetical order.
+    pub struct ArchiveConversations {
+        /// The account's bare JID.
+        pub account: String,
+        /// Why the archive is read, for the audit log.
+        pub reason: String,
+        /// Continues after this address, the last of the previous page.
+        pub after: Option<String>,
+        /// The maximum number to list.
+        pub limit: u32,
+    }
+
+    /// Lists an account's archived messages, oldest first. A page can be short or empty although more follow.
+    pub struct ArchiveMessages {
+        /// The account's bare JID.
+        pub account: String,
+        /// Why the archive is read, for the audit log.
+        pub reason: String,
+        /// Only messages to or from this address.
+        pub with: Option<String>,
+        /// Only messages at or after this time, for example `2026-03-01T12:00:00Z`.
+        pub start: Option<String>,
+        /// Only messages at or before this time.
+        pub end: Option<String>,
+        /// Only messages that contain all of these words.
+        pub text: Option<String>,
+        /// Only messages whose `<thread/>` has this id.
+        pub thread: Option<String>,
+        /// Continues after this position, the `next` of the previous result.
+        pub after: Option<i64>,
+        /// The maximum number to list.
+        pub limit: u32,
+    }
+}
+
+impl Operation for ArchiveConversations {
+    type Output = Vec<Conversation>;
+    const DECLARATION: Declaration = Declaration::reads("archive", "archive-conversations")
+        .paged(Paging::By("with"))
+        .audited();
+    concerns!(account);
+    audit!(account, reason, after);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let owner = open(context, &self.account, &self.reason).await?;
+        let (after, limit) = (self.after.unwrap_or_default(), self.limit.min(ROWS_MAX));
+        let peers = context
+            .storage()
+            .archive_peers(owner, &after, limit)
+            .await?;
+        let conversation = |(with, at)| Conversation {
+            with,
+            last_message: date(at),
+        };
+        Ok(peers.into_iter().map(conversation).collect())
+    }
+}
+
+impl Operation for ArchiveMessages {
+    type Output = MessagePage;
+    const DECLARATION: Declaration = Declaration::reads("archive", "archive-messages")
+        .paged(Paging::Cursor)
+        .audited();
+    concerns!(account);
+    audit!(
+        account, reason, with, start, end, text, thread, after, limit
+    );
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let texts = [&self.text, &self.thread].map(|text| text.as_deref().map_or(0, str::len));
+        if texts.iter().any(|length| *length > TEXT_BYTES) {
+            let what =
+                format!("the text and the thread must not be longer than {TEXT_BYTES} bytes");
+            return Err(Failure::new(FailureKind::Usage, what));
+        }
+        let owner = open(context, &self.account, &self.reason).await?;
+        let (filter, limit) = (self.filter(context)?, self.limit.clamp(1, ROWS_MAX));
+        let page = PageRequest {
+            direction: Direction::Forward,
+            anchor: self.after.map(Position),
+            // Threads have no index, so they are searched for in a fixed number of rows.
+            limit: if self.thread.is_some() {
+                ROWS_MAX
+            } else {
+                limit
+            },
+            bytes_max: BYTES_MAX,
+            count_max: 0,
+        };
+        let found = context
+            .storage()
+            .archive_query(owner, &filter, &page)
+            .await?;
+        let (mut messages, mut rows) = (Vec::new(), found.rows.iter());
+        let mut last = None;
+        while messages.len() < limit as usize
+            && let Some(row) = rows.next()
+        {
+            last = Some(row.pos.0);
+            let message = ArchivedMessage::from(row);
+            if self.thread.is_none() || self.thread == message.thread {
+                messages.push(message);
+            }
+        }
+        let next = last.filter(|_| !found.complete || rows.next().is_some());
+        Ok(MessagePage { messages, next })
+    }
+}
+
+impl ArchiveMessages {
+    fn filter(&self, context: &Context) -> Result<ArchiveFilter, Failure> {
+        let (config, account) = (&context.config, context.account(&self.account)?);
+        let is_searchable = config
+            .host(&account.host)
+            .is_some_and(|host| has_fulltext(config, host));
+        if self.text.is_some() && !is_searchable {
+            let what = format!("full-text search is disabled for {}", account.host);
+            return Err(Failure::new(FailureKind::Failed, what).hint("see archive.full_text"));
+        }
+        let with = self.with.as_deref().map(acting::address).transpose()?;
+        Ok(ArchiveFilter {
+            with: with.map(|jid| (jid.bare_str().to_owned(), jid.resource().map(str::to_owned))),
+            start: self.start.as_deref().map(time).transpose()?,
+            end: self.end.as_deref().map(time).transpose()?,
+            text: self.text.clone(),
+            ..ArchiveFilter::default()
+        })
+    }
+}
+
+/// The key of the account's archive, if it may be read.
+async fn open(context: &Context, account: &str, reason: &str) -> Result<AccountId, Failure> {
+    if !context.config.archive.admin_access {
+        let failure = Failure::new(
+            FailureKind::Forbidden,
+            "reading users' archives is disabled",
+        );
+        return Err(failure.hint("set archive.admin_access = true"));
+    }
+    if reason.trim().is_empty() || reason.len() > TEXT_BYTES {
+        let what = format!("the reason must not be empty or longer than {TEXT_BYTES} bytes");
+        return Err(Failure::new(FailureKind::Usage, what));
+    }
+    context.account_id(&context.account(account)?).await
+}
+
+pub(super) fn time(text: &str) -> Result<Timestamp, Failure> {
+    datetime::parse(text).map(Timestamp).map_err(|_| {
+        let what = format!("\"{text}\" is not a time such as 2026-03-01T12:00:00Z");
+        Failure::new(FailureKind::Usage, what)
+    })
+}
+
+/// The messages with one address.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct Conversation {
+    /// The bare JID of the other side.
+    pub with: String,
+    /// The time of the newest message.
+    pub last_message: String,
+}
+
+/// A page of archived messages.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct MessagePage {
+    /// The messages.
+    pub messages: Vec<ArchivedMessage>,
+    /// The value of `after` for the next page, or null at the end of the archive.
+    pub next: Option<i64>,
+}
+
+/// One archived message.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct ArchivedMessage {
+    /// Its position in the account's archive.
+    pub position: i64,
+    /// When it was archived.
+    pub at: String,
+    /// The bare JID of the other side.
+    pub with: String,
+    /// Whether the account sent it.
+    pub outgoing: bool,
+    /// The id in its `<thread/>`.
+    pub thread: Option<String>,
+    /// Its text. An end-to-end encrypted message has none, or only a notice.
+    pub body: Option<String>,
+    /// The whole stanza.
+    pub xml: String,
+}
+
+impl From<&ArchivedRow> for ArchivedMessage {
+    fn from(row: &ArchivedRow) -> Self {
+        let stanza = Stanza::parse_stored(row.bytes.clone()).ok();
+        let text = |name: &str| Some(stanza.as_ref()?.find(name, ns::CLIENT)?.text());
+        Self {
+            position: row.pos.0,
+            at: date(row.at),
+            with: row.peer.clone(),
+            outgoing: row.flags.outgoing,
+            thread: text("thread"),
+            body: text("body"),
+            xml: String::from_utf8_lossy(&row.bytes).into_owned(),
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! The replies to `eider cluster` commands: the status of a cluster and its members, and the homes of names.
+
+use serde::{Deserialize, Serialize};
+
+use crate::about::About;
+
+/// A cluster, as one of its members sees it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct ClusterStatus {
+    /// Its UUID.
+    pub cluster: String,
+    /// The member that is asked.
+    pub member: String,
+    /// The keeper: it serves components and all slots that are not spread. `None`: nobody now.
+    pub home: Option<String>,
+    /// Who leads; `None`: nobody that is known.
+    pub leader: Option<String>,
+    /// How many more voters can fail at once without stopping the cluster.
+    pub deaths_borne: u32,
+    /// What the leader does next with the membership, and why; `None` where it cannot be asked.
+    pub next: Option<String>,
+    /// All members.
+    pub members: Vec<ClusterMember>,
+}
+
+impl ClusterStatus {
+    /// Pairs of members that are up and cannot reach each other, as either of them reports.
+    pub fn gaps(&self) -> Vec<(&ClusterMember, &ClusterMember)> {
+        let reports = |one: &ClusterMember, other: &ClusterMember| {
+            let about = one.about.as_ref();
+            about.is_some_and(|about| about.unheard.contains(&other.member))
+        };
+        let is_up = |one: &&ClusterMember| one.up && one.role != "removed";
+        let up: Vec<_> = self.members.iter().filter(is_up).collect();
+        let mut gaps = Vec::new();
+        for (index, one) in up.iter().enumerate() {
+            for other in &up[index + 1..] {
+                if reports(one, other) || reports(other, one) {
+                    gaps.push((*one, *other));
+                }
+            }
+        }
+        gaps
+    }
+}
+
+/// Where an account, a room or another server is served.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct NameHome {
+    /// Its bare JID.
+    pub name: String,
+    /// Its slot.
+    pub slot: u32,
+    /// The id of its home; `None`: nobody now.
+    pub member: Option<String>,
+}
+
+/// A name that makes much traffic between homes.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct Talker {
+    /// Where it is served.
+    #[serde(flatten)]
+    pub home: NameHome,
+    /// Stanzas a second, from it and for it, in the last one or two minutes.
+    pub per_second: f64,
+}
+
+/// The traffic between members that one host has caused in the last one or two minutes.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct HostTraffic {
+    /// Its domain.
+    pub host: String,
+    /// Whether all its accounts and rooms are on one member.
+    pub keep_together: bool,
+    /// Stanzas per second that it sends, or receives from remote servers and components.
+    pub per_second: f64,
+    /// Those of them whose sender and recipient both belong to the host. `keep_together` would save these.
+    pub internal_per_second: f64,
+    /// The bytes per second of all its stanzas, without replies, session mirrors and forwarded client connections.
+    pub bytes_per_second: f64,
+}
+
+/// One member.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct ClusterMember {
+    /// Its id.
+    pub member: String,
+    /// Of how many slots of accounts and rooms it is the home.
+    #[serde(default)]
+    pub slots: u32,
+    /// The same for slots of other servers.
+    #[serde(default)]
+    pub domain_slots: u32,
+    /// Names whose home it is to be.
+    #[serde(default)]
+    pub pinned: Vec<String>,
+    /// Where others reach it.
+    pub address: String,
+    /// Where its machine stands.
+    pub zone: String,
+    /// `leader`, `voter`, `learner`, `joining`, `dead` or `removed`.
+    pub role: String,
+    /// Whether its run is up.
+    pub up: bool,
+    /// Entries that it has not written yet; `None` where the leader does not know, or cannot be asked.
+    pub behind: Option<u64>,
+    /// What it says of itself, its version first; `None` where it is down, or too old to say anything.
+    #[serde(flatten)]
+    pub about: Option<About>,
+}

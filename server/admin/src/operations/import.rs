@@ -1,0 +1,186 @@
+//! The operations with which `eider import` stores what it has read. They can be repeated without storing anything twice.
+//!
+//! The audit log has one entry for a run. An entry for each batch or file would push all others out of it.
+
+use eider_import::record::{Kind, Record, Upload};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{Context, Declaration, Entry, Needs, Operation, Placement};
+use crate::migration::import;
+use crate::protocol::Failure;
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<ImportStart>(),
+    Entry::of::<ImportBatch>(),
+    Entry::of::<ImportFile>(),
+    Entry::of::<ImportCompare>(),
+];
+
+inputs! {
+    /// Records the start of an import in the audit log, and checks that the server can accept it.
+    pub struct ImportStart {
+        /// The paths of the data, separated by commas.
+        pub path: String,
+        /// The only host that is imported; by default, all that the data has.
+        pub host: Option<String>,
+        /// Whether accounts and rooms that were removed are imported again.
+        pub recreate: bool,
+    }
+
+    /// Stores records of one account or room from another server.
+    pub struct ImportBatch {
+        /// The bare JID of the account or room.
+        pub owner: String,
+        /// Whether it is a room.
+        pub is_room: bool,
+        /// A number that is the same for all batches of one run of the command, and differs between runs.
+        pub pass: i64,
+        /// The records in the order of their kinds, and messages in the order of their times.
+        #[schema(value_type = Vec<Object>)]
+        pub records: Vec<Record>,
+        /// Whether this pass has now sent all of the owner's records. Those that only earlier passes had are then removed.
+        pub last: bool,
+        /// The kinds that `last` does not remove, because this pass may not have all of them.
+        #[schema(value_type = Vec<String>)]
+        pub keep: Vec<Kind>,
+        /// Whether to create the owner even if it was imported before and has been removed since.
+        pub recreate: bool,
+    }
+
+    /// Stores a file that an imported account had uploaded to another server.
+    pub struct ImportFile {
+        /// The account's bare JID.
+        pub owner: String,
+        /// The file, with its absolute path on the server's machine.
+        #[schema(value_type = Object)]
+        pub upload: Upload,
+    }
+
+    /// Returns what a dry run needs to list the removals from one account or room. It writes nothing.
+    pub struct ImportCompare {
+        /// The bare JID of the account or room.
+        pub owner: String,
+        /// Whether it is a room.
+        pub is_room: bool,
+        /// The records whose keys are returned.
+        #[schema(value_type = Vec<Object>)]
+        pub records: Vec<Record>,
+        /// If set, a page of the removable values after this key is returned.
+        pub after: Option<String>,
+    }
+}
+
+impl Operation for ImportStart {
+    type Output = ();
+    const DECLARATION: Declaration = Declaration::changes("server", "import-start")
+        .needs(Needs::NewOrExistingDatabase)
+        .control_socket_only();
+    concerns!(host);
+    audit!(path, host, recreate);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        import::start(context).await
+    }
+}
+
+impl Operation for ImportBatch {
+    type Output = ImportOutcome;
+    const DECLARATION: Declaration = Declaration::changes("server", "import-batch")
+        .unaudited()
+        .on(Placement::Home)
+        .needs(Needs::NewOrExistingDatabase)
+        .control_socket_only();
+    concerns!(owner);
+
+    fn audit(&self) -> Value {
+        json!({ "owner": self.owner, "records": self.records.len() })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        import::batch(context, self).await
+    }
+}
+
+impl Operation for ImportFile {
+    type Output = ImportOutcome;
+    const DECLARATION: Declaration = Declaration::changes("server", "import-file")
+        .unaudited()
+        .needs(Needs::Database)
+        .control_socket_only();
+    concerns!(owner);
+
+    fn audit(&self) -> Value {
+        json!({ "owner": self.owner, "bytes": self.upload.size })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        import::file(context, self).await
+    }
+}
+
+impl Operation for ImportCompare {
+    type Output = ImportComparison;
+    const DECLARATION: Declaration = Declaration::reads("server", "import-compare")
+        .needs(Needs::Database)
+        .control_socket_only();
+    concerns!(owner);
+    audit!(owner);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        import::compare(context, self).await
+    }
+}
+
+/// The answer to [`ImportCompare`].
+#[derive(Debug, Clone, Default, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct ImportComparison {
+    /// The keys of the values in the request's records.
+    pub found: Vec<String>,
+    /// The values from earlier imports that have not been changed on Eider.
+    pub removable: Vec<ImportedValue>,
+    /// The `after` of the next page, if there may be one.
+    pub next: Option<String>,
+}
+
+/// A value that an earlier import has stored.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct ImportedValue {
+    /// It identifies the value among those of its owner.
+    pub key: String,
+    /// Its row in the report.
+    #[schema(value_type = String)]
+    pub kind: Kind,
+    /// Its description, for example "contact anna@example.org".
+    pub label: String,
+}
+
+/// What became of the records of a request. Those that are neither stored nor skipped had been imported before.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct ImportOutcome {
+    /// The indexes of the records that were stored now.
+    pub stored: Vec<u32>,
+    /// The number of values that were removed because the old server no longer has them.
+    pub removed: u32,
+    /// The first 100 of the removed values.
+    #[serde(default)]
+    pub removals: Vec<ImportedValue>,
+    /// The number of values that only `keep` has saved from removal.
+    #[serde(default)]
+    pub kept: u32,
+    /// The records that were not stored.
+    pub skipped: Vec<ImportSkip>,
+    /// The records that were stored with a change.
+    pub notes: Vec<ImportSkip>,
+    /// The reason why nothing of this owner can be imported.
+    pub refused: Option<String>,
+}
+
+/// A record that was skipped or changed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct ImportSkip {
+    /// Its index in the request.
+    pub index: u32,
+    /// Why.
+    pub reason: String,
+}

@@ -1,0 +1,352 @@
+//! Operations on invitations, password reset links and the names that new users may have.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::clock;
+use eider_config::Config;
+use eider_config::invitations::VALID_HOURS_MAX;
+use eider_core::account::changes::{Account, Mark};
+use eider_core::account::invitations::{Error, Invitations, Kind, NewInvitation};
+use eider_net::access::Policy;
+use eider_storage::InvitationRecord;
+use eider_xmpp::jid::BareJid;
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+
+use super::{Context, Declaration, Entry, Needs, Operation, Paging};
+use crate::accounts;
+use crate::accounts::date;
+use crate::commands::Commands;
+use crate::paging::{cursor, parse_cursor};
+use crate::protocol::{Count, Failure, FailureKind};
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<InvitationCreate>(),
+    Entry::of::<InvitationReset>(),
+    Entry::of::<InvitationList>(),
+    Entry::of::<InvitationRevoke>(),
+    Entry::of::<UserRelease>(),
+];
+
+inputs! {
+    /// Creates an invitation.
+    pub struct InvitationCreate {
+        /// The host of the new account. The default is the inviter's host, or else the first host.
+        pub host: Option<String>,
+        /// The user name, unless the invitee may choose it. An administrator's or a removed account's name needs `accounts:write`.
+        pub name: Option<String>,
+        /// The account that becomes a contact of the invitee.
+        pub from: Option<String>,
+        /// Overrides the configured validity.
+        pub valid_seconds: Option<u64>,
+    }
+
+    /// Creates a password reset link. It gives control of the account, so it needs the scope for accounts.
+    pub struct InvitationReset {
+        /// The account's bare JID.
+        pub account: String,
+        /// Overrides the configured validity.
+        pub valid_seconds: Option<u64>,
+    }
+
+    /// Lists unused invitations, newest first.
+    pub struct InvitationList {
+        /// Only this host; by default, all hosts.
+        pub host: Option<String>,
+        /// Continues after the item with this cursor, the last of the previous page.
+        pub after: Option<String>,
+        /// The maximum number to list.
+        pub limit: u32,
+    }
+
+    /// Revokes an invitation.
+    pub struct InvitationRevoke {
+        /// Its id.
+        pub id: String,
+        /// Only if it belongs to this host. The administrator of a host must give this.
+        pub host: Option<String>,
+    }
+
+    /// Releases the name of a removed account, so that it can be registered again.
+    pub struct UserRelease {
+        /// The removed account's bare JID.
+        pub account: String,
+    }
+}
+
+impl Operation for InvitationCreate {
+    type Output = Created;
+    const DECLARATION: Declaration = Declaration::changes("invitations", "invitation-create")
+        .tagged_in("invitation", "create")
+        .needs(Needs::Database);
+    concerns!(host, from);
+    audit!(host, name, from, valid_seconds);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let (commands, config) = (&context.commands, &context.config);
+        let inviter = match &self.from {
+            Some(from) => Some(commands.enabled_account(from, config).await?),
+            None => None,
+        };
+        let own_host = inviter.as_ref().map(BareJid::domain);
+        let host = served(self.host.as_deref().or(own_host), config)?;
+        if let Some(name) = self.name.as_deref()
+            && let Ok(jid) = BareJid::new(Some(name), &host)
+            && !context.caller.has_scope("accounts:write")
+            && Account::of(&jid)
+                .is_protected(context.storage(), config)
+                .await?
+        {
+            let what = format!(
+                "{jid} has special rights or belonged to a removed account, so its invitation requires the scope accounts:write"
+            );
+            return Err(Failure::new(FailureKind::Forbidden, what).hint("choose another name"));
+        }
+        // A contact invitation's URI names only the inviter, so it cannot carry another host or a name.
+        let is_contact = self.name.is_none() && own_host == Some(host.as_str());
+        let new = NewInvitation {
+            kind: if is_contact {
+                Kind::Contact
+            } else {
+                Kind::Account
+            },
+            host: &host,
+            name: self.name.as_deref(),
+            inviter: inviter.as_ref(),
+            valid_for: validity(self.valid_seconds)?,
+        };
+        commands.create_invitation(config.clone(), new).await
+    }
+}
+
+impl Operation for InvitationReset {
+    type Output = Created;
+    const DECLARATION: Declaration = Declaration::changes("accounts", "invitation-reset")
+        .tagged_in("invitation", "reset")
+        .needs(Needs::Database);
+    concerns!(account);
+    audit!(account, valid_seconds);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let (commands, config) = (&context.commands, &context.config);
+        let account = commands.enabled_account(&self.account, config).await?;
+        let new = NewInvitation {
+            kind: Kind::Reset,
+            host: account.domain(),
+            name: account.localpart(),
+            inviter: None,
+            valid_for: validity(self.valid_seconds)?,
+        };
+        commands.create_invitation(config.clone(), new).await
+    }
+}
+
+impl Operation for InvitationList {
+    type Output = Vec<InvitationInfo>;
+    const DECLARATION: Declaration = Declaration::reads("invitations", "invitation-list")
+        .tagged_in("invitation", "list")
+        .paged(Paging::By("cursor"))
+        .needs(Needs::Database);
+    concerns!(host);
+    audit!(host);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let host = self
+            .host
+            .map(|host| served(Some(&host), &context.config))
+            .transpose()?;
+        let (storage, now) = (context.storage(), clock::timestamp());
+        let after = self.after.as_deref().map(parse_cursor).transpose()?;
+        let found = storage
+            .invitation_list(host.as_deref(), after, now, self.limit)
+            .await?;
+        Ok(found.into_iter().map(info).collect())
+    }
+}
+
+impl Operation for InvitationRevoke {
+    type Output = Count;
+    const DECLARATION: Declaration = Declaration::changes("invitations", "invitation-revoke")
+        .tagged_in("invitation", "revoke")
+        .needs(Needs::Database);
+    concerns!(host);
+    audit!(id, host);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let (id, host) = (self.id, self.host.as_deref());
+        if !context.storage().invitation_revoke(&id, host).await? {
+            let what = format!("there is no unused invitation with the id {id}");
+            return Err(Failure::new(FailureKind::NotFound, what).hint("eider invite list"));
+        }
+        tracing::info!(id, "invitation revoked by command");
+        Ok(Count { count: 1 })
+    }
+}
+
+impl Operation for UserRelease {
+    type Output = Count;
+    const DECLARATION: Declaration =
+        Declaration::changes("accounts", "user-release").needs(Needs::Database);
+    concerns!(account);
+    audit!(account);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let (storage, account) = (context.storage(), context.account(&self.account)?);
+        if storage
+            .account_id(&account.host, &account.localpart)
+            .await?
+            .is_some()
+        {
+            let what = format!("the name {} is in use by an account", account.jid());
+            return Err(Failure::new(FailureKind::Exists, what).hint("remove the account first"));
+        }
+        if !Mark::Held(&account).clear(storage).await? {
+            let what = format!("the name {} is not held back", account.jid());
+            return Err(Failure::new(FailureKind::NotFound, what)
+                .hint("check its spelling; it may have been released already"));
+        }
+        Ok(Count { count: 1 })
+    }
+}
+
+/// An invitation without its token.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct InvitationInfo {
+    /// The id by which it can be revoked.
+    pub id: String,
+    /// `account`, `contact` or `reset`.
+    pub kind: String,
+    /// The host of the account that it creates or resets.
+    pub host: String,
+    /// The user name, unless the invitee may choose it.
+    pub name: Option<String>,
+    /// The account that becomes a contact of the invitee.
+    pub inviter: Option<String>,
+    /// When it expires: `2026-03-01T12:00:00Z`.
+    pub expires: String,
+    /// In a list, the value of `after` that continues it after this invitation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cursor: Option<String>,
+}
+
+/// A new invitation with its links, which cannot be shown again later.
+#[derive(Clone, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct Created {
+    /// The invitation.
+    #[serde(flatten)]
+    pub info: InvitationInfo,
+    /// The URL of its web page, if the server has a web listener.
+    pub link: Option<String>,
+    /// The `xmpp:` URI for clients.
+    pub uri: String,
+}
+
+impl Commands {
+    /// Links of a disabled account do not work, so none is created.
+    pub(crate) async fn enabled_account(
+        &self,
+        text: &str,
+        config: &Config,
+    ) -> Result<BareJid, Failure> {
+        let info =
+            accounts::describe(&*self.storage, config, &accounts::named(text, config)?).await?;
+        if !info.enabled {
+            let what = format!("{} is disabled", info.account);
+            let hint = format!("to enable it, run: eider user enable {}", info.account);
+            return Err(Failure::new(FailureKind::Failed, what).hint(hint));
+        }
+        BareJid::parse(&info.account).map_err(|e| Failure::new(FailureKind::Usage, e.to_string()))
+    }
+
+    async fn create_invitation(
+        &self,
+        config: Arc<Config>,
+        new: NewInvitation<'_>,
+    ) -> Result<Created, Failure> {
+        let policy = Arc::new(Policy::new(&config));
+        let (_, config) = watch::channel(config);
+        let invitations = Invitations::new(config, self.storage.clone(), self.accounts(), policy);
+        let created = invitations.create(new).await.map_err(failure)?;
+        Ok(Created {
+            info: InvitationInfo {
+                id: created.id,
+                kind: kind_name(created.kind),
+                host: created.host,
+                name: created.name,
+                inviter: created.inviter.map(|inviter| inviter.as_str().to_owned()),
+                expires: date(created.expires),
+                cursor: None,
+            },
+            link: created.link,
+            uri: created.uri,
+        })
+    }
+}
+
+/// The prepared name of a configured host. The default is the first host.
+pub(crate) fn served(host: Option<&str>, config: &Config) -> Result<String, Failure> {
+    let found = match host {
+        Some(host) => BareJid::new(None, host)
+            .ok()
+            .and_then(|jid| config.host(jid.domain())),
+        None => config.hosts.first(),
+    };
+    found.map(|host| host.name.clone()).ok_or_else(|| {
+        let hosts = accounts::hosts_for_hint(host.unwrap_or_default(), config);
+        let hosts: Vec<_> = hosts.map(|host| host.name.as_str()).collect();
+        let what = format!("{} is not a host of this server", host.unwrap_or_default());
+        let hint = format!("the configured hosts are: {}", hosts.join(", "));
+        Failure::new(FailureKind::NotFound, what).hint(hint)
+    })
+}
+
+fn validity(seconds: Option<u64>) -> Result<Option<Duration>, Failure> {
+    let valid_for = seconds.map(Duration::from_secs);
+    if valid_for > Some(Duration::from_hours(VALID_HOURS_MAX.into())) {
+        let what = "a link can be valid for at most 365 days";
+        return Err(Failure::new(FailureKind::Usage, what));
+    }
+    Ok(valid_for)
+}
+
+fn failure(error: Error) -> Failure {
+    let what = error.to_string();
+    match error {
+        Error::Account(error) => error.into(),
+        Error::BadName => {
+            Failure::new(FailureKind::Usage, what).hint("give the name without @ and the host")
+        }
+        Error::NameTaken => Failure::new(
+            FailureKind::Exists,
+            "an account with this name already exists",
+        )
+        .hint("for a forgotten password, run: eider user reset ACCOUNT"),
+        Error::NameHasRights => Failure::new(FailureKind::Exists, what)
+            .hint("take it out of `admins` and other options, or pass the rights on with: eider user release ACCOUNT"),
+        Error::NotAllowed => Failure::new(FailureKind::Failed, "invitations are off for this host")
+            .hint("set invitations = \"admins\" in its [[hosts]] section; a host with an account source has none"),
+        _ => Failure::new(FailureKind::Failed, what),
+    }
+}
+
+fn kind_name(kind: Kind) -> String {
+    let name = match kind {
+        Kind::Account => "account",
+        Kind::Contact => "contact",
+        Kind::Reset => "reset",
+    };
+    name.to_owned()
+}
+
+fn info(record: InvitationRecord) -> InvitationInfo {
+    InvitationInfo {
+        cursor: Some(cursor(record.created_at, &record.id)),
+        id: record.id,
+        kind: kind_name(record.kind),
+        host: record.host,
+        name: record.localpart,
+        inviter: record.inviter,
+        expires: date(record.expires_at),
+    }
+}

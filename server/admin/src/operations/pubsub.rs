@@ -1,0 +1,272 @@
+//! Operations on the nodes of publish-subscribe services.
+
+use eider_config::Config;
+use eider_services::pubsub;
+use eider_storage::{PubsubNode, PubsubRelation, Storage};
+use eider_xep::pep::token;
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use serde::{Deserialize, Serialize};
+
+use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
+use crate::accounts::date;
+use crate::acting;
+use crate::paging::Page;
+use crate::protocol::{Failure, FailureKind};
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<PubsubList>(),
+    Entry::of::<PubsubShow>(),
+    Entry::of::<PubsubDelete>(),
+    Entry::of::<PubsubPublish>(),
+];
+
+inputs! {
+    /// Lists nodes, without their affiliations.
+    pub struct PubsubList {
+        /// Only this host; by default, all hosts.
+        pub host: Option<String>,
+        /// Continues after this node name, the last of the previous page. Requires `host`.
+        pub after: Option<String>,
+        /// The maximum number per host; by default, all.
+        pub limit: Option<u32>,
+    }
+
+    /// Shows a node with its affiliations.
+    pub struct PubsubShow {
+        /// The service's domain.
+        pub service: String,
+        /// The node's name.
+        pub node: String,
+    }
+
+    /// Deletes a node with its items, and returns its last state.
+    pub struct PubsubDelete {
+        /// The service's domain.
+        pub service: String,
+        /// The node's name.
+        pub node: String,
+    }
+
+    /// Publishes an item in the name of an account, which needs the right to do so.
+    pub struct PubsubPublish {
+        /// The publishing account; by default, the account in `service`.
+        pub from: Option<String>,
+        /// The service's domain, or the bare JID of the account for one of its own nodes (PEP).
+        pub service: String,
+        /// The node's name.
+        pub node: String,
+        /// The id of the item, which replaces an item with the same id; by default, a random one.
+        pub id: Option<String>,
+        /// The payload, as one XML element.
+        pub xml: String,
+    }
+}
+
+impl Operation for PubsubList {
+    type Output = Vec<NodeInfo>;
+    const DECLARATION: Declaration = Declaration::reads("pubsub", "pubsub-list")
+        .paged(Paging::PerHost(&["node", "service"]))
+        .tagged_in("pubsub", "list")
+        .needs(Needs::Database);
+    concerns!(host);
+    audit!(host);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let host = self.host.as_deref();
+        let page = Page::new(host, self.after, self.limit)?;
+        list(context.storage(), &context.config, host, &page).await
+    }
+}
+
+impl Operation for PubsubShow {
+    type Output = NodeInfo;
+    const DECLARATION: Declaration = Declaration::reads("pubsub", "pubsub-show")
+        .tagged_in("pubsub", "show")
+        .needs(Needs::Database);
+    concerns!(service);
+    audit!(service, node);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let service = named(&self.service, &context.config)?;
+        show(context.storage(), &service, &self.node).await
+    }
+}
+
+impl Operation for PubsubDelete {
+    type Output = NodeInfo;
+    const DECLARATION: Declaration = Declaration::changes("pubsub", "pubsub-delete")
+        .tagged_in("pubsub", "delete")
+        .on(Placement::Keeper)
+        .needs(Needs::Database);
+    concerns!(service);
+    audit!(service, node);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let service = named(&self.service, &context.config)?;
+        let node = self.node;
+        let info = delete(context.storage(), &service, &node).await?;
+        if let Ok(live) = context.live() {
+            live.pubsub.changed(service.as_str());
+        }
+        tracing::info!(%service, node, "pubsub node deleted by command");
+        Ok(info)
+    }
+}
+
+impl Operation for PubsubPublish {
+    type Output = Published;
+    const DECLARATION: Declaration =
+        Declaration::changes("pubsub", "pubsub-publish").on(Placement::Home);
+    audit!(from, service, node, id);
+
+    fn concerns(&self) -> Vec<&str> {
+        vec![
+            self.from.as_deref().unwrap_or(&self.service),
+            self.service.as_str(),
+        ]
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let is_pep = acting::address(&self.service)?.localpart().is_some();
+        let service = match is_pep {
+            true => acting::account(context, &self.service).await?,
+            false => named(&self.service, &context.config)?,
+        };
+        let publisher = match &self.from {
+            Some(from) => acting::account(context, from).await?,
+            None if is_pep => service.clone(),
+            None => {
+                let what = format!("publishing to {service} needs an account");
+                return Err(Failure::new(FailureKind::Usage, what).hint("add --from ACCOUNT"));
+            }
+        };
+        let payload = acting::element(&self.xml, ns::PUBSUB)?;
+        let (node, id) = (self.node, self.id.unwrap_or_else(token));
+        let item = Element::new("item", ns::PUBSUB).with_attr("id", id.as_str());
+        let publish = Element::new("publish", ns::PUBSUB)
+            .with_attr("node", node.as_str())
+            .with_child(item.with_child(payload));
+        let request = Element::new("pubsub", ns::PUBSUB).with_child(publish);
+        acting::set(context, &publisher, &service, request).await?;
+        tracing::info!(%service, node, "item published by command");
+        Ok(Published { id })
+    }
+}
+
+/// An item that has been stored.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct Published {
+    /// Its id.
+    pub id: String,
+}
+
+/// One node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct NodeInfo {
+    /// The service's domain.
+    pub service: String,
+    /// Its name.
+    pub node: String,
+    /// What its owners call it.
+    pub title: String,
+    /// When it was made: `2026-03-01T12:00:00Z`.
+    pub created: String,
+    /// How many there are.
+    pub subscriptions: u64,
+    /// Bare JIDs.
+    pub owners: Vec<String>,
+    /// Bare JIDs.
+    pub publishers: Vec<String>,
+    /// Bare JIDs.
+    pub members: Vec<String>,
+    /// Bare JIDs.
+    pub banned: Vec<String>,
+}
+
+/// Parses the domain of a service that is served.
+fn named(text: &str, config: &Config) -> Result<BareJid, Failure> {
+    let mut services = config.hosts.iter().map(|host| host.pubsub_domain());
+    let service = BareJid::parse(text).ok();
+    let service = service.filter(|jid| services.any(|service| service == jid.as_str()));
+    service.ok_or_else(|| {
+        let what = format!("there is no publish-subscribe service {text}");
+        Failure::new(FailureKind::NotFound, what).hint("eider pubsub list")
+    })
+}
+
+fn info(node: &PubsubNode, service: &str, affiliations: &[PubsubRelation]) -> NodeInfo {
+    let of = |states: &[&str]| {
+        let found = affiliations
+            .iter()
+            .filter(|one| states.contains(&one.state.as_str()));
+        found.map(|one| one.jid.clone()).collect()
+    };
+    NodeInfo {
+        service: service.to_owned(),
+        node: node.node.clone(),
+        title: pubsub::title_of(&node.config),
+        created: date(node.created_at),
+        subscriptions: node.subscriptions,
+        owners: of(&["owner"]),
+        publishers: of(&["publisher", "publish-only"]),
+        members: of(&["member"]),
+        banned: of(&["outcast"]),
+    }
+}
+
+/// Shows one node.
+async fn show(storage: &dyn Storage, service: &BareJid, node: &str) -> Result<NodeInfo, Failure> {
+    find_node(storage, service, node)
+        .await
+        .map(|(_, info)| info)
+}
+
+/// The same with the node's number.
+async fn find_node(
+    storage: &dyn Storage,
+    service: &BareJid,
+    node: &str,
+) -> Result<(i64, NodeInfo), Failure> {
+    let service = service.as_str();
+    let found = storage.pubsub_node(service, node).await?.ok_or_else(|| {
+        let what = format!("there is no node {node} at {service}");
+        Failure::new(FailureKind::NotFound, what).hint("eider pubsub list")
+    })?;
+    let affiliations = storage.pubsub_affiliations(service, Some(node), None);
+    Ok((found.id, info(&found, service, &affiliations.await?)))
+}
+
+/// Lists nodes of one host or of all, without who belongs to them.
+async fn list(
+    storage: &dyn Storage,
+    config: &Config,
+    host: Option<&str>,
+    page: &Page,
+) -> Result<Vec<NodeInfo>, Failure> {
+    let mut all = Vec::new();
+    let hosts = config.hosts.iter();
+    for served in hosts.filter(|one| host.is_none_or(|host| host == one.name)) {
+        let service = served.pubsub_domain();
+        let mut page = page.clone();
+        while let Some(rows) = page.rows() {
+            let found = storage
+                .pubsub_nodes(&service, page.after.as_deref(), rows)
+                .await?;
+            page.advance(found.len(), found.last().map(|last| last.node.as_str()));
+            all.extend(found.iter().map(|node| info(node, &service, &[])));
+        }
+    }
+    Ok(all)
+}
+
+/// Deletes a node. The server, once it runs, tells the subscribers within a minute.
+async fn delete(storage: &dyn Storage, service: &BareJid, node: &str) -> Result<NodeInfo, Failure> {
+    let (id, info) = find_node(storage, service, node).await?;
+    let farewell = pubsub::farewell(service, node);
+    storage
+        .pubsub_delete(service.as_str(), id, Some(&farewell))
+        .await?;
+    Ok(info)
+}

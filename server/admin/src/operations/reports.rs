@@ -1,0 +1,312 @@
+//! Operations on spam and abuse reports.
+
+mod forward;
+
+use eider_base::clock;
+use eider_storage::{
+    ArchiveFilter, Direction, MessageKind, PageRequest, Position, Report, ReportMark, Timestamp,
+};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::forwarding;
+use eider_xmpp::stanza::Stanza;
+use serde::{Deserialize, Serialize};
+
+use super::{Context, Declaration, Entry, Needs, Operation, Paging};
+use crate::accounts::date;
+use crate::paging::{cursor, parse_cursor};
+use crate::protocol::{Failure, FailureKind};
+
+/// No further message of a report is read after this many bytes.
+const MESSAGES_BYTES: usize = 256 * 1024;
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<ReportList>(),
+    Entry::of::<ReportShow>(),
+    Entry::of::<ReportClose>(),
+    Entry::of::<ReportForward>(),
+];
+
+inputs! {
+    /// Lists reports, newest first.
+    pub struct ReportList {
+        /// Only this host; by default, all hosts.
+        pub host: Option<String>,
+        /// Also lists closed reports.
+        pub all: Option<bool>,
+        /// Continues after the item with this cursor, the last of the previous page.
+        pub after: Option<String>,
+        /// The maximum number to list.
+        pub limit: u32,
+    }
+
+    /// Shows a report with the messages that it names.
+    pub struct ReportShow {
+        /// The report's id.
+        pub id: String,
+        /// Only if it is a report of this host.
+        pub host: Option<String>,
+    }
+
+    /// Closes a report, which removes it from the list of open reports.
+    pub struct ReportClose {
+        /// The report's id.
+        pub id: String,
+        /// Only if it is a report of this host.
+        pub host: Option<String>,
+    }
+
+    /// Forwards a report to the reported account's server, if the reporter has agreed.
+    pub struct ReportForward {
+        /// The report's id.
+        pub id: String,
+        /// Only if it is a report of this host.
+        pub host: Option<String>,
+        /// The address of a third party to send it to instead. The reporter must have agreed to that.
+        pub to: Option<String>,
+    }
+}
+
+impl Operation for ReportList {
+    type Output = Vec<ReportInfo>;
+    const DECLARATION: Declaration = Declaration::reads("reports", "report-list")
+        .paged(Paging::By("cursor"))
+        .needs(Needs::Database);
+    concerns!(host);
+    audit!(host);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let after = self.after.as_deref().map(parse_cursor).transpose()?;
+        let (host, all) = (self.host.as_deref(), self.all == Some(true));
+        let found = context
+            .storage()
+            .report_list(host, after, all, self.limit)
+            .await?;
+        Ok(found.into_iter().map(ReportInfo::from).collect())
+    }
+}
+
+impl Operation for ReportShow {
+    type Output = ReportDetails;
+    const DECLARATION: Declaration = Declaration::reads("reports", "report-show").audited();
+    concerns!(host);
+    audit!(id, host);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let report = find(context, &self.id, self.host.as_deref()).await?;
+        let messages = messages(context, &report).await?;
+        Ok(ReportDetails {
+            report: report.into(),
+            messages: messages.iter().filter_map(ReportedMessage::of).collect(),
+        })
+    }
+}
+
+impl Operation for ReportClose {
+    type Output = ReportInfo;
+    const DECLARATION: Declaration =
+        Declaration::changes("reports", "report-close").needs(Needs::Database);
+    concerns!(host);
+    audit!(id, host);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let mut report = find(context, &self.id, self.host.as_deref()).await?;
+        if report.closed_at.is_none() {
+            let (storage, now) = (context.storage(), clock::timestamp());
+            storage
+                .report_mark(&self.id, ReportMark::Closed, now)
+                .await?;
+            report.closed_at = Some(now);
+        }
+        Ok(report.into())
+    }
+}
+
+impl Operation for ReportForward {
+    type Output = ForwardedReport;
+    const DECLARATION: Declaration = Declaration::changes("reports", "report-forward");
+    concerns!(host);
+    audit!(id, host, to);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let report = find(context, &self.id, self.host.as_deref()).await?;
+        let to = forward::send(context, &report, self.to.as_deref()).await?;
+        Ok(ForwardedReport { to })
+    }
+}
+
+/// A report with its messages.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct ReportDetails {
+    /// The report.
+    pub report: ReportInfo,
+    /// The named messages that are still archived, or those that another server has sent with the report.
+    pub messages: Vec<ReportedMessage>,
+}
+
+/// A report that is on its way.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct ForwardedReport {
+    /// Its recipient.
+    pub to: String,
+}
+
+/// One report.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct ReportInfo {
+    /// Its id.
+    #[serde(default)]
+    pub id: String,
+    /// The host whose administrators see it.
+    #[serde(default)]
+    pub host: String,
+    /// When: `2026-03-01T12:00:00Z`.
+    pub at: String,
+    /// Who has reported it: a bare JID, or the domain of the server that has forwarded it.
+    pub reporter: String,
+    /// Who was blocked.
+    pub reported: String,
+    /// `spam`, `abuse`, or another reason's whole name.
+    pub reason: String,
+    /// In the words of who has reported it.
+    pub text: String,
+    /// Ids of the messages, in the archive of who has reported them.
+    pub messages: Vec<String>,
+    /// Whether the reporter allows forwarding it to the reported account's server.
+    #[serde(default)]
+    pub to_origin: bool,
+    /// Whether the reporter allows forwarding it to third parties.
+    #[serde(default)]
+    pub to_third_party: bool,
+    /// When it was last forwarded.
+    pub forwarded: Option<String>,
+    /// When it was closed.
+    pub closed: Option<String>,
+    /// The value of `after` that continues the list after this report.
+    #[serde(default)]
+    pub cursor: String,
+}
+
+impl From<Report> for ReportInfo {
+    fn from(report: Report) -> Self {
+        let reason = report.reason.strip_prefix("urn:xmpp:reporting:");
+        Self {
+            cursor: cursor(report.at, &report.id),
+            id: report.id,
+            host: report.host,
+            at: date(report.at),
+            reporter: report.reporter,
+            reported: report.reported,
+            reason: reason.unwrap_or(&report.reason).to_owned(),
+            text: report.text,
+            messages: report.messages,
+            to_origin: report.to_origin,
+            to_third_party: report.to_third_party,
+            forwarded: report.forwarded_at.map(date),
+            closed: report.closed_at.map(date),
+        }
+    }
+}
+
+/// A message that a report names.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct ReportedMessage {
+    /// When it was sent.
+    pub at: Option<String>,
+    /// Its sender.
+    pub from: String,
+    /// Its text. An end-to-end encrypted message has none, or only a notice.
+    pub body: Option<String>,
+    /// The whole stanza.
+    pub xml: String,
+}
+
+impl ReportedMessage {
+    /// Reads `<forwarded/>`.
+    pub fn of(forwarded: &Element) -> Option<Self> {
+        let (message, delay) = forwarding::read(forwarded)?;
+        // Another server may name any time.
+        let at =
+            delay.map(|delay| Timestamp(delay.unix_micros.min(eider_base::clock::timestamp().0)));
+        Some(Self {
+            at: at.map(date),
+            from: message.attr("from").unwrap_or_default().to_owned(),
+            body: message.child_text("body", ns::CLIENT),
+            xml: message.to_xml(),
+        })
+    }
+}
+
+/// Reads a report, which must belong to `host` if that is given.
+async fn find(context: &Context, id: &str, host: Option<&str>) -> Result<Report, Failure> {
+    // PostgreSQL rejects a text with NUL.
+    let found = context
+        .storage()
+        .report_get(&id.replace(char::is_control, " "))
+        .await?;
+    let found = found.filter(|report| host.is_none_or(|host| host == report.host));
+    found.ok_or_else(|| {
+        Failure::new(FailureKind::NotFound, "there is no such report")
+            .hint("eider report list --all")
+    })
+}
+
+/// The messages of a report that still exist, as `<forwarded/>` elements without their recipient (XEP-0377 §5).
+///
+/// A report discloses only messages from the reported address, in the reporter's own archive or in that of a room.
+async fn messages(context: &Context, report: &Report) -> Result<Vec<Element>, Failure> {
+    if report.is_received {
+        let all = Element::parse_stored(format!("<x>{}</x>", report.evidence));
+        return Ok(all.map_or_else(|_| Vec::new(), |all| all.children().cloned().collect()));
+    }
+    let (ids, storage) = (&context.live()?.stanza_ids, context.storage());
+    let name = report.reporter.split('@').next().unwrap_or_default();
+    let reporter = storage.account_id(&report.host, name).await?;
+    let is_reported = |from: &Jid| {
+        [from.as_str(), from.bare_str(), from.domain()].contains(&report.reported.as_str())
+    };
+    let page = PageRequest {
+        direction: Direction::Forward,
+        anchor: None,
+        limit: 1,
+        bytes_max: 0,
+        count_max: 0,
+    };
+    let (mut found, mut bytes) = (Vec::new(), 0);
+    let mut own = std::collections::HashMap::new();
+    if let Some(reporter) = reporter {
+        own = ids.find(storage, reporter, &report.messages).await?;
+    }
+    for id in &report.messages {
+        let place = reporter.zip(own.get(id).map(|position| position.0));
+        let place = place.or_else(|| ids.locate(id));
+        let Some((owner, position)) = place.filter(|_| bytes < MESSAGES_BYTES) else {
+            continue;
+        };
+        let filter = ArchiveFilter {
+            ids: Some(vec![Position(position)]),
+            ..ArchiveFilter::default()
+        };
+        let row = storage
+            .archive_query(owner, &filter, &page)
+            .await?
+            .rows
+            .pop();
+        let Some(row) =
+            row.filter(|row| Some(owner) == reporter || row.kind == MessageKind::Groupchat)
+        else {
+            continue;
+        };
+        let message = Stanza::parse_stored(row.bytes).ok();
+        if let Some(message) = message.filter(|message| message.from().is_some_and(is_reported)) {
+            bytes += message.as_bytes().len();
+            let stamp = eider_xmpp::datetime::format(row.at.0);
+            let forwarded = Element::new("forwarded", ns::FORWARD)
+                .with_child(Element::new("delay", ns::DELAY).with_attr("stamp", stamp))
+                .with_child(message.rewrite().no_to().build().element());
+            found.push(forwarded);
+        }
+    }
+    Ok(found)
+}

@@ -1,0 +1,176 @@
+//! An operation together with its arguments, and its JSON form on the control socket and between members.
+
+use std::fmt;
+
+use eider_config::Config;
+use futures_util::future::BoxFuture;
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+use serde_json::Value;
+use utoipa::ToSchema;
+use utoipa::openapi::{RefOr, Schema};
+
+use super::{Context, Declaration, Operation, table};
+use crate::commands::json;
+use crate::protocol::Failure;
+
+/// An [`Operation`] without its types. Dispatch uses nothing else, so an operation that is only known at run time can implement
+/// this directly.
+pub trait Invocation: Send + Sync {
+    /// The operation's declaration.
+    fn declaration(&self) -> Declaration;
+
+    /// The result of [`Operation::concerns`].
+    fn addresses(&self) -> Vec<&str>;
+
+    /// The result of [`Operation::place`].
+    fn destination(&self, _config: &Config) -> Option<&str> {
+        self.addresses().first().copied()
+    }
+
+    /// The result of [`Operation::audit`].
+    fn audited_arguments(&self) -> Value;
+
+    /// All arguments as a JSON object, including secrets.
+    ///
+    /// # Errors
+    /// If one has no JSON form, such as a path that is not UTF-8.
+    fn arguments(&self) -> serde_json::Result<Value>;
+
+    /// Runs the operation on this member.
+    ///
+    /// # Errors
+    /// Why it was not done.
+    fn invoke(self: Box<Self>, context: &Context) -> BoxFuture<'_, Result<Value, Failure>>;
+}
+
+impl<O: Operation> Invocation for O {
+    fn declaration(&self) -> Declaration {
+        O::DECLARATION
+    }
+
+    fn addresses(&self) -> Vec<&str> {
+        self.concerns()
+    }
+
+    fn destination(&self, config: &Config) -> Option<&str> {
+        self.place(config)
+    }
+
+    fn audited_arguments(&self) -> Value {
+        self.audit()
+    }
+
+    fn arguments(&self) -> serde_json::Result<Value> {
+        serde_json::to_value(self)
+    }
+
+    fn invoke(self: Box<Self>, context: &Context) -> BoxFuture<'_, Result<Value, Failure>> {
+        Box::pin(async move { json(O::run(*self, context).await?) })
+    }
+}
+
+/// A row of the table.
+pub struct Entry {
+    /// The operation's declaration.
+    pub declaration: Declaration,
+    /// What it does.
+    pub summary: &'static str,
+    /// The name and description of each argument.
+    pub fields: &'static [(&'static str, &'static str)],
+    /// Builds a request from a JSON object of arguments.
+    pub parse: fn(Value) -> serde_json::Result<Request>,
+    /// Returns the JSON Schema of its arguments.
+    pub input: fn(&mut Schemas) -> Value,
+    /// Returns the JSON Schema of its result.
+    pub output: fn(&mut Schemas) -> Value,
+}
+
+impl Entry {
+    /// The row of an operation. Anything that a front end derives from the input and output types belongs here.
+    pub const fn of<O: Operation>() -> Self {
+        Self {
+            declaration: O::DECLARATION,
+            summary: O::SUMMARY,
+            fields: O::FIELDS,
+            parse: parse::<O>,
+            input: schema_of::<O>,
+            output: schema_of::<O::Output>,
+        }
+    }
+}
+
+fn parse<O: Operation>(arguments: Value) -> serde_json::Result<Request> {
+    serde_json::from_value::<O>(arguments).map(Request::new)
+}
+
+/// The named schemas that other schemas refer to.
+pub type Schemas = Vec<(String, RefOr<Schema>)>;
+
+/// The JSON Schema of a type. The schemas that it refers to are added to `named`.
+pub fn schema_of<T: ToSchema>(named: &mut Schemas) -> Value {
+    T::schemas(named);
+    serde_json::to_value(T::schema()).unwrap_or_default()
+}
+
+/// A request for any operation.
+pub struct Request(pub Box<dyn Invocation>);
+
+impl Request {
+    /// Wraps an operation.
+    pub fn new<O: Operation>(operation: O) -> Self {
+        operation.into_request()
+    }
+
+    /// The operation's declaration.
+    pub fn declaration(&self) -> Declaration {
+        self.0.declaration()
+    }
+
+    /// Whether this is a request for `O`.
+    pub fn is<O: Operation>(&self) -> bool {
+        self.declaration().name == O::DECLARATION.name
+    }
+
+    /// A copy of the arguments, if this is a request for `O`.
+    pub fn input<O: Operation>(&self) -> Option<O> {
+        let arguments = self.0.arguments().ok().filter(|_| self.is::<O>())?;
+        serde_json::from_value(arguments).ok()
+    }
+}
+
+/// Shows only what the audit log may record.
+impl fmt::Debug for Request {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = self.declaration().name;
+        write!(f, "{name} {}", self.0.audited_arguments())
+    }
+}
+
+impl Serialize for Request {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let tag = self.declaration().tag;
+        let mut object = self
+            .0
+            .arguments()
+            .map_err(<S::Error as ser::Error>::custom)?;
+        object["request"] = Value::from(tag.request);
+        if let Some(wanted) = tag.wanted {
+            object["wanted"] = Value::from(wanted);
+        }
+        object.serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for Request {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let object = Value::deserialize(deserializer)?;
+        let entry = table()
+            .filter(|entry| entry.declaration.tag.matches(&object))
+            .max_by_key(|entry| entry.declaration.tag.field.is_some());
+        let Some(entry) = entry else {
+            let what = format!("unknown operation {}", object["request"]);
+            return Err(<D::Error as de::Error>::custom(what));
+        };
+        (entry.parse)(object).map_err(<D::Error as de::Error>::custom)
+    }
+}

@@ -1,0 +1,164 @@
+//! The operation that retracts all messages of one sender in rooms.
+
+use eider_base::text::is_printable;
+use eider_config::Config;
+use eider_muc::Rooms;
+use eider_storage::Storage;
+use eider_xmpp::jid::BareJid;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{Context, Declaration, Entry, Operation};
+use crate::protocol::{Failure, FailureKind};
+
+pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<RoomRetract>()];
+
+/// The longest reason. Each retraction repeats it four times.
+const REASON_BYTES: usize = 200;
+/// Rooms looked up in one step.
+const ROOMS_PER_STEP: u32 = 100;
+
+inputs! {
+    /// Retracts all messages that one user has sent in rooms. If it is interrupted, run it again.
+    pub struct RoomRetract {
+        /// The user's bare JID, on any server. The account need not exist any more.
+        pub sender: String,
+        /// Only the rooms of this host; by default, those of all hosts.
+        pub host: Option<String>,
+        /// The reason to show to occupants.
+        pub reason: Option<String>,
+    }
+}
+
+/// The result of a retraction.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct Retracted {
+    /// The user's bare JID.
+    pub sender: String,
+    /// The number of retracted messages.
+    pub messages: u64,
+    /// The number of rooms that they were in.
+    pub rooms: u64,
+}
+
+impl RoomRetract {
+    /// Checks the arguments, and returns the sender.
+    fn check(&self, context: &Context) -> Result<BareJid, Failure> {
+        if let Some(host) = &self.host {
+            context.require_host(host)?;
+        }
+        let reason = self.reason.as_deref().unwrap_or_default();
+        if reason.len() > REASON_BYTES || !reason.chars().all(is_printable) {
+            let what = format!(
+                "the reason must have at most {REASON_BYTES} bytes, and no control characters"
+            );
+            return Err(Failure::new(FailureKind::Usage, what));
+        }
+        context.live()?;
+        let sender = BareJid::parse(&self.sender).ok();
+        sender
+            .filter(|jid| jid.localpart().is_some())
+            .ok_or_else(|| {
+                let what = format!("\"{}\" is not an account's address", self.sender);
+                Failure::new(FailureKind::Usage, what)
+                    .hint("use the real address, not the nickname in a room")
+            })
+    }
+}
+
+impl Operation for RoomRetract {
+    type Output = Retracted;
+    const DECLARATION: Declaration = Declaration::changes("rooms", "room-retract");
+
+    fn concerns(&self) -> Vec<&str> {
+        Vec::from_iter(self.host.as_deref())
+    }
+
+    fn audit(&self) -> Value {
+        json!(self)
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let sender = self.check(context)?;
+        let messages = Retraction {
+            rooms: &context.live()?.rooms,
+            storage: context.storage(),
+            config: &context.config,
+            sender: &sender,
+            host: self.host.as_deref(),
+        };
+        let done = messages.run(self.reason.as_deref(), false).await?;
+        tracing::info!(%sender, messages = done.messages, "room messages retracted by command");
+        Ok(done)
+    }
+}
+
+/// The messages of one sender in the rooms of one host, or of all hosts.
+pub(crate) struct Retraction<'a> {
+    pub rooms: &'a Rooms,
+    pub storage: &'a dyn Storage,
+    pub config: &'a Config,
+    pub sender: &'a BareJid,
+    pub host: Option<&'a str>,
+}
+
+impl Retraction<'_> {
+    /// Retracts them. With `erase`, it also removes the sender from what is left of them.
+    pub(crate) async fn run(
+        &self,
+        reason: Option<&str>,
+        erase: bool,
+    ) -> Result<Retracted, Failure> {
+        let (rooms, sender) = (self.rooms, self.sender);
+        let mut done = Retracted {
+            sender: sender.as_str().to_owned(),
+            ..Retracted::default()
+        };
+        for host in &self.config.hosts {
+            if self.host.is_some_and(|only| only != host.name) {
+                continue;
+            }
+            let (service, mut after) = (host.rooms_domain(), String::new());
+            loop {
+                let found = self.storage.room_list_with_sender(
+                    &service,
+                    sender.as_str(),
+                    &after,
+                    ROOMS_PER_STEP,
+                );
+                let found = found.await?;
+                if found.is_empty() {
+                    break;
+                }
+                for record in found {
+                    after = record.name;
+                    let Ok(room) = BareJid::new(Some(&after), &service) else {
+                        continue;
+                    };
+                    let (mut retracted, mut erased) = (0_u64, 0_u64);
+                    let mut is_done = rooms
+                        .retract_all(&room, sender, reason, false, &mut retracted)
+                        .await;
+                    if is_done && erase {
+                        is_done = rooms
+                            .retract_all(&room, sender, None, true, &mut erased)
+                            .await;
+                    }
+                    // The erased rows include those that have just been retracted.
+                    let messages = retracted.max(erased);
+                    done.messages += messages;
+                    if !is_done {
+                        let what = format!(
+                            "the retraction was interrupted in {room} after {} messages",
+                            done.messages
+                        );
+                        let failure = Failure::new(FailureKind::OutcomeUnknown, what);
+                        return Err(failure.hint("run the command again to retract the rest"));
+                    }
+                    done.rooms += u64::from(messages > 0);
+                }
+            }
+        }
+        Ok(done)
+    }
+}

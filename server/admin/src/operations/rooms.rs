@@ -1,0 +1,393 @@
+//! Operations on group chat rooms.
+
+use eider_base::clock;
+use eider_config::{Config, Host};
+use eider_core::account::changes::AccountChanges;
+use eider_core::presence::RoomChange;
+use eider_storage::{RoomAffiliation, RoomFound, RoomRecord, RoomsListed, Storage};
+use eider_xmpp::jid::{BareJid, prepare_localpart};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
+use crate::accounts;
+use crate::accounts::{date, hosts_for_hint};
+use crate::paging::{Page, slice};
+use crate::protocol::{Failure, FailureKind};
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<RoomList>(),
+    Entry::of::<RoomShow>(),
+    Entry::of::<RoomAffiliations>(),
+    Entry::of::<RoomCreate>(),
+    Entry::of::<RoomSet>(),
+    Entry::of::<RoomDestroy>(),
+];
+
+inputs! {
+    /// Lists rooms, without their affiliations.
+    pub struct RoomList {
+        /// Only this host; by default, all hosts.
+        pub host: Option<String>,
+        /// Only rooms whose address begins with this text.
+        pub prefix: Option<String>,
+        /// Continues after this room name, the last of the previous page. Requires `host`.
+        pub after: Option<String>,
+        /// The maximum number per host; by default, all.
+        pub limit: Option<u32>,
+    }
+
+    /// Shows a room with its affiliations.
+    pub struct RoomShow {
+        /// The room's address.
+        pub room: String,
+    }
+
+    /// Lists the owners, admins, members and banned users of a room.
+    pub struct RoomAffiliations {
+        /// The room's address.
+        pub room: String,
+        /// Continues after this address, the last of the previous page.
+        pub after: Option<String>,
+        /// The maximum number to list; by default, all.
+        pub limit: Option<u32>,
+    }
+
+    /// Creates a persistent room.
+    pub struct RoomCreate {
+        /// The room's address.
+        pub room: String,
+        /// The account that will own it.
+        pub owner: String,
+    }
+
+    /// Changes a room's configuration and affiliations.
+    pub struct RoomSet {
+        /// The room's address.
+        pub room: String,
+        /// Fields of its configuration form, with their values.
+        #[serde(default)]
+        pub fields: Vec<(String, String)>,
+        /// Bare JIDs or domains, with their new affiliations: `owner`, `admin`, `member`, `none` or `outcast`.
+        #[serde(default)]
+        pub affiliations: Vec<(String, String)>,
+    }
+
+    /// Destroys a room, and returns its last state.
+    pub struct RoomDestroy {
+        /// The room's address.
+        pub room: String,
+        /// The address of a room that occupants should join instead.
+        pub to: Option<String>,
+        /// The reason to show to occupants.
+        pub reason: Option<String>,
+    }
+}
+
+impl Operation for RoomList {
+    type Output = Vec<RoomInfo>;
+    const DECLARATION: Declaration = Declaration::reads("rooms", "room-list")
+        .paged(Paging::PerHost(&["room"]))
+        .tagged_in("room", "list")
+        .needs(Needs::Database);
+    concerns!(host);
+    audit!(host);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let host = self.host.as_deref();
+        let page = Page::new(host, self.after, self.limit)?.with_prefix(self.prefix.as_deref())?;
+        list(context.storage(), &context.config, host, &page).await
+    }
+}
+
+impl Operation for RoomShow {
+    type Output = RoomInfo;
+    const DECLARATION: Declaration = Declaration::reads("rooms", "room-show")
+        .tagged_in("room", "show")
+        .needs(Needs::Database);
+    concerns!(room);
+    audit!(room);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let room = named(&self.room, &context.config)?;
+        show(context.storage(), &room).await
+    }
+}
+
+impl Operation for RoomAffiliations {
+    type Output = Vec<AffiliationInfo>;
+    const DECLARATION: Declaration = Declaration::reads("rooms", "room-affiliations")
+        .paged(Paging::By("jid"))
+        .needs(Needs::Database);
+    concerns!(room);
+    audit!(room);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let room = named(&self.room, &context.config)?;
+        let all = affiliations(context.storage(), &room).await?;
+        Ok(slice(all, self.after.as_deref(), self.limit, |one| {
+            &one.jid
+        }))
+    }
+}
+
+impl Operation for RoomCreate {
+    type Output = RoomInfo;
+    const DECLARATION: Declaration = Declaration::changes("rooms", "room-create")
+        .tagged_in("room", "create")
+        .on(Placement::Keeper)
+        .needs(Needs::Database);
+    concerns!(room, owner);
+    audit!(room, owner);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let owner = context.account(&self.owner)?;
+        accounts::show(context.storage(), &owner).await?;
+        let room = named(&self.room, &context.config)?;
+        create(context.storage(), &context.config, &room, &owner.jid()).await
+    }
+}
+
+impl Operation for RoomSet {
+    type Output = RoomInfo;
+    const DECLARATION: Declaration = Declaration::changes("rooms", "room-set")
+        .tagged_in("room", "set")
+        .on(Placement::Keeper)
+        .needs(Needs::Database);
+    concerns!(room);
+
+    fn audit(&self) -> Value {
+        // The values are left out, because one of them can be the room's password.
+        let fields: Vec<_> = self.fields.iter().map(|(name, _)| name).collect();
+        json!({ "room": self.room, "fields": fields, "affiliations": self.affiliations })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let room = named(&self.room, &context.config)?;
+        let change = RoomChange {
+            fields: self.fields,
+            affiliations: self.affiliations,
+        };
+        let (storage, changes) = (context.storage(), context.accounts());
+        let info = set(storage, &context.config, &changes, &room, change).await?;
+        tracing::info!(%room, "room changed by command");
+        Ok(info)
+    }
+}
+
+impl Operation for RoomDestroy {
+    type Output = RoomInfo;
+    const DECLARATION: Declaration = Declaration::changes("rooms", "room-destroy")
+        .tagged_in("room", "destroy")
+        .on(Placement::Keeper)
+        .needs(Needs::Database);
+    concerns!(room);
+    audit!(room, to, reason);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let room = named(&self.room, &context.config)?;
+        if let Some(to) = &self.to {
+            crate::acting::address(to)?;
+        }
+        let info = show(context.storage(), &room).await?;
+        context
+            .accounts()
+            .end_room(&room, self.to, self.reason)
+            .await?;
+        tracing::info!(%room, "room destroyed by command");
+        Ok(info)
+    }
+}
+
+/// One group chat.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct RoomInfo {
+    /// Its address.
+    pub room: String,
+    /// What its owners call it.
+    pub name: String,
+    /// Whether it is listed for everybody.
+    pub public: bool,
+    /// Whether it outlasts its last occupant.
+    pub persistent: bool,
+    /// When it was made: `2026-03-01T12:00:00Z`.
+    pub created: String,
+    /// Bare JIDs.
+    pub owners: Vec<String>,
+    /// Bare JIDs.
+    pub admins: Vec<String>,
+    /// Bare JIDs.
+    pub members: Vec<String>,
+    /// Bare JIDs and domains.
+    pub banned: Vec<String>,
+}
+
+/// The affiliation of a user or a domain with a room.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct AffiliationInfo {
+    /// A bare JID or a domain.
+    pub jid: String,
+    /// `owner`, `admin`, `member` or `outcast`.
+    pub affiliation: String,
+    /// The nickname that is reserved for it.
+    pub nick: Option<String>,
+}
+
+/// Parses the address of a room of a host that is served.
+///
+/// # Errors
+/// Usage where it is none, not found where no service has this domain.
+pub fn named(text: &str, config: &Config) -> Result<BareJid, Failure> {
+    let services: Vec<String> = config
+        .hosts
+        .iter()
+        .map(|host| host.rooms_domain())
+        .collect();
+    let example = hosts_for_hint(text, config).next();
+    let example = example.map_or("conference.example.org".to_owned(), Host::rooms_domain);
+    let hint = format!("for example, write team@{example}");
+    let jid = BareJid::parse(text).ok().filter(|jid| {
+        jid.localpart()
+            .is_some_and(|name| prepare_localpart(name).is_ok())
+    });
+    let jid = jid.ok_or_else(|| {
+        let what = format!("\"{text}\" is not a room address");
+        Failure::new(FailureKind::Usage, what).hint(hint.clone())
+    })?;
+    if services.iter().any(|service| service == jid.domain()) {
+        return Ok(jid);
+    }
+    let what = format!(
+        "{} is not a group chat service of this server",
+        jid.domain()
+    );
+    Err(Failure::new(FailureKind::NotFound, what).hint(hint))
+}
+
+/// The settings of a room's host, which [`named`] has found.
+fn host_of(config: &Config, room: &BareJid) -> Host {
+    let mut hosts = config.hosts.iter();
+    let host = hosts.find(|host| host.rooms_domain() == room.domain());
+    host.cloned().unwrap_or_default()
+}
+
+fn info(room: &RoomRecord, service: &str, affiliations: &[RoomAffiliation]) -> RoomInfo {
+    let of = |affiliation: &str| {
+        let found = affiliations
+            .iter()
+            .filter(|one| one.affiliation == affiliation);
+        found.map(|one| one.jid.clone()).collect()
+    };
+    RoomInfo {
+        room: format!("{}@{service}", room.name),
+        name: eider_muc::name_of(&room.settings),
+        public: room.settings.public,
+        persistent: room.settings.persistent,
+        created: date(room.created_at),
+        owners: of("owner"),
+        admins: of("admin"),
+        members: of("member"),
+        banned: of("outcast"),
+    }
+}
+
+/// Shows one room.
+async fn show(storage: &dyn Storage, room: &BareJid) -> Result<RoomInfo, Failure> {
+    let (record, affiliations) = find(storage, room).await?;
+    Ok(info(&record, room.domain(), &affiliations))
+}
+
+/// A room's affiliations in the order of their addresses.
+async fn affiliations(
+    storage: &dyn Storage,
+    room: &BareJid,
+) -> Result<Vec<AffiliationInfo>, Failure> {
+    let (_, mut all) = find(storage, room).await?;
+    all.retain(|one| one.affiliation != "none");
+    let info = |one: RoomAffiliation| AffiliationInfo {
+        jid: one.jid,
+        affiliation: one.affiliation,
+        nick: one.nick,
+    };
+    Ok(all.into_iter().map(info).collect())
+}
+
+async fn find(
+    storage: &dyn Storage,
+    room: &BareJid,
+) -> Result<(RoomRecord, Vec<RoomAffiliation>), Failure> {
+    let name = room.localpart().unwrap_or_default();
+    let found = storage
+        .room_find(room.domain(), name, clock::timestamp())
+        .await?;
+    match found {
+        Some(RoomFound::Room(record, affiliations, _)) => Ok((record, affiliations)),
+        _ => Err(
+            Failure::new(FailureKind::NotFound, format!("there is no room {room}"))
+                .hint("eider room list"),
+        ),
+    }
+}
+
+/// Changes a room.
+///
+/// # Errors
+/// `NotFound`; usage where the change cannot be; what the database says.
+pub async fn set(
+    storage: &dyn Storage,
+    config: &Config,
+    accounts: &AccountChanges,
+    room: &BareJid,
+    change: RoomChange,
+) -> Result<RoomInfo, Failure> {
+    let name = room.localpart().unwrap_or_default();
+    let now = clock::timestamp();
+    if let Some(RoomFound::Room(found, known, _)) =
+        storage.room_find(room.domain(), name, now).await?
+    {
+        let archives = host_of(config, room).archives();
+        let stored = eider_muc::change_stored(&found.settings, &known, &change, archives);
+        let stored = stored.map_err(|what| Failure::new(FailureKind::Usage, what))?;
+        accounts.change_room(room, found.id, change, stored).await?;
+    }
+    show(storage, room).await
+}
+
+/// Lists rooms of one host or of all, without who belongs to them.
+async fn list(
+    storage: &dyn Storage,
+    config: &Config,
+    host: Option<&str>,
+    page: &Page,
+) -> Result<Vec<RoomInfo>, Failure> {
+    let mut all = Vec::new();
+    let hosts = config.hosts.iter();
+    for served in hosts.filter(|one| host.is_none_or(|host| host == one.name)) {
+        let service = served.rooms_domain();
+        let mut page = page.clone();
+        while let Some(rows) = page.rows() {
+            let found = storage
+                .room_list(&service, RoomsListed::All, page.after.as_deref(), rows)
+                .await?;
+            page.advance(found.len(), found.last().map(|last| last.name.as_str()));
+            let found = found.iter().filter(|room| page.includes(&room.name));
+            all.extend(found.map(|room| info(room, &service, &[])));
+        }
+    }
+    Ok(all)
+}
+
+/// Makes a room that stays, also where its name is held for one that was destroyed.
+async fn create(
+    storage: &dyn Storage,
+    config: &Config,
+    room: &BareJid,
+    owner: &str,
+) -> Result<RoomInfo, Failure> {
+    let name = room.localpart().unwrap_or_default();
+    let settings = eider_muc::settings_of_command(&host_of(config, room));
+    let now = clock::timestamp();
+    let made = storage.room_create(room.domain(), name, &settings, owner, u32::MAX, now);
+    made.await?;
+    show(storage, room).await
+}

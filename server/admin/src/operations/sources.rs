@@ -1,0 +1,213 @@
+//! Operations that test a host's account source. They need only the configuration, so the command line also runs them itself.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_config::Config;
+use eider_core::account::sourced::MISMATCH;
+use eider_core::account::sourced::binding::Binding;
+use eider_sources::{Checked, Fault, Found, HostSource, Source, Steps};
+use eider_storage::AccountStatus;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tokio::time::timeout;
+
+use super::{Context, Declaration, Entry, Operation};
+use crate::accounts;
+use crate::protocol::{Failure, FailureKind, Password};
+
+pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<UserTest>(), Entry::of::<SourceTest>()];
+
+/// How long a test waits for the list of groups. A slower list is not an error.
+const GROUPS_TIMEOUT: Duration = Duration::from_secs(15);
+
+inputs! {
+    /// Looks a user up in the host's account source, and returns each step. No account is created or changed.
+    pub struct UserTest {
+        /// The account's bare JID.
+        pub account: String,
+        /// A password to check too. The source may count a wrong one as a failed login.
+        pub password: Option<Password>,
+    }
+
+    /// Tests whether a host's account source answers.
+    pub struct SourceTest {
+        /// The host.
+        pub host: String,
+    }
+}
+
+/// The result of a lookup.
+#[derive(Debug, Clone, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct UserTested {
+    /// Each query, and what the source answered.
+    pub steps: Vec<String>,
+    /// Whether the user exists, and the password is right if one was given.
+    pub passed: bool,
+    /// What the answers mean.
+    pub conclusion: String,
+}
+
+/// What is wrong with a source.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct SourceTested {
+    /// Why it cannot be used for logins.
+    pub problem: Option<String>,
+    /// Why its groups cannot be read.
+    pub groups_problem: Option<String>,
+}
+
+/// A source with its own connections, so that a test shows how they are made.
+pub(super) fn open(config: &Config, host: &str) -> Result<HostSource, Failure> {
+    config.host(host).and_then(HostSource::open).ok_or_else(|| {
+        let what = format!("{host} has no account source");
+        let hint = "after you add a [hosts.source] section, run `eider reload`";
+        Failure::new(FailureKind::NotFound, what).hint(hint)
+    })
+}
+
+/// Whether the test has passed, and why.
+async fn conclude(
+    source: &HostSource,
+    name: &str,
+    password: Option<&str>,
+    status: Option<&AccountStatus>,
+    steps: &Steps,
+) -> Result<(bool, &'static str), Fault> {
+    steps.note(|| format!("look up {name} in the {} source", source.kind));
+    let found = source.look_up(name, steps).await?;
+    if let Found::Exists(person) = &found {
+        steps.note(|| match &person.id {
+            Some(id) => format!("the permanent id is {id}"),
+            None => {
+                "the source shows no permanent id, so the account belongs to whoever has the name"
+                    .to_owned()
+            }
+        });
+        if let Some(status) = status
+            && Binding::of(status, source.kind, person)? == Binding::Mismatch
+        {
+            return Ok((false, MISMATCH));
+        }
+    }
+    let Some(password) = password else {
+        return Ok(match found {
+            Found::Exists(_) => (true, "the user exists"),
+            Found::Disabled(_) => (false, "the user is disabled in the source"),
+            Found::Absent => (false, "the source has no such user"),
+            Found::CannotTell => (
+                false,
+                "this source cannot look up a user without a password",
+            ),
+        });
+    };
+    steps.note(|| "check the password".to_owned());
+    Ok(match (source.check(name, password, steps).await?, found) {
+        (Checked::Right(_), Found::Absent | Found::Disabled(_)) => (
+            false,
+            "the source accepts the password, but its lookup finds no active user, who would be logged out again",
+        ),
+        (Checked::Right(_), _) => (true, "the password is right"),
+        (Checked::Disabled, _) | (_, Found::Disabled(_)) => {
+            (false, "the user is disabled in the source")
+        }
+        (Checked::Expired, _) => (
+            false,
+            "the password has expired, or may not be used at present",
+        ),
+        (Checked::Wrong, Found::Absent) => (false, "the source has no such user"),
+        (Checked::Wrong, _) => (
+            false,
+            "the password is wrong, or the source has locked the user",
+        ),
+    })
+}
+
+impl UserTest {
+    /// Runs the test in this process. `status` is that of the existing account, if it is known.
+    ///
+    /// # Errors
+    /// If no source decides about the account.
+    pub async fn run_with(
+        self,
+        config: &Config,
+        status: Option<&AccountStatus>,
+    ) -> Result<UserTested, Failure> {
+        let account = accounts::named(&self.account, config)?;
+        let (source, name) = (open(config, &account.host)?, account.localpart.as_str());
+        if source.settings.local_accounts.contains(&account.localpart) {
+            let what = format!("{name} is in source.local_accounts, so the source is not asked");
+            return Err(Failure::new(FailureKind::Usage, what));
+        }
+        let (password, steps) = (self.password.map(|password| password.0), Steps::recording());
+        let (passed, conclusion) =
+            match conclude(&source, name, password.as_deref(), status, &steps).await {
+                Ok((passed, conclusion)) => (passed, conclusion.to_owned()),
+                Err(fault) => (false, format!("the source failed: {fault}")),
+            };
+        Ok(UserTested {
+            steps: steps.into_lines(),
+            passed,
+            conclusion,
+        })
+    }
+}
+
+impl SourceTest {
+    /// Runs the test in this process.
+    ///
+    /// # Errors
+    /// If the host has no source.
+    pub async fn run_with(self, config: &Config) -> Result<SourceTested, Failure> {
+        let (source, steps) = (open(config, &self.host)?, &Steps::default());
+        let probe = |source: Arc<dyn Source>| async move { source.probe(steps).await };
+        let mut tested = SourceTested::default();
+        if let Err(fault) = source.ask(1, probe).await {
+            tested.problem = Some(fault.0);
+        } else if let Ok(Err(fault)) = timeout(GROUPS_TIMEOUT, source.groups(steps)).await {
+            tested.groups_problem = Some(fault.0);
+        }
+        Ok(tested)
+    }
+}
+
+impl Operation for UserTest {
+    type Output = UserTested;
+    // It tries a password without the limits on failed logins.
+    const DECLARATION: Declaration = Declaration::changes("accounts", "user-test");
+
+    /// The steps show the server's configuration, which the administrator of one host may not read.
+    fn concerns(&self) -> Vec<&str> {
+        Vec::new()
+    }
+
+    fn audit(&self) -> Value {
+        json!({ "account": self.account, "with_password": self.password.is_some() })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        let stored = context
+            .storage()
+            .account_show(&account.host, &account.localpart)
+            .await?;
+        let status = stored.map(|stored| stored.status);
+        self.run_with(&context.config, status.as_ref()).await
+    }
+}
+
+impl Operation for SourceTest {
+    type Output = SourceTested;
+    const DECLARATION: Declaration =
+        Declaration::reads("server", "source-test").control_socket_only();
+    concerns!(host);
+    audit!(host);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let running = context.live()?.groups.sourced.sources.of(&self.host);
+        let doubt = running.and_then(|source| source.doubt());
+        let mut tested = self.run_with(&context.config).await?;
+        tested.problem = tested.problem.or(doubt.map(|doubt| doubt.0));
+        Ok(tested)
+    }
+}

@@ -1,0 +1,394 @@
+//! Operations that give access to the HTTP API and the console: tokens and login links.
+
+use std::net::{Ipv4Addr, SocketAddr};
+
+use aws_lc_rs::rand::SystemRandom;
+use eider_base::{clock, random};
+use eider_core::peers::FeatureLevel;
+use eider_storage::{ApiToken, Error, Timestamp};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::audit::domain;
+use super::{
+    ALL_SCOPES, ARCHIVE_SCOPE, Context, Declaration, Entry, Identity, Limit, Needs, Operation,
+    Paging,
+};
+use crate::accounts::date;
+use crate::console_links::{Link, VALID_SECONDS};
+use crate::grant::{Grant, hash, later};
+use crate::namespace;
+use crate::namespace::Name;
+use crate::paging::slice;
+use crate::protocol::{Count, Failure, FailureKind};
+
+/// The most tokens of one host, and of the whole server.
+const TOKENS_MAX: usize = 1_000;
+/// Beyond this total, only tokens for the whole server can be added.
+const TOTAL_MAX: u32 = 100_000;
+const NAME_BYTES: usize = 64;
+const YEAR_SECONDS: u32 = 365 * 86_400;
+/// Lets secret scanners recognise a token.
+const TOKEN_PREFIX: &str = "eider_";
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<TokenAdd>(),
+    Entry::of::<TokenList>(),
+    Entry::of::<TokenRemove>(),
+    Entry::of::<ConsoleLink>(),
+];
+
+inputs! {
+    /// Creates an API token. It cannot have more scopes or hosts than its creator, or outlast the token that creates it.
+    pub struct TokenAdd {
+        /// A name of at most 64 letters, digits, dots, hyphens and underscores, unique for its host.
+        pub name: String,
+        /// Its scopes, for example `accounts:read`. `all` and `all:read` do not include `archive:read`.
+        pub scopes: Vec<String>,
+        /// Limits it to these hosts; by default, it is for the whole server.
+        #[serde(default)]
+        pub hosts: Vec<String>,
+        /// How long it is valid: one year by default, and at most ten.
+        pub valid_seconds: Option<u64>,
+    }
+
+    /// Lists API tokens by name, including expired ones.
+    pub struct TokenList {
+        /// Only the tokens that are limited to this host alone.
+        pub host: Option<String>,
+        /// Continues after the token with this name.
+        pub after: Option<String>,
+        /// The maximum number to list; by default, all.
+        pub limit: Option<u32>,
+    }
+
+    /// Revokes an API token on all members, with the tokens that it has created.
+    pub struct TokenRemove {
+        /// Its name.
+        pub name: String,
+        /// Only if the token is limited to this host alone. The administrator of a host must set this.
+        pub host: Option<String>,
+    }
+
+    /// Creates a link that logs in to the console once, within ten minutes, on this member.
+    pub struct ConsoleLink {
+        /// The scopes of the session; by default, the caller's. `archive:read` must be named.
+        #[serde(default)]
+        pub scopes: Vec<String>,
+        /// Limits the session to these hosts; by default, it is for the whole server.
+        #[serde(default)]
+        pub hosts: Vec<String>,
+    }
+}
+
+/// An API token, without its secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct TokenInfo {
+    /// Its name, followed by `@` and its host if the list has another token of that name.
+    pub name: String,
+    /// Its scopes.
+    pub scopes: Vec<String>,
+    /// Its hosts; empty for the whole server.
+    pub hosts: Vec<String>,
+    /// Who created it, as in the audit log.
+    pub created_by: String,
+    /// When it was created: `2026-03-01T12:00:00Z`.
+    pub created: String,
+    /// When it expires.
+    pub expires: String,
+}
+
+impl TokenInfo {
+    fn new(name: String, token: ApiToken) -> Self {
+        Self {
+            name,
+            scopes: token.scopes,
+            hosts: token.hosts,
+            created_by: token.created_by,
+            created: date(token.created_at),
+            expires: date(token.expires_at),
+        }
+    }
+}
+
+/// A new API token.
+#[derive(Clone, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct NewToken {
+    /// The secret for the header `Authorization: Bearer`. It cannot be shown again.
+    pub token: String,
+    /// Its name, rights and expiry.
+    pub info: TokenInfo,
+}
+
+/// A new login link for the console.
+#[derive(Clone, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct LoginLink {
+    /// The link, for a browser on the server's machine or at the end of a tunnel to it.
+    pub url: String,
+    /// Its path and query, for use with another address of the same listener.
+    pub path: String,
+    /// The address and port in `url`.
+    pub listener: String,
+    /// When the link expires: `2026-03-01T12:00:00Z`.
+    pub expires: String,
+}
+
+fn check_name(name: &str) -> Result<(), Failure> {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+    if (1..=NAME_BYTES).contains(&name.len()) && name.chars().all(is_allowed) {
+        return Ok(());
+    }
+    let what = format!(
+        "a token's name must have 1 to {NAME_BYTES} letters, digits, dots, hyphens or underscores"
+    );
+    Err(Failure::new(FailureKind::Usage, what))
+}
+
+/// Checks a name from a list, which can end with a host.
+fn check_label(label: &str) -> Result<(), Failure> {
+    check_name(label.split('@').next().unwrap_or_default())
+}
+
+fn names(tokens: &[ApiToken]) -> Vec<Name<'_>> {
+    tokens
+        .iter()
+        .map(|one| Name::new(&one.name, &one.hosts))
+        .collect()
+}
+
+fn name_taken(name: &str) -> Failure {
+    let what = format!("a token with the name {name} already exists");
+    Failure::new(FailureKind::Exists, what).hint("choose another name, or remove that token first")
+}
+
+fn too_many(limit: usize) -> Failure {
+    let what = format!("the limit of {limit} tokens is reached");
+    Failure::new(FailureKind::Usage, what)
+        .hint("remove expired or unused tokens; see `eider token list`")
+}
+
+/// Checks a new token against the others of its owner, and returns the name under which to store it.
+async fn admit(context: &Context, name: &str, hosts: &[String]) -> Result<String, Failure> {
+    let all = context.storage().token_list(None, "", u32::MAX).await?;
+    if all
+        .iter()
+        .filter(|one| one.hosts.first() == hosts.first())
+        .count()
+        >= TOKENS_MAX
+    {
+        return Err(too_many(TOKENS_MAX));
+    }
+    // An older member could not revoke a token whose stored name includes the host.
+    let is_upgraded = context
+        .accounts()
+        .sessions
+        .peers
+        .all_support(FeatureLevel::V0_2);
+    let unique = Name::new(name, hosts).unique_among(&names(&all));
+    unique
+        .filter(|unique| is_upgraded || unique == name)
+        .ok_or_else(|| name_taken(name))
+}
+
+/// When a new token expires, given that its creator's rights end at `own`.
+fn expiry(
+    valid_seconds: Option<u64>,
+    own: Option<Timestamp>,
+    now: Timestamp,
+) -> Result<Timestamp, Failure> {
+    let own = own.unwrap_or(Timestamp(i64::MAX));
+    let Some(seconds) = valid_seconds else {
+        return Ok(later(now, YEAR_SECONDS).min(own));
+    };
+    let seconds = u32::try_from(seconds).ok();
+    let Some(seconds) = seconds.filter(|seconds| (1..=10 * YEAR_SECONDS).contains(seconds)) else {
+        let what = "a token can be valid for one second up to 3650 days";
+        return Err(Failure::new(FailureKind::Usage, what));
+    };
+    if later(now, seconds) > own {
+        let what = format!(
+            "the new token cannot outlive your own access, which expires at {}",
+            date(own)
+        );
+        return Err(Failure::new(FailureKind::Forbidden, what));
+    }
+    Ok(later(now, seconds))
+}
+
+/// Who creates a token, and when their rights end. A session whose link came from a token acts as that token. Otherwise a token
+/// could escape its expiry and its revocation through a link.
+async fn creator(context: &Context) -> Result<(String, Option<Timestamp>), Failure> {
+    let caller = &context.caller;
+    let (Identity::Token { id, .. }
+    | Identity::Console {
+        token: Some(id), ..
+    }) = &caller.identity
+    else {
+        return Ok((caller.name(), None));
+    };
+    let Some(token) = context.storage().token_get(id).await? else {
+        let what = "your token has been revoked";
+        return Err(Failure::new(FailureKind::Unauthenticated, what));
+    };
+    Ok((format!("token {}", token.name), Some(token.expires_at)))
+}
+
+impl Operation for TokenAdd {
+    type Output = NewToken;
+    const DECLARATION: Declaration =
+        Declaration::changes("tokens", "token-add").needs(Needs::Database);
+    concerns!(hosts);
+    audit!(name, scopes, hosts, valid_seconds);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        check_name(&self.name)?;
+        let (caller, now) = (&context.caller, clock::timestamp());
+        let Grant { scopes, hosts } =
+            Grant::new(caller, self.scopes, &self.hosts, &context.config)?;
+        let (created_by, own_expiry) = creator(context).await?;
+        let token = format!(
+            "{TOKEN_PREFIX}{}",
+            random::token::<32>(&SystemRandom::new())
+        );
+        let name = admit(context, &self.name, &hosts).await?;
+        let total_max = if hosts.is_empty() {
+            u32::MAX
+        } else {
+            TOTAL_MAX
+        };
+        let record = ApiToken {
+            id: hash(&token),
+            name,
+            scopes,
+            hosts,
+            created_by,
+            created_at: now,
+            expires_at: expiry(self.valid_seconds, own_expiry, now)?,
+        };
+        match context.storage().token_add(&record, total_max).await {
+            Ok(()) => Ok(NewToken {
+                token,
+                info: TokenInfo::new(self.name, record),
+            }),
+            Err(Error::Conflict(_)) => Err(name_taken(&self.name)),
+            Err(Error::Full(_)) => Err(too_many(TOTAL_MAX as usize)),
+            Err(error) => Err(error.into()),
+        }
+    }
+}
+
+impl Operation for TokenList {
+    type Output = Vec<TokenInfo>;
+    const DECLARATION: Declaration = Declaration::reads("tokens", "token-list")
+        .paged(Paging::By("name"))
+        .needs(Needs::Database);
+    concerns!(host);
+    audit!(host);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let (host, after) = (domain(self.host)?, self.after.unwrap_or_default());
+        if !after.is_empty() {
+            check_label(&after)?;
+        }
+        let tokens = context
+            .storage()
+            .token_list(host.as_deref(), "", u32::MAX)
+            .await?;
+        let labels = namespace::labels(&names(&tokens));
+        let infos = labels.into_iter().zip(tokens);
+        let infos: Vec<_> = infos.map(|(name, one)| TokenInfo::new(name, one)).collect();
+        Ok(slice(infos, Some(after.as_str()), self.limit, |one| {
+            &one.name
+        }))
+    }
+}
+
+impl Operation for TokenRemove {
+    type Output = Count;
+    const DECLARATION: Declaration =
+        Declaration::changes("tokens", "token-remove").needs(Needs::Database);
+    concerns!(host);
+
+    fn audit(&self) -> Value {
+        // A mistake that is easy to make: the token itself instead of its name.
+        let name =
+            Some(&self.name).filter(|name| !name.starts_with(TOKEN_PREFIX) || name.len() < 40);
+        json!({ "name": name, "host": self.host })
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        check_label(&self.name)?;
+        let host = domain(self.host)?;
+        let (storage, host) = (context.storage(), host.as_deref());
+        let tokens = storage.token_list(host, "", u32::MAX).await?;
+        let found = namespace::find(&names(&tokens), &self.name)?;
+        if let Some(at) = found
+            && storage.token_remove(host, &tokens[at].name).await?
+        {
+            return Ok(Count { count: 1 });
+        }
+        let what = format!("there is no token with the name {}", self.name);
+        Err(Failure::new(FailureKind::NotFound, what).hint("eider token list"))
+    }
+}
+
+impl Operation for ConsoleLink {
+    type Output = LoginLink;
+    const DECLARATION: Declaration = Declaration::changes("console", "console-link");
+    concerns!(hosts);
+    audit!(scopes, hosts);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let (caller, links) = (&context.caller, &context.live()?.console_links);
+        let token = match &caller.identity {
+            Identity::SystemUser => None,
+            Identity::Token { id, .. } => Some(id.clone()),
+            // The new session would outlive this one.
+            _ => {
+                return Err(Failure::new(
+                    FailureKind::Forbidden,
+                    "a session cannot create login links",
+                ));
+            }
+        };
+        let Some(&bound) = links.listener.get() else {
+            let failure = Failure::new(
+                FailureKind::Configuration,
+                "the console's listener is disabled",
+            );
+            return Err(failure.hint("set listeners.http.enabled = true, and restart the server"));
+        };
+        let scopes = match &caller.scopes {
+            _ if !self.scopes.is_empty() => self.scopes,
+            Limit::All => vec![ALL_SCOPES.to_owned()],
+            Limit::Only(own) => own
+                .iter()
+                .filter(|scope| *scope != ARCHIVE_SCOPE)
+                .cloned()
+                .collect(),
+        };
+        let expires = later(clock::timestamp(), VALID_SECONDS);
+        let secret = links.add(Link {
+            grant: Grant::new(caller, scopes, &self.hosts, &context.config)?,
+            created_by: caller.name(),
+            token,
+            expires,
+        });
+        let listener = match bound.ip().is_unspecified() {
+            true => SocketAddr::from((Ipv4Addr::LOCALHOST, bound.port())),
+            false => bound,
+        };
+        let scheme = if listener.ip().is_loopback() {
+            "http"
+        } else {
+            "https"
+        };
+        let path = format!("/console/login?link={secret}");
+        Ok(LoginLink {
+            url: format!("{scheme}://{listener}{path}"),
+            path,
+            listener: listener.to_string(),
+            expires: date(expires),
+        })
+    }
+}

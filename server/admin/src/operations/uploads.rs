@@ -1,0 +1,218 @@
+//! Operations on uploaded files.
+
+use std::sync::Arc;
+
+use eider_base::clock;
+use eider_config::Config;
+use eider_storage::{Storage, Upload};
+use eider_uploads::store;
+use eider_uploads::store::Files;
+use eider_xep::upload;
+use eider_xmpp::payload::upload::{Purpose, SlotRequest};
+use serde::{Deserialize, Serialize};
+
+use super::{Context, Declaration, Entry, Needs, Operation, Paging};
+use crate::accounts::date;
+use crate::paging::Page;
+use crate::protocol::{Failure, FailureKind};
+
+/// What is in the file.
+pub const CONTENT: &str = "eider check\n";
+/// The file goes after so many microseconds.
+const LIFETIME_MICROS: i64 = 60_000_000;
+/// So many accounts are tried.
+const ACCOUNTS: u32 = 10;
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<UploadSlot>(),
+    Entry::of::<UploadList>(),
+    Entry::of::<UploadDelete>(),
+];
+
+inputs! {
+    /// Issues an upload slot for the test file of `eider check`.
+    pub struct UploadSlot {
+        /// The host to test.
+        pub host: String,
+    }
+
+    /// Lists an account's files in the order of their ids.
+    pub struct UploadList {
+        /// The account's bare JID.
+        pub account: String,
+        /// Continues after this id, the last of the previous page.
+        pub after: Option<String>,
+        /// The maximum number to list.
+        pub limit: u32,
+    }
+
+    /// Makes a file expire at once. Maintenance then removes its content.
+    pub struct UploadDelete {
+        /// The file's URL or id. Anyone who knows it can download the file, so it is not logged.
+        pub file: String,
+        /// Only if an account of this host has uploaded it.
+        pub host: Option<String>,
+    }
+}
+
+impl Operation for UploadSlot {
+    type Output = Slot;
+    const DECLARATION: Declaration =
+        Declaration::changes("uploads", "upload-slot").control_socket_only();
+    concerns!(host);
+    audit!(host);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let files = context.live()?.files.as_ref();
+        slot(context.storage(), files, &context.config, &self.host).await
+    }
+}
+
+impl Operation for UploadList {
+    type Output = Vec<UploadInfo>;
+    const DECLARATION: Declaration = Declaration::reads("uploads", "upload-list")
+        .paged(Paging::By("id"))
+        .needs(Needs::Database);
+    concerns!(account);
+    audit!(account);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        let owner = context.account_id(&account).await?;
+        let mut page = Page::new(Some(&account.host), self.after, Some(self.limit))?;
+        let (storage, now, mut all) = (context.storage(), clock::timestamp(), Vec::new());
+        while let Some(rows) = page.rows() {
+            let found = storage
+                .upload_list(owner, page.after.as_deref(), now, rows)
+                .await?;
+            page.advance(found.len(), found.last().map(|last| last.id.as_str()));
+            all.extend(found.into_iter().map(UploadInfo::from));
+        }
+        Ok(all)
+    }
+}
+
+impl Operation for UploadDelete {
+    type Output = DeletedFile;
+    const DECLARATION: Declaration =
+        Declaration::changes("uploads", "upload-delete").needs(Needs::Database);
+    concerns!(host);
+    audit!(host);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let id = file_id(&self.file).ok_or_else(|| {
+            let what = "this is neither the URL nor the id of an uploaded file";
+            Failure::new(FailureKind::Usage, what)
+                .hint(format!("a file's URL contains {}/ID/", store::PATH))
+        })?;
+        let missing = || Failure::new(FailureKind::NotFound, "there is no such file");
+        let storage = context.storage();
+        let found = storage.upload_get(id).await?;
+        let found = found.filter(|file| self.host.as_ref().is_none_or(|host| *host == file.host));
+        let file = found.ok_or_else(missing)?;
+        if !storage
+            .upload_expire(file.account, id, clock::timestamp())
+            .await?
+        {
+            return Err(missing());
+        }
+        tracing::info!(host = file.host, "uploaded file deleted by command");
+        Ok(DeletedFile {
+            host: file.host,
+            name: file.name,
+        })
+    }
+}
+
+/// The id in a file's URL, whatever its scheme and host, or the text itself if that is an id.
+fn file_id(text: &str) -> Option<&str> {
+    let marker = format!("{}/", store::PATH);
+    let mut candidates = text.trim().split(marker.as_str());
+    candidates.find_map(|rest| rest.split('/').next().filter(|id| store::is_id(id)))
+}
+
+/// A file that has been deleted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct DeletedFile {
+    /// The host of the account that uploaded it.
+    pub host: String,
+    /// Its name, as the client sent it.
+    pub name: String,
+}
+
+/// One uploaded file.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct UploadInfo {
+    /// Its id.
+    pub id: String,
+    /// Its name, as the client sent it.
+    pub name: String,
+    /// Its size.
+    pub bytes: u64,
+    /// When its upload was requested: `2026-03-01T12:00:00Z`.
+    pub created: String,
+}
+
+impl From<Upload> for UploadInfo {
+    fn from(upload: Upload) -> Self {
+        Self {
+            id: upload.id,
+            name: upload.name,
+            bytes: upload.size,
+            created: date(upload.made_at),
+        }
+    }
+}
+
+/// Where a file is put, and where it is found.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct Slot {
+    /// Takes it.
+    pub put: String,
+    /// Has it then.
+    pub get: String,
+}
+
+/// Gives an address in the name of an account of the host, for every file has an owner. It counts among that one's files of a
+/// day, and is gone a minute later.
+async fn slot(
+    storage: &dyn Storage,
+    files: Option<&Arc<Files>>,
+    config: &Config,
+    host: &str,
+) -> Result<Slot, Failure> {
+    let missing = || {
+        Failure::new(
+            FailureKind::NotFound,
+            format!("{host} does not accept uploads"),
+        )
+    };
+    let host = config.host(host).filter(|host| config.takes_uploads(host));
+    let (host, files) = (host.ok_or_else(missing)?, files.ok_or_else(missing)?);
+    if let Some(trouble) = &*files.trouble().borrow() {
+        return Err(Failure::new(FailureKind::Failed, trouble.why.clone()));
+    }
+    let accounts = storage
+        .account_list(&host.name, None, None, ACCOUNTS)
+        .await?;
+    let mut failure = missing();
+    for account in accounts {
+        let wanted = SlotRequest {
+            filename: "check.txt".to_owned(),
+            size: CONTENT.len() as u64,
+            content_type: Some("text/plain".to_owned()),
+            purpose: Purpose::Ephemeral(clock::timestamp().0 + LIFETIME_MICROS),
+        };
+        match upload::give(storage, files, (config, host), account.id, wanted).await {
+            Ok((put, get)) => return Ok(Slot { put, get }),
+            // That one has no room, or has uploaded enough for a day.
+            Err(error) => {
+                let what = error
+                    .text
+                    .unwrap_or_else(|| format!("{:?}", error.condition));
+                failure = Failure::new(FailureKind::Failed, what);
+            }
+        }
+    }
+    Err(failure)
+}

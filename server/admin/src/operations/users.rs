@@ -1,0 +1,396 @@
+//! Operations on accounts.
+
+use eider_core::account::changes::{Account, Change};
+use eider_core::spam::withdraw::withdraw;
+use eider_storage::{AccountFilter, StatusUpdate};
+use serde_json::{Value, json};
+
+use super::archive::time;
+use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
+use crate::account_status::{TrustLevel, parse_disabled, parse_policy, parse_source};
+use crate::accounts;
+use crate::operations::sessions::listing;
+use crate::paging::Page;
+use crate::protocol::{AccountInfo, Count, Failure, Names, Password};
+
+pub(super) const OPERATIONS: &[Entry] = &[
+    Entry::of::<UserAdd>(),
+    Entry::of::<UserPasswd>(),
+    Entry::of::<UserRemove>(),
+    Entry::of::<UserEnable>(),
+    Entry::of::<UserSet>(),
+    Entry::of::<UserShow>(),
+    Entry::of::<UserList>(),
+    Entry::of::<UserFind>(),
+    Entry::of::<UserCount>(),
+    Entry::of::<DisabledUsers>(),
+];
+
+inputs! {
+    /// Creates an account.
+    pub struct UserAdd {
+        /// The account's bare JID.
+        pub account: String,
+        /// The new password.
+        pub password: Password,
+    }
+
+    /// Changes an account's password, and returns the number of sessions closed.
+    pub struct UserPasswd {
+        /// The account's bare JID.
+        pub account: String,
+        /// The new password.
+        pub password: Password,
+    }
+
+    /// Removes an account with its data, and returns the number of sessions closed.
+    pub struct UserRemove {
+        /// The account's bare JID.
+        pub account: String,
+        /// Whether to empty its messages that still wait for strangers on this server. A trusted account has none.
+        pub withdraw_messages: Option<bool>,
+    }
+
+    /// Allows or blocks logins to an account, and returns the number of sessions closed.
+    pub struct UserEnable {
+        /// The account's bare JID.
+        pub account: String,
+        /// Whether it may log in.
+        pub enabled: bool,
+        /// Enables it even if its host must stop offering SCRAM mechanisms for which it has no keys.
+        pub withdraw_mechanisms: Option<bool>,
+    }
+
+    /// Changes an account's trust, or whom it may talk to.
+    pub struct UserSet {
+        /// The account's bare JID.
+        pub account: String,
+        /// Which limits apply to what it sends to strangers. By default, this stays as it is.
+        pub trust: Option<TrustLevel>,
+        /// `everyone`, `host`, `server`, or domains separated by commas. By default, this stays as it is.
+        pub talks_to: Option<String>,
+    }
+
+    /// Shows an account with its sessions.
+    pub struct UserShow {
+        /// The account's bare JID.
+        pub account: String,
+    }
+
+    /// Lists accounts, without their sessions.
+    pub struct UserList {
+        /// Only this host; by default, all hosts.
+        pub host: Option<String>,
+        /// Only accounts whose user name contains this text. This can read all accounts of a host.
+        pub search: Option<String>,
+        /// Only accounts whose user name begins with this text.
+        pub prefix: Option<String>,
+        /// Only accounts created at or after this time, such as `2026-03-01T12:00:00Z`.
+        pub created_after: Option<String>,
+        /// Only accounts created before this time.
+        pub created_before: Option<String>,
+        /// Only accounts that have logged in or out since this time.
+        pub login_after: Option<String>,
+        /// Only accounts created before this time that have neither logged in nor out since.
+        pub login_before: Option<String>,
+        /// Only accounts that have exceeded a limit for strangers since this time, and are not trusted now.
+        pub limited_after: Option<String>,
+        /// Only accounts from this source: `local`, `ldap`, `sql`, `command`, `http` or `oidc`.
+        pub source: Option<String>,
+        /// Only accounts that are disabled for this reason: `administrator`, `source` or `approval`.
+        pub disabled_by: Option<String>,
+        /// Continues after this user name, the last of the previous page. Requires `host`.
+        pub after: Option<String>,
+        /// The maximum number per host.
+        pub limit: u32,
+    }
+
+    /// Shows an account without its sessions, and so without querying other members.
+    pub struct UserFind {
+        /// The account's bare JID.
+        pub account: String,
+    }
+
+    /// Counts the accounts of a host.
+    pub struct UserCount {
+        /// The host.
+        pub host: String,
+    }
+
+    /// Counts and lists the disabled accounts of a host. This reads all of its accounts.
+    pub struct DisabledUsers {
+        /// The host.
+        pub host: String,
+        /// The maximum number of addresses to return.
+        pub limit: u32,
+    }
+}
+
+impl Operation for UserAdd {
+    type Output = AccountInfo;
+    const DECLARATION: Declaration = Declaration::changes("accounts", "user-add")
+        .on(Placement::SessionOrKeeper)
+        .needs(Needs::NewOrExistingDatabase)
+        .ad_hoc();
+    concerns!(account);
+    audit!(account);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        apply(context, &account, Change::Add(self.password.0)).await?;
+        accounts::describe(context.storage(), &context.config, &account).await
+    }
+}
+
+impl Operation for UserPasswd {
+    type Output = Count;
+    const DECLARATION: Declaration = Declaration::changes("accounts", "user-passwd")
+        .on(Placement::SessionOrKeeper)
+        .needs(Needs::Database)
+        .ad_hoc();
+    concerns!(account);
+    audit!(account);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        apply(context, &account, Change::Password(self.password.0)).await
+    }
+}
+
+impl Operation for UserRemove {
+    type Output = Count;
+    const DECLARATION: Declaration = Declaration::changes("accounts", "user-remove")
+        .on(Placement::SessionOrKeeper)
+        .needs(Needs::Database)
+        .ad_hoc();
+    concerns!(account);
+
+    fn audit(&self) -> Value {
+        match self.withdraw_messages {
+            Some(true) => json!({ "account": self.account, "withdraw_messages": true }),
+            _ => json!({ "account": self.account }),
+        }
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        let mut count = 0;
+        if self.withdraw_messages == Some(true) {
+            count = apply(context, &account, Change::Enable(false)).await?.count;
+            let (id, jid) = (context.account_id(&account).await?, account.jid());
+            let messages = withdraw(context.storage(), id, &jid).await?;
+            tracing::info!(
+                account = jid,
+                messages,
+                "waiting messages withdrawn by command"
+            );
+        }
+        count += apply(context, &account, Change::Remove).await?.count;
+        Ok(Count { count })
+    }
+}
+
+impl Operation for UserSet {
+    type Output = AccountInfo;
+    const DECLARATION: Declaration =
+        Declaration::changes("accounts", "user-set").needs(Needs::Database);
+    concerns!(account);
+    audit!(account, trust, talks_to);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        let policy = self
+            .talks_to
+            .map(|text| parse_policy(&text, &context.config));
+        let policy = policy.transpose()?.map(StatusUpdate::ContactPolicy);
+        let trust = self
+            .trust
+            .map(|level| StatusUpdate::Trust(level.stored(eider_base::clock::timestamp())));
+        for update in trust.into_iter().chain(policy) {
+            apply(context, &account, Change::Update(update)).await?;
+        }
+        accounts::describe(context.storage(), &context.config, &account).await
+    }
+}
+
+impl Operation for UserEnable {
+    type Output = Count;
+    const DECLARATION: Declaration = Declaration::changes("accounts", "user-enable")
+        .on(Placement::SessionOrKeeper)
+        .needs(Needs::Database)
+        .ad_hoc();
+    concerns!(account);
+
+    fn audit(&self) -> Value {
+        let mut arguments = json!({ "account": self.account, "enabled": self.enabled });
+        if self.withdraw_mechanisms == Some(true) {
+            arguments["withdraw_mechanisms"] = true.into();
+        }
+        arguments
+    }
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        if self.enabled && self.withdraw_mechanisms != Some(true) {
+            super::mechanisms::check_enabling(context, &account).await?;
+        }
+        apply(context, &account, Change::Enable(self.enabled)).await
+    }
+}
+
+impl Operation for UserShow {
+    type Output = AccountInfo;
+    const DECLARATION: Declaration = Declaration::reads("accounts", "user-show")
+        .needs(Needs::Database)
+        .ad_hoc();
+    concerns!(account);
+    audit!(account);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        let mut info = accounts::describe(context.storage(), &context.config, &account).await?;
+        if let Some(live) = &context.commands.live {
+            let all = &live.accounts.sessions;
+            info.sessions = listing::of_account(context, all, &account.jid()).await;
+        }
+        Ok(info)
+    }
+}
+
+impl UserList {
+    /// Lists the first accounts of one host or of each, without a filter.
+    pub fn first(host: Option<String>, limit: u32) -> UserList {
+        UserList {
+            host,
+            search: None,
+            prefix: None,
+            created_after: None,
+            created_before: None,
+            login_after: None,
+            login_before: None,
+            limited_after: None,
+            source: None,
+            disabled_by: None,
+            after: None,
+            limit,
+        }
+    }
+
+    /// Whether it selects accounts by more than their names.
+    pub fn has_status_filter(&self) -> bool {
+        !self.filter().is_ok_and(|filter| {
+            filter
+                == AccountFilter {
+                    search: self.search.clone(),
+                    ..AccountFilter::default()
+                }
+        })
+    }
+
+    fn filter(&self) -> Result<AccountFilter, Failure> {
+        let at = |text: &Option<String>| text.as_deref().map(time).transpose();
+        Ok(AccountFilter {
+            search: self.search.clone(),
+            created_after: at(&self.created_after)?,
+            created_before: at(&self.created_before)?,
+            login_after: at(&self.login_after)?,
+            login_before: at(&self.login_before)?,
+            limited_after: at(&self.limited_after)?,
+            source: self.source.as_deref().map(parse_source).transpose()?,
+            disabled_by: self
+                .disabled_by
+                .as_deref()
+                .map(parse_disabled)
+                .transpose()?,
+        })
+    }
+}
+
+impl Operation for UserList {
+    type Output = Vec<AccountInfo>;
+    const DECLARATION: Declaration = Declaration::reads("accounts", "user-list")
+        .paged(Paging::PerHost(&["account"]))
+        .needs(Needs::Database)
+        .ad_hoc();
+    concerns!(host);
+    audit!(host, search, prefix);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let (host, filter) = (self.host.as_deref(), self.filter()?);
+        let page =
+            Page::new(host, self.after, Some(self.limit))?.with_prefix(self.prefix.as_deref())?;
+        accounts::list(context.storage(), &context.config, host, &filter, &page).await
+    }
+}
+
+impl Operation for UserFind {
+    type Output = AccountInfo;
+    const DECLARATION: Declaration = Declaration::reads("accounts", "user-find")
+        .needs(Needs::Database)
+        .ad_hoc();
+    concerns!(account);
+    audit!(account);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let account = context.account(&self.account)?;
+        accounts::describe(context.storage(), &context.config, &account).await
+    }
+}
+
+impl Operation for UserCount {
+    type Output = Count;
+    const DECLARATION: Declaration = Declaration::reads("accounts", "user-count")
+        .needs(Needs::Database)
+        .ad_hoc();
+    concerns!(host);
+    audit!(host);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        context.require_host(&self.host)?;
+        let count = context.storage().account_count(&self.host).await?;
+        Ok(Count { count })
+    }
+}
+
+impl Operation for DisabledUsers {
+    type Output = Names;
+    const DECLARATION: Declaration = Declaration::reads("accounts", "disabled-users")
+        .needs(Needs::Database)
+        .ad_hoc();
+    concerns!(host);
+    audit!(host);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        const PAGE: u32 = 500;
+        context.require_host(&self.host)?;
+        let (storage, mut names) = (context.storage(), Names::default());
+        let mut after: Option<String> = None;
+        loop {
+            let page = storage
+                .account_list(&self.host, after.as_deref(), None, PAGE)
+                .await?;
+            let Some(last) = page.last() else {
+                return Ok(names);
+            };
+            after = Some(last.localpart.clone());
+            for account in page.iter().filter(|account| account.disabled) {
+                names.add(
+                    format!("{}@{}", account.localpart, account.host),
+                    self.limit,
+                );
+            }
+        }
+    }
+}
+
+/// Changes an account and counts the sessions that this closed. The caller's own session stays open for the result.
+async fn apply(context: &Context, account: &Account, change: Change) -> Result<Count, Failure> {
+    let what = change.done();
+    let (config, asking) = (context.config.clone(), context.caller.session().cloned());
+    let changes = context.accounts();
+    let count = changes
+        .change(config, account.clone(), change, asking)
+        .await? as u64;
+    tracing::info!(account = account.jid(), "{what} by command");
+    Ok(Count { count })
+}

@@ -1,0 +1,267 @@
+//! Health checks: watches whether the database answers and messages can be written, and reports that to readiness probes and
+//! the log. Also publishes the metrics of connection pools and queues.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aws_lc_rs::rand::{SecureRandom, SystemRandom};
+use eider_base::lifecycle::{Lifecycle, Readiness};
+use eider_base::metrics::Metrics;
+use eider_core::messages::writer::{Pulse, Trouble};
+use eider_core::sessions::Sessions;
+use eider_storage::{Error, Storage};
+use tokio::time::Instant;
+
+/// The time between two checks of the database.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long another server may have the database before this one ends. One that cannot start lets go of it at once, and a
+/// connection of our own that got lost holds it for 11 s at most.
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// What is written to see whether anything can be, and how long it is: more than one message would take.
+const TRIAL_KEY: &str = "written";
+const TRIAL_BYTES: usize = 32 * 1024;
+
+/// Returns what is wrong with reading or writing, if anything, and shows that in the metrics.
+pub async fn check(storage: &dyn Storage, writer: &Pulse, metrics: &Metrics) -> Option<String> {
+    let trouble = trouble(storage, writer).await;
+    metrics
+        .database_up
+        .get_or_create(&[])
+        .set(trouble.is_none().into());
+    trouble
+}
+
+/// What is wrong with reading or writing, if anything.
+pub async fn trouble(storage: &dyn Storage, writer: &Pulse) -> Option<String> {
+    match storage.ping().await {
+        Ok(_) => {}
+        Err(error @ (Error::InUse(_) | Error::Fenced)) => return Some(error.to_string()),
+        Err(error) => return Some(format!("the database does not answer: {error}")),
+    }
+    let own = storage
+        .pools()
+        .into_iter()
+        .find(|pool| pool.name == "writer");
+    if let Some(problem) = own.and_then(|pool| pool.problem) {
+        return Some(format!(
+            "messages cannot be stored, because the archive writer has no connection: {problem}"
+        ));
+    }
+    let trouble = writer.trouble(Instant::now())?;
+    // Where nobody is sent to a server that is not ready, no other commit would show that it can write again.
+    if matches!(trouble, Trouble::Failed(_)) {
+        match try_writing(storage).await {
+            Ok(()) => {
+                writer.recovered(Instant::now());
+                return None;
+            }
+            Err(error) => return Some(format!("{trouble}; a test write failed too: {error}")),
+        }
+    }
+    Some(trouble.to_string())
+}
+
+/// Writes something that is not there yet: what changes nothing would succeed on a full disk. Durable on return.
+async fn try_writing(storage: &dyn Storage) -> Result<(), eider_storage::Error> {
+    let mut trial = vec![0; TRIAL_BYTES];
+    SystemRandom::new()
+        .fill(&mut trial)
+        .expect("the system has randomness");
+    storage.meta_set(TRIAL_KEY, &trial).await
+}
+
+/// Looks at the database and at the archive writer until the drain begins: while one does not answer or write,
+/// the server is degraded. To be started once the server is ready.
+pub async fn watch(
+    storage: Arc<dyn Storage>,
+    writer: Arc<Pulse>,
+    metrics: Arc<Metrics>,
+    lifecycle: Lifecycle,
+) {
+    let mut well = true;
+    loop {
+        tokio::select! {
+            () = tokio::time::sleep(POLL_INTERVAL) => {}
+            () = lifecycle.soft_stop().cancelled() => return,
+        }
+        match check(storage.as_ref(), &writer, &metrics).await {
+            None if well => {}
+            None => {
+                well = true;
+                tracing::info!("the database is reachable and writable again");
+                lifecycle.set_readiness(Readiness::Ready);
+            }
+            Some(trouble) => {
+                if well {
+                    tracing::error!("not ready: {trouble}; run `eider check` for details");
+                }
+                well = false;
+                lifecycle.set_readiness(Readiness::Degraded(trouble));
+            }
+        }
+    }
+}
+
+/// Returns once another server has taken the database and kept it, or the cluster has declared this member dead: what this one
+/// knows of rosters, blocks and sessions need not hold any more, and nothing that it is sent is stored.
+pub async fn database_lost(storage: &dyn Storage) -> Error {
+    let mut ours = Instant::now();
+    loop {
+        tokio::time::sleep(POLL_INTERVAL * 3).await;
+        match storage.ping().await {
+            Err(error @ Error::InUse(_)) if ours.elapsed() >= TAKEOVER_TIMEOUT => return error,
+            Err(error @ Error::Fenced) => return error,
+            Err(Error::InUse(_)) => {}
+            _ => ours = Instant::now(),
+        }
+    }
+}
+
+/// Has the metrics show the pools of the database.
+pub fn show_pools(metrics: &Metrics, storage: Arc<dyn Storage>) {
+    metrics.on_scrape(move |metrics| {
+        for state in storage.pools() {
+            let levels = metrics.pool(state.name);
+            levels.busy.set(state.in_use.into());
+            levels.open.set(state.connections_open.into());
+            metrics
+                .pool_max
+                .set(&[state.name], state.connections_max.into());
+            metrics
+                .pool_waiting
+                .set(&[state.name], state.waiting.into());
+        }
+    });
+}
+
+/// Has the metrics show what waits for sessions and in sessions.
+pub fn show_queues(metrics: &Metrics, sessions: &Arc<Sessions>) {
+    // Weak: metrics outlive the sessions by the last scrape, and must not keep them.
+    let sessions = Arc::downgrade(sessions);
+    metrics.on_scrape(move |metrics| {
+        let Some(sessions) = sessions.upgrade() else {
+            return;
+        };
+        let (mut queued, mut held) = (0, 0);
+        for handle in sessions.all() {
+            let waiting = handle.mailbox.waiting_bytes();
+            queued += waiting.0;
+            held += waiting.1;
+        }
+        metrics.queue_bytes.set(level(queued));
+        metrics.held_bytes.set(level(held));
+    });
+}
+
+fn level(value: impl TryInto<i64>) -> i64 {
+    value.try_into().unwrap_or(i64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use eider_config::Config;
+    use eider_core::messages::message::Message;
+    use eider_core::messages::writer::{Deliver, Writer, WriterTask};
+    use eider_core::sessions::ledger::Acknowledged;
+    use eider_storage::AccountId;
+
+    use super::*;
+
+    struct Nobody;
+
+    impl Deliver for Nobody {
+        fn committed(&self, _: &Message, _: &[i64]) {}
+
+        fn failed(&self, _: &Message, _: &[i64]) {}
+
+        fn paid(&self) -> Vec<(AccountId, Acknowledged)> {
+            Vec::new()
+        }
+
+        fn acknowledged(&self, _: &str, _: AccountId) -> i64 {
+            0
+        }
+
+        fn number(&self, _: &str) -> i64 {
+            unreachable!("nothing is for another server")
+        }
+    }
+
+    fn writer(storage: &Arc<dyn Storage>) -> (Writer, WriterTask) {
+        let metrics = Arc::new(Metrics::new());
+        let deliver = Arc::new(Nobody);
+        Writer::new(storage.clone(), deliver, metrics, 10, 1_000_000)
+    }
+
+    async fn open(name: &str) -> (std::path::PathBuf, Arc<dyn Storage>) {
+        let folder = std::env::temp_dir().join(format!("eider-{name}-{}", std::process::id()));
+        std::fs::create_dir_all(&folder).unwrap();
+        let config = Config {
+            data_directory: folder.clone(),
+            ..Config::default()
+        };
+        let storage = eider_storage::open(&config.storage_config()).await.unwrap();
+        (folder, storage)
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_writer_that_is_gone_degrades_the_server() {
+        let (folder, storage) = open("health-writer").await;
+        let (writer, task) = writer(&storage);
+        let lifecycle = Lifecycle::new();
+        lifecycle.set_readiness(Readiness::Ready);
+        let pulse = writer.pulse();
+        assert_eq!(trouble(storage.as_ref(), &pulse).await, None);
+        let watching = tokio::spawn(watch(
+            storage.clone(),
+            pulse.clone(),
+            Arc::default(),
+            lifecycle.clone(),
+        ));
+        let running = tokio::spawn(task.run());
+        running.abort();
+        let mut readiness = lifecycle.readiness();
+        let degraded = readiness
+            .wait_for(|r| matches!(r, Readiness::Degraded(why) if why.contains("writer")))
+            .await;
+        assert!(degraded.is_ok());
+        drop(degraded);
+        assert!(!pulse.beats(Instant::now()));
+        lifecycle.stop();
+        watching.await.unwrap();
+        storage.close().await;
+        std::fs::remove_dir_all(folder).unwrap();
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_database_that_is_gone_degrades_the_server() {
+        let (folder, storage) = open("health").await;
+        let metrics = Metrics::new();
+        show_pools(&metrics, storage.clone());
+        assert!(metrics.render().contains("eider_pool_open{pool="));
+
+        let lifecycle = Lifecycle::new();
+        lifecycle.set_readiness(Readiness::Ready);
+        let (writer, task) = writer(&storage);
+        let pulse = writer.pulse();
+        let watching = tokio::spawn(watch(
+            storage.clone(),
+            pulse.clone(),
+            Arc::default(),
+            lifecycle.clone(),
+        ));
+        let mut readiness = lifecycle.readiness();
+        storage.close().await;
+        let degraded = readiness
+            .wait_for(|r| matches!(r, Readiness::Degraded(why) if why.contains("database")))
+            .await;
+        assert!(degraded.is_ok());
+        drop(degraded);
+        drop(task);
+        lifecycle.stop();
+        watching.await.unwrap();
+        std::fs::remove_dir_all(folder).unwrap();
+    }
+}

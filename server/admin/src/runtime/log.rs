@@ -1,0 +1,264 @@
+//! Logging: writes `tracing` events to standard error, as text or JSON. Levels can be changed while the server runs.
+
+mod renamed;
+mod targets;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::tasks;
+use eider_config::{Level, LogFormat, Logging};
+use parking_lot::Mutex;
+use tracing::level_filters::LevelFilter;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::{Registry, reload};
+
+use self::targets::{Filter, Output};
+
+/// Changes levels of the running log. Cheap to clone.
+#[derive(Clone)]
+pub struct LogControl {
+    handle: reload::Handle<Filter, Registry>,
+    state: Arc<Mutex<State>>,
+}
+
+struct State {
+    configured: Logging,
+    /// Changes by command: module (empty: everything), level, number of the change.
+    changed: BTreeMap<String, (Level, u64)>,
+    changes: u64,
+}
+
+/// Sets the log up for the whole process. A second call in one process changes nothing and returns a
+/// control without effect (tests).
+pub fn start(logging: &Logging) -> LogControl {
+    let (filter, handle) = reload::Layer::new(Filter(filter(logging, &BTreeMap::new())));
+    let human = (logging.format == LogFormat::Human).then(|| {
+        tracing_subscriber::fmt::layer()
+            .with_writer(Output::TEXT)
+            .with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr()))
+    });
+    let json = (logging.format == LogFormat::Json).then(|| {
+        tracing_subscriber::fmt::layer()
+            .json()
+            .with_writer(Output::JSON)
+    });
+    let subscriber = Registry::default().with(filter).with(human).with(json);
+    // Fails only where a log is set up already.
+    let _ = tracing::subscriber::set_global_default(subscriber);
+    let state = State {
+        configured: logging.clone(),
+        changed: BTreeMap::new(),
+        changes: 0,
+    };
+    LogControl {
+        handle,
+        state: Arc::new(Mutex::new(state)),
+    }
+}
+
+impl LogControl {
+    /// Takes new levels from the configuration; changes by command stay.
+    pub fn configure(&self, logging: &Logging) {
+        let mut state = self.state.lock();
+        state.configured = logging.clone();
+        self.apply(&state);
+    }
+
+    /// Changes the level of everything or of one module, for good (until the restart) or for a time.
+    /// Needs a runtime where a time is given.
+    pub fn set(&self, level: Level, module: Option<&str>, lasting: Option<Duration>) {
+        let module = module.unwrap_or_default().to_owned();
+        let number = {
+            let mut state = self.state.lock();
+            state.changes += 1;
+            let number = state.changes;
+            state.changed.insert(module.clone(), (level, number));
+            self.apply(&state);
+            number
+        };
+        if let Some(lasting) = lasting {
+            let control = self.clone();
+            tasks::spawn(async move {
+                tokio::time::sleep(lasting).await;
+                control.revert(&module, number);
+            });
+        }
+    }
+
+    /// The levels that hold now, as `info, eider::stream=debug`.
+    pub fn levels(&self) -> String {
+        let state = self.state.lock();
+        let (all, modules) = effective(&state.configured, &state.changed);
+        let modules = modules
+            .into_iter()
+            .map(|(module, level)| format!(", {module}={level}"));
+        std::iter::once(all.to_string()).chain(modules).collect()
+    }
+
+    /// Takes a change back unless a later one replaced it.
+    fn revert(&self, module: &str, number: u64) {
+        let mut state = self.state.lock();
+        if state.changed.get(module).is_some_and(|(_, n)| *n == number) {
+            state.changed.remove(module);
+            self.apply(&state);
+        }
+    }
+
+    fn apply(&self, state: &State) {
+        // Fails only where the log itself is gone.
+        let _ = self
+            .handle
+            .reload(Filter(filter(&state.configured, &state.changed)));
+    }
+}
+
+fn effective(
+    logging: &Logging,
+    changed: &BTreeMap<String, (Level, u64)>,
+) -> (Level, BTreeMap<String, Level>) {
+    let mut modules = logging.modules.clone();
+    let mut all = logging.level;
+    for (module, (level, _)) in changed {
+        if module.is_empty() {
+            all = *level;
+        } else {
+            modules.insert(module.clone(), *level);
+        }
+    }
+    (all, modules)
+}
+
+fn filter(logging: &Logging, changed: &BTreeMap<String, (Level, u64)>) -> Targets {
+    let (all, modules) = effective(logging, changed);
+    // In alphabetical order a module follows its parent, so the more specific level wins. Current paths win over old ones.
+    let mut targets = BTreeMap::new();
+    for (module, level) in &modules {
+        targets.extend(renamed::current_paths(module).map(|path| (path, *level)));
+    }
+    targets.extend(modules);
+    let modules = targets
+        .into_iter()
+        .map(|(module, level)| (module, level_filter(level)));
+    Targets::new()
+        .with_default(level_filter(all))
+        // It tells of each heartbeat what it thinks, and of each that a member misses: what follows, others say.
+        .with_target(
+            "openraft",
+            library_level(all, LevelFilter::OFF, LevelFilter::WARN),
+        )
+        // PostgreSQL says what it did not have to do.
+        .with_target(
+            "sqlx::postgres::notice",
+            library_level(all, LevelFilter::WARN, LevelFilter::INFO),
+        )
+        // Anyone can make it warn, by sending a malformed packet.
+        .with_target("stun_types", LevelFilter::OFF)
+        .with_targets(modules)
+        // It repeats what it does not know of the database's address, as a password behind a mistyped name.
+        .with_target("sqlx_postgres::options::parse", LevelFilter::OFF)
+}
+
+/// At most so much of what is told for programmers; more where whoever reads the log is one.
+fn library_level(all: Level, most: LevelFilter, to_programmers: LevelFilter) -> LevelFilter {
+    match all {
+        Level::Debug | Level::Trace => to_programmers,
+        _ => level_filter(all).min(most),
+    }
+}
+
+fn level_filter(level: Level) -> LevelFilter {
+    match level {
+        Level::Off => LevelFilter::OFF,
+        Level::Error => LevelFilter::ERROR,
+        Level::Warn => LevelFilter::WARN,
+        Level::Info => LevelFilter::INFO,
+        Level::Debug => LevelFilter::DEBUG,
+        Level::Trace => LevelFilter::TRACE,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn timed_changes_are_taken_back() {
+        let control = start(&Logging::default());
+        assert_eq!(control.levels(), "info");
+        control.set(
+            Level::Debug,
+            Some("eider::stream"),
+            Some(Duration::from_millis(1)),
+        );
+        control.set(Level::Warn, None, None);
+        while control.levels() != "warn" {
+            tokio::task::yield_now().await;
+        }
+    }
+
+    #[test]
+    fn what_is_wrong_with_an_address_is_not_repeated() {
+        let all = Logging {
+            level: Level::Trace,
+            ..Logging::default()
+        };
+        let filter = filter(&all, &BTreeMap::new());
+        let writes = |target| filter.would_enable(target, &tracing::Level::WARN);
+        assert!(writes("sqlx_postgres::connection") && !writes("sqlx_postgres::options::parse"));
+    }
+
+    #[test]
+    fn what_is_for_programmers_is_told_to_them_alone() {
+        let writes = |level| {
+            let logging = Logging {
+                level,
+                ..Logging::default()
+            };
+            let filter = filter(&logging, &BTreeMap::new());
+            filter.would_enable("openraft::replication", &tracing::Level::WARN)
+        };
+        assert!(!writes(Level::Info) && writes(Level::Debug));
+    }
+
+    #[test]
+    fn module_paths_of_the_last_release_still_select_their_modules() {
+        let logs = |modules: &[(&str, Level)], target: &str| {
+            let logging = Logging {
+                modules: modules.iter().map(|(m, l)| (m.to_string(), *l)).collect(),
+                ..Logging::default()
+            };
+            filter(&logging, &BTreeMap::new()).would_enable(target, &tracing::Level::DEBUG)
+        };
+        let all = ("eider::component", Level::Debug);
+        assert!(logs(&[all], "eider::muc::task") && logs(&[all], "eider::gateways::stream"));
+        assert!(!logs(&[all], "eider::pubsub::publish"));
+
+        let one = ("eider::component::muc::task", Level::Debug);
+        assert!(logs(&[one], "eider::muc::task") && !logs(&[one], "eider::muc::room"));
+
+        let but_rooms = [all, ("eider::component::muc", Level::Warn)];
+        assert!(logs(&but_rooms, "eider::gateways") && !logs(&but_rooms, "eider::muc::rejoin"));
+
+        let current = [("eider", Level::Warn), ("eider::cluster", Level::Debug)];
+        assert!(logs(&current, "eider::cluster::peers::channel"));
+    }
+
+    #[test]
+    fn a_later_change_outlives_an_earlier_time() {
+        let control = start(&Logging::default());
+        control.set(Level::Debug, None, None);
+        control.set(Level::Trace, None, None);
+        control.revert("", 1);
+        assert_eq!(control.levels(), "trace");
+        control.configure(&Logging {
+            level: Level::Error,
+            ..Logging::default()
+        });
+        assert_eq!(control.levels(), "trace");
+        control.revert("", 2);
+        assert_eq!(control.levels(), "error");
+    }
+}

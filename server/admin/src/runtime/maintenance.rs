@@ -1,0 +1,583 @@
+//! Periodic database maintenance: applies the retention and quotas of archives (XEP-0313 §3.2), creates the partitions for the
+//! next weeks, and finishes interrupted removals. It works in small steps, so that it does not delay other queries.
+
+pub mod files;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::clock;
+use eider_config::{Config, ConfigWatch, Host};
+use eider_storage::{AccountId, Error, Keep, RoomsListed, Storage, Timestamp};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+/// Accounts looked at in one step.
+const ACCOUNTS_PER_STEP: u32 = 200;
+/// Pubsub nodes looked at in one step.
+const NODES_PER_STEP: u32 = 200;
+/// Items of a pubsub node removed in one step.
+const ITEMS_PER_STEP: u32 = 500;
+/// Subscriptions ended in one step.
+const SUBSCRIPTIONS_PER_STEP: u32 = 500;
+/// Archived messages removed in one step.
+const ROWS_PER_STEP: u32 = 500;
+/// Pause between two steps that changed something.
+const PAUSE: Duration = Duration::from_millis(20);
+/// Between two looks at what has been delivered.
+const DELIVERED_INTERVAL: Duration = Duration::from_secs(60);
+/// A clock that has gone evenly for so long is believed, and one that moves by more at once was set.
+const CLOCK_STEADY_TIME: Duration = Duration::from_secs(3_600);
+const CLOCK_JUMP: Duration = Duration::from_secs(60);
+/// Keys by which messages sent again are recognised are kept for so long: longer than they are looked at.
+const RESEND_KEYS_SECONDS: u64 = 24 * 60 * 60;
+
+/// Steps of a round of [`forget_paid`] that may find nothing: 64 accounts each. Those of a large server that wait for
+/// longer have their turn in the next round.
+const IDLE_STEPS_PER_ROUND: u32 = 200;
+
+/// Whether the clock can be believed: what is deleted by a wrong one does not come back.
+struct Steadiness {
+    /// The last look at the clock.
+    last: (Timestamp, Instant),
+    /// Since when it has not been set.
+    since: Instant,
+    /// By how many seconds the last look found it set.
+    set_by: Option<i64>,
+}
+
+impl Steadiness {
+    fn new(time: Timestamp, now: Instant) -> Steadiness {
+        Steadiness {
+            last: (time, now),
+            since: now,
+            set_by: None,
+        }
+    }
+
+    /// Whether the clock, which shows `time`, has gone evenly for long enough.
+    fn lasts(&mut self, time: Timestamp, now: Instant) -> bool {
+        let (last, at) = std::mem::replace(&mut self.last, (time, now));
+        let passed = i64::try_from((now - at).as_micros()).unwrap_or(i64::MAX);
+        let moved = time.0.saturating_sub(last.0.saturating_add(passed));
+        self.set_by =
+            (moved.unsigned_abs() > CLOCK_JUMP.as_secs() * 1_000_000).then_some(moved / 1_000_000);
+        if self.set_by.is_some() {
+            self.since = now;
+        }
+        now - self.since >= CLOCK_STEADY_TIME
+    }
+}
+
+/// Does everything in turn, every `archive.cleaning_interval_hours`, and deletes every minute what was stored only until it
+/// was delivered, until the token is cancelled.
+pub async fn run(storage: Arc<dyn Storage>, config: ConfigWatch, stop: CancellationToken) {
+    let mut due = Instant::now();
+    let mut walk = AccountId(0);
+    let mut steadiness = Steadiness::new(clock::timestamp(), Instant::now());
+    let mut was_steady = false;
+    loop {
+        let now = config.borrow().clone();
+        let work = async {
+            let time = clock::timestamp();
+            let is_steady = steadiness.lasts(time, Instant::now());
+            if let Some(seconds) = steadiness.set_by {
+                tracing::warn!(
+                    seconds,
+                    "the system clock jumped; deleting expired data is paused for an hour"
+                );
+            }
+            if is_steady && !was_steady {
+                due = Instant::now();
+            }
+            was_steady = is_steady;
+            let believed = is_steady.then_some(time);
+            let _turn = match storage.upkeep_turn().await {
+                Ok(Some(turn)) => turn,
+                Ok(None) => return 0,
+                Err(error) => return done("acquiring the maintenance lock", Err(error)),
+            };
+            if due > Instant::now() {
+                return delivered(&*storage, believed, &mut walk).await;
+            }
+            let prepared = storage.prepare_ahead(time).await.map(|()| 0);
+            done("creating the partitions for the next weeks", prepared);
+            let rows = once(&*storage, &now, believed, &mut walk).await;
+            let hours = u64::from(now.archive.cleaning_interval_hours);
+            due = Instant::now() + Duration::from_secs(hours * 3_600);
+            if rows > 0 {
+                tracing::info!(rows, "deleted expired and over-quota data");
+            }
+            rows
+        };
+        tokio::select! {
+            _rows = work => {}
+            () = stop.cancelled() => return,
+        }
+        tokio::select! {
+            () = tokio::time::sleep(DELIVERED_INTERVAL) => {}
+            () = stop.cancelled() => return,
+        }
+    }
+}
+
+/// Removes everything that is to go, what is old only where it is known what time it is; answers how many rows. What fails
+/// is tried again the next time and keeps nothing else from being done.
+async fn once(
+    storage: &dyn Storage,
+    config: &Config,
+    now: Option<Timestamp>,
+    walk: &mut AccountId,
+) -> u64 {
+    let mut rows = delivered(storage, now, walk).await;
+    rows += done(
+        "deleting old audit entries",
+        sweep_audit(storage, config, now).await,
+    );
+    if let Some(now) = now {
+        rows += done("deleting expired pubsub items", expire(storage, now).await);
+        rows += done(
+            "deleting the records of unused clients",
+            forget_clients(storage, config, now).await,
+        );
+        let swept = sweep_invitations(storage, now).await;
+        rows += done("deleting expired invitations", swept);
+        let swept = crate::api::sweep_keys(storage, now).await;
+        rows += done("deleting expired idempotency keys", swept);
+        rows += done("deleting old metrics", expire_metrics(storage, now).await);
+    }
+    for host in &config.hosts {
+        let keep = keep(config, host, now);
+        if keep != Keep::default() {
+            let retained = retain_host(storage, &host.name, keep).await;
+            rows += done("applying retention and quota to account archives", retained);
+            let retained = retain_rooms(storage, &host.rooms_domain(), keep).await;
+            rows += done("applying retention and quota to room archives", retained);
+        }
+    }
+    rows
+}
+
+/// Deletes the clients that have not logged in for `login.client_days`.
+async fn forget_clients(
+    storage: &dyn Storage,
+    config: &Config,
+    now: Timestamp,
+) -> Result<u64, Error> {
+    let before = Timestamp(now.0 - i64::from(config.login.client_days) * 86_400 * 1_000_000);
+    let mut rows = 0;
+    loop {
+        match storage.clients_forget(before, ROWS_PER_STEP).await? {
+            0 => return Ok(rows),
+            deleted => rows += deleted,
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+fn done(what: &str, result: Result<u64, Error>) -> u64 {
+    result.unwrap_or_else(|error| {
+        tracing::warn!(%error, "database maintenance: {what} failed and will be retried");
+        0
+    })
+}
+
+/// Deletes what accounts without an archive were owed and have got, what is left over otherwise, and subscriptions whose time
+/// is over: the room that they take is others'.
+async fn delivered(storage: &dyn Storage, now: Option<Timestamp>, walk: &mut AccountId) -> u64 {
+    let forgotten = forget_paid(storage, walk, IDLE_STEPS_PER_ROUND).await;
+    let swept = sweep(storage, now).await;
+    let ended = match now {
+        Some(now) => end_subscriptions(storage, now).await,
+        None => Ok(0),
+    };
+    done("deleting delivered messages", forgotten)
+        + done("deleting leftover rows", swept)
+        + done("deleting expired pubsub subscriptions", ended)
+}
+
+/// Deletes what has been delivered, from where the last round stopped, once through all accounts or until it has
+/// found nothing for so many steps.
+async fn forget_paid(
+    storage: &dyn Storage,
+    walk: &mut AccountId,
+    idle_steps_max: u32,
+) -> Result<u64, Error> {
+    let (mut rows, mut idle_steps, mut passed_end) = (0, 0, walk.0 == 0);
+    loop {
+        let step = storage.archive_forget_paid(*walk, ROWS_PER_STEP);
+        let step = step.await?;
+        rows += step.rows_deleted;
+        idle_steps += u32::from(step.rows_deleted == 0);
+        *walk = step.next.unwrap_or(AccountId(0));
+        if idle_steps >= idle_steps_max || (step.next.is_none() && passed_end) {
+            return Ok(rows);
+        }
+        passed_end |= step.next.is_none();
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+async fn sweep(storage: &dyn Storage, now: Option<Timestamp>) -> Result<u64, Error> {
+    let before = now.unwrap_or_default().minus_seconds(RESEND_KEYS_SECONDS);
+    let mut rows = 0;
+    loop {
+        match storage.sweep(before).await? {
+            0 => return Ok(rows),
+            swept => rows += swept,
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// Deletes invitations a day after their expiry. A client that has presented its token in time may still be registering.
+async fn sweep_invitations(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
+    let (mut rows, before) = (0, now.minus_seconds(86_400));
+    loop {
+        match storage.invitation_sweep(before, ROWS_PER_STEP).await? {
+            0 => return Ok(rows),
+            swept => rows += swept,
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// Deletes the stored metrics that are too old for any chart.
+async fn expire_metrics(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
+    let mut rows = 0;
+    loop {
+        match crate::monitoring::metrics::recorder::expire(storage, now, ROWS_PER_STEP).await? {
+            0 => return Ok(rows),
+            expired => rows += expired,
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// Applies `admin.audit_days` and `admin.audit_entries`.
+async fn sweep_audit(
+    storage: &dyn Storage,
+    config: &Config,
+    now: Option<Timestamp>,
+) -> Result<u64, Error> {
+    let (mut rows, before) = (0, crate::audit::oldest_to_keep(config, now));
+    loop {
+        match storage.audit_sweep(&before, ROWS_PER_STEP).await? {
+            0 => return Ok(rows + crate::audit::trim(storage, config, ROWS_PER_STEP, PAUSE).await?),
+            swept => rows += swept,
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// Deletes subscriptions whose time is over.
+async fn end_subscriptions(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
+    let mut rows = 0;
+    loop {
+        let ended = storage.pubsub_end_subscriptions(now, SUBSCRIPTIONS_PER_STEP);
+        match ended.await? {
+            0 => return Ok(rows),
+            ended => rows += ended,
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// Deletes the items that pubsub nodes keep no longer.
+async fn expire(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
+    let (mut rows, mut after) = (0, 0);
+    loop {
+        let nodes = storage.pubsub_expiring(after, NODES_PER_STEP).await?;
+        let Some(last) = nodes.last() else {
+            return Ok(rows);
+        };
+        after = *last;
+        for node in nodes {
+            match expire_at(storage, node, now).await {
+                Ok(gone) => rows += gone,
+                // One node keeps no other from its turn.
+                Err(error) => {
+                    tracing::warn!(%error, node, "cannot delete the expired items of a pubsub node; will retry");
+                }
+            }
+        }
+    }
+}
+
+async fn expire_at(storage: &dyn Storage, node: i64, now: Timestamp) -> Result<u64, Error> {
+    let mut rows = 0;
+    loop {
+        match storage.pubsub_expire(node, ITEMS_PER_STEP, now).await? {
+            0 => return Ok(rows),
+            gone => rows += gone,
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// What an account of the host may keep.
+fn keep(config: &Config, host: &Host, now: Option<Timestamp>) -> Keep {
+    let days = host
+        .archive_retention_days
+        .unwrap_or(config.archive.retention_days);
+    let quota = config.archive.quota_messages;
+    Keep {
+        not_before: now
+            .filter(|_| days > 0)
+            .map(|now| now.minus_seconds(u64::from(days) * 86_400)),
+        rows_max: (quota > 0).then(|| quota.into()),
+    }
+}
+
+async fn retain_host(storage: &dyn Storage, host: &str, keep: Keep) -> Result<u64, Error> {
+    let mut rows = 0;
+    let mut after: Option<String> = None;
+    loop {
+        let page = storage
+            .account_list(host, after.as_deref(), None, ACCOUNTS_PER_STEP)
+            .await?;
+        let Some(last) = page.last() else {
+            return Ok(rows);
+        };
+        after = Some(last.localpart.clone());
+        for account in &page {
+            match retain(storage, account.id, keep).await {
+                // One account that cannot be read keeps no other from its turn.
+                Err(error) if !error.is_transient() => {
+                    tracing::warn!(%error, account = %account.localpart, host, "cannot apply retention and quota to an archive");
+                }
+                retained => rows += retained?,
+            }
+        }
+    }
+}
+
+/// The same for the rooms of a service, whose archives are like those of accounts.
+async fn retain_rooms(storage: &dyn Storage, service: &str, keep: Keep) -> Result<u64, Error> {
+    let mut rows = 0;
+    let mut after: Option<String> = None;
+    loop {
+        let page = storage.room_list(
+            service,
+            RoomsListed::All,
+            after.as_deref(),
+            ACCOUNTS_PER_STEP,
+        );
+        let page = page.await?;
+        let Some(last) = page.last() else {
+            return Ok(rows);
+        };
+        after = Some(last.name.clone());
+        for room in &page {
+            rows += retain(storage, room.id, keep).await?;
+        }
+    }
+}
+
+async fn retain(storage: &dyn Storage, account: AccountId, keep: Keep) -> Result<u64, Error> {
+    let mut rows = 0;
+    loop {
+        let step = storage.archive_retain(account, keep, ROWS_PER_STEP).await?;
+        rows += step.rows_deleted;
+        if !step.more {
+            return Ok(rows);
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use eider_storage::{
+        ArchiveFilter, Commit, Credentials, Direction, MessageKind, NewMessage, OwnerRow,
+        PageRequest, Position, RoomSettings, RowFlags, Watermark,
+    };
+
+    use super::*;
+
+    const DAY_US: i64 = 86_400_000_000;
+
+    async fn archive(storage: &dyn Storage, owner: AccountId, days: std::ops::Range<i64>) {
+        let mut commit = Commit::default();
+        for day in days {
+            commit.rows.push(OwnerRow {
+                owner,
+                at: Timestamp(day * DAY_US),
+                message: commit.messages.len(),
+                own_bytes: None,
+                peer: "bert@localhost".to_owned(),
+                peer_resource: None,
+                flags: RowFlags {
+                    archived: true,
+                    debt: false,
+                    outgoing: true,
+                },
+                kind: MessageKind::Chat,
+                acked_up_to: Position(0),
+            });
+            let bytes = Bytes::from_static(b"<message/>");
+            commit.messages.push(NewMessage { bytes, text: None });
+        }
+        storage.archive_commit(commit).await.unwrap();
+    }
+
+    async fn archived(storage: &dyn Storage, owner: AccountId) -> usize {
+        let page = PageRequest {
+            direction: Direction::Forward,
+            anchor: None,
+            limit: 5_000,
+            bytes_max: u64::MAX,
+            count_max: 0,
+        };
+        storage
+            .archive_query(owner, &ArchiveFilter::default(), &page)
+            .await
+            .unwrap()
+            .rows
+            .len()
+    }
+
+    /// A storage in a folder of its own, and an account in it.
+    pub(super) async fn with_an_account(name: &str) -> (Config, Arc<dyn Storage>, AccountId) {
+        let folder = std::env::temp_dir().join(format!("{name}-{}", std::process::id()));
+        std::fs::create_dir_all(&folder).unwrap();
+        let config = Config {
+            data_directory: folder,
+            ..Config::default()
+        };
+        let storage = eider_storage::open(&config.storage_config()).await.unwrap();
+        let none = Credentials::default();
+        let account = storage.account_create("localhost", "anna", &none, Timestamp(0), &[]);
+        let anna = account.await.unwrap();
+        (config, storage, anna)
+    }
+
+    #[test]
+    fn a_clock_that_was_set_is_not_believed_for_an_hour() {
+        let start = Instant::now();
+        let mut steadiness = Steadiness::new(Timestamp(0), start);
+        let mut lasts = |minutes: u64, ahead: i64| {
+            let time = Timestamp(minutes as i64 * 60_000_000 + ahead);
+            steadiness.lasts(time, start + Duration::from_secs(minutes * 60))
+        };
+        assert_eq!([59, 60].map(|minutes| lasts(minutes, 0)), [false, true]);
+        assert!(lasts(61, 1_000_000), "a nudge");
+        assert_eq!(
+            [62, 121, 122].map(|minutes| lasts(minutes, 365 * DAY_US)),
+            [false, false, true]
+        );
+        assert_eq!([123, 183].map(|minutes| lasts(minutes, 0)), [false, true]);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn metrics_are_kept_as_long_as_a_chart_can_show_them() {
+        let (config, storage, _) = with_an_account("eider-old-metrics").await;
+        let row = |(step_seconds, day): (u32, i64)| eider_storage::MetricRow {
+            step_seconds,
+            at: Timestamp(day * DAY_US),
+            member: String::new(),
+            seconds: 1,
+            content: "{}".to_owned(),
+        };
+        let rows = [(300, 97), (300, 98), (3_600, 69), (3_600, 70)].map(row);
+        storage.metric_rows_put(&rows).await.unwrap();
+        let now = Some(Timestamp(100 * DAY_US));
+        assert_eq!(once(&*storage, &config, now, &mut AccountId(0)).await, 2);
+        for kept in [&rows[1], &rows[3]] {
+            let left = storage.metric_rows(kept.step_seconds, Timestamp(0), 9);
+            assert_eq!(left.await.unwrap(), std::slice::from_ref(kept));
+        }
+        storage.close().await;
+        std::fs::remove_dir_all(&config.data_directory).unwrap();
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn retention_and_quota_remove_the_oldest() {
+        let (mut config, storage, anna) = with_an_account("eider-upkeep").await;
+        archive(&*storage, anna, 1_000..2_000).await;
+        let now = Some(Timestamp(2_000 * DAY_US));
+
+        assert_eq!(once(&*storage, &config, now, &mut AccountId(0)).await, 0);
+        assert_eq!(archived(&*storage, anna).await, 1_000);
+        config.archive.retention_days = 200;
+        once(&*storage, &config, None, &mut AccountId(0)).await;
+        assert_eq!(archived(&*storage, anna).await, 1_000, "what time is it?");
+        once(&*storage, &config, now, &mut AccountId(0)).await;
+        assert_eq!(archived(&*storage, anna).await, 200);
+        config.hosts[0].archive_retention_days = Some(100);
+        once(&*storage, &config, now, &mut AccountId(0)).await;
+        assert_eq!(archived(&*storage, anna).await, 100);
+        config.archive.quota_messages = 10;
+        once(&*storage, &config, now, &mut AccountId(0)).await;
+        assert_eq!(archived(&*storage, anna).await, 10);
+        let settings = RoomSettings {
+            config: Bytes::new(),
+            subject: Bytes::new(),
+            public: false,
+            persistent: true,
+        };
+        let made = storage.room_create(
+            "conference.localhost",
+            "a",
+            &settings,
+            "a@x",
+            9,
+            Timestamp(0),
+        );
+        let room = made.await.unwrap();
+        archive(&*storage, room, 1_900..2_000).await;
+        once(&*storage, &config, now, &mut AccountId(0)).await;
+        assert_eq!(archived(&*storage, room).await, 10);
+        storage.close().await;
+        std::fs::remove_dir_all(&config.data_directory).unwrap();
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn what_is_stored_for_delivery_goes_once_delivered() {
+        let (config, storage, anna) = with_an_account("eider-paid").await;
+        let mut commit = Commit::default();
+        for message in 0..1_200 {
+            let bytes = Bytes::from_static(b"<message/>");
+            commit.messages.push(NewMessage { bytes, text: None });
+            commit.rows.push(OwnerRow {
+                owner: anna,
+                at: Timestamp(0),
+                message,
+                own_bytes: None,
+                peer: "bert@localhost".to_owned(),
+                peer_resource: None,
+                flags: RowFlags {
+                    archived: false,
+                    debt: true,
+                    outgoing: false,
+                },
+                kind: MessageKind::Chat,
+                acked_up_to: Position(0),
+            });
+        }
+        storage.archive_commit(commit).await.unwrap();
+        let now = Some(Timestamp(2_000 * DAY_US));
+        assert_eq!(once(&*storage, &config, now, &mut AccountId(0)).await, 0);
+        let mut commit = Commit::default();
+        let got = Watermark {
+            acked_up_to: Position(1_199),
+            acked_above: Vec::new(),
+        };
+        commit.watermarks.push((anna, got));
+        storage.archive_commit(commit).await.unwrap();
+        assert_eq!(delivered(&*storage, now, &mut AccountId(0)).await, 1_199);
+        let counts = storage.counts(&|_, _| {}).await.unwrap();
+        let left = counts.iter().find(|count| count.table == "message");
+        assert_eq!(left.unwrap().rows, 1);
+        // What a round does not come to, a later one does, from where it stopped.
+        let (mut walk, mut rounds) = (AccountId(0), 0);
+        while rounds == 0 || walk != AccountId(0) {
+            assert_eq!(forget_paid(&*storage, &mut walk, 1).await.unwrap(), 0);
+            rounds += 1;
+        }
+        assert!(rounds <= 2);
+        storage.close().await;
+        std::fs::remove_dir_all(&config.data_directory).unwrap();
+    }
+}

@@ -1,0 +1,250 @@
+//! Maintenance of uploaded files. It registers files that clients uploaded directly to a bucket, and deletes expired files. It
+//! also cleans up files without a database row and rows without a file, which a crash or a manual change can leave behind.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::clock;
+use eider_config::ConfigWatch;
+use eider_storage::{Storage, Timestamp};
+use eider_uploads::store;
+use eider_uploads::store::{Backend, BlobStore, Bucket, Files, direct_uploads};
+use futures_util::{StreamExt as _, stream};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::{PAUSE, Steadiness};
+
+/// Between two looks for files that have ended: those of a removed account are to go soon.
+const INTERVAL: Duration = Duration::from_secs(10);
+/// Between two comparisons of files and rows.
+const COMPARE_INTERVAL: Duration = Duration::from_secs(60);
+/// Ids are compared by their first two digits, one lot at a time.
+const LOTS: u8 = u8::MAX;
+/// Files taken up at the same time.
+const ARRIVALS_AT_ONCE: usize = 8;
+/// Files removed before the database is told.
+const FILES_PER_STEP: u32 = 100;
+/// A row counts for the uploads of a day.
+const DAY_SECONDS: u64 = 24 * 60 * 60;
+/// A file gets its name a moment after its row says that it is there.
+const HOUR_SECONDS: u64 = 60 * 60;
+
+/// What can go wrong on either side.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error(transparent)]
+    Storage(#[from] eider_storage::Error),
+    #[error(transparent)]
+    Store(#[from] std::io::Error),
+    #[error(transparent)]
+    Arrival(#[from] store::Error),
+}
+
+/// Takes up and removes files in small steps until the token is cancelled.
+pub async fn run(
+    storage: Arc<dyn Storage>,
+    files: Arc<Files>,
+    config: ConfigWatch,
+    stop: CancellationToken,
+) {
+    let mut steadiness = Steadiness::new(clock::timestamp(), Instant::now());
+    let (mut lot, mut compared) = (0, Instant::now());
+    loop {
+        let work = async {
+            let time = clock::timestamp();
+            let now = steadiness.lasts(time, Instant::now()).then_some(time);
+            let Some(store) = files.store() else { return };
+            if let Backend::Bucket(bucket) = store.backend() {
+                let quota = config.borrow().uploads.quota_bytes;
+                log_result(
+                    "registering direct uploads",
+                    take_up(&*storage, bucket, quota).await.map(|()| 0),
+                );
+            }
+            log_result(
+                "deleting expired uploads",
+                remove_ended(&*storage, store, now).await,
+            );
+            if let Some(now) = now.filter(|_| compared.elapsed() >= COMPARE_INTERVAL) {
+                log_result(
+                    "reconciling uploaded files with the database",
+                    compare(&*storage, store, lot, now).await,
+                );
+                (lot, compared) = (if lot == LOTS { 0 } else { lot + 1 }, Instant::now());
+            }
+        };
+        tokio::select! {
+            () = work => {}
+            () = stop.cancelled() => return,
+        }
+        tokio::select! {
+            () = tokio::time::sleep(INTERVAL) => {}
+            () = stop.cancelled() => return,
+        }
+    }
+}
+
+fn log_result(what: &str, done: Result<usize, Error>) {
+    match done {
+        Ok(0) => {}
+        Ok(files) => tracing::info!(files, "{what}"),
+        Err(error) => tracing::warn!(%error, "{what} failed and will be retried"),
+    }
+}
+
+/// Takes up what clients have put into the bucket and nobody has asked for yet: it counts for its account from now on.
+async fn take_up(storage: &dyn Storage, bucket: &Bucket, quota: u64) -> Result<(), Error> {
+    let arrivals = stream::iter(bucket.arrivals().await?);
+    let taken = arrivals.map(async |id| direct_uploads::take_up(bucket, storage, &id, quota).await);
+    let mut taken = std::pin::pin!(taken.buffer_unordered(ARRIVALS_AT_ONCE));
+    let mut done = Ok(());
+    // One that cannot be taken up keeps no other from its turn.
+    while let Some(one) = taken.next().await {
+        done = done.and(one);
+    }
+    Ok(done?)
+}
+
+/// Removes files whose time is over, where it is known what time it is, and all that make room or have lost their account.
+pub(crate) async fn remove_ended(
+    storage: &dyn Storage,
+    store: &dyn BlobStore,
+    now: Option<Timestamp>,
+) -> Result<usize, Error> {
+    let now = now.unwrap_or_default();
+    let day_before = now.minus_seconds(DAY_SECONDS);
+    let mut files = 0;
+    loop {
+        let ended = storage.upload_ended(now, FILES_PER_STEP).await?;
+        for id in &ended {
+            store.remove(id).await?;
+        }
+        storage.upload_removed(&ended, day_before).await?;
+        files += ended.len();
+        if ended.is_empty() {
+            return Ok(files);
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// Removes files of a lot that no row knows, and notes those that are gone.
+async fn compare(
+    storage: &dyn Storage,
+    store: &dyn BlobStore,
+    lot: u8,
+    now: Timestamp,
+) -> Result<usize, Error> {
+    let beginning = format!("{lot:02x}");
+    // Before the rows: what comes meanwhile has a row then.
+    let files = store.list(&beginning).await?;
+    let rows = storage.upload_ids(&beginning).await?;
+    let there: HashSet<&str> = files.iter().map(|(id, _)| id.as_str()).collect();
+    let known: HashSet<&str> = rows.iter().map(|(id, _)| id.as_str()).collect();
+    let hour_before = now.minus_seconds(HOUR_SECONDS);
+    let lost = rows.iter().filter(|(id, stored_at)| {
+        stored_at.is_some_and(|at| at < hour_before) && !there.contains(id.as_str())
+    });
+    let lost: Vec<String> = lost.map(|(id, _)| id.clone()).collect();
+    if !lost.is_empty() {
+        tracing::warn!(files = lost.len(), place = %store.place(), "uploaded files are missing from storage");
+        let day_before = now.minus_seconds(DAY_SECONDS);
+        storage.upload_removed(&lost, day_before).await?;
+    }
+    let mut removed = 0;
+    let day = Duration::from_secs(DAY_SECONDS);
+    for (id, written) in &files {
+        let age = now.to_system().duration_since(*written);
+        // Also parts of files: one that is still coming has been written to since.
+        if !known.contains(id.as_str()) && age.is_ok_and(|age| age > day) {
+            store.remove(id).await?;
+            removed += 1;
+        }
+    }
+    Ok(removed + lost.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::File;
+
+    use eider_storage::{Upload, UploadLimits, UploadPurpose};
+    use eider_uploads::store::Folder;
+
+    use super::super::tests::with_an_account;
+    use super::*;
+
+    const LIMITS: UploadLimits = UploadLimits {
+        per_day: 9,
+        bytes_max: 9,
+        lasting_bytes_max: 9,
+        host_bytes_max: None,
+    };
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn files_and_rows_go_together() {
+        let (config, storage, anna) = with_an_account("eider-files").await;
+        let path = config.data_directory.join("uploads");
+        let folder = Folder::new(path.clone());
+        let at = |hours: i64| Timestamp(hours * 3_600_000_000);
+        // A whole one, one that has ended, one without its file, one that comes just now, and two without a row.
+        for (id, stored_at, expires_at) in [
+            ("aa1", at(1), at(99)),
+            ("aa2", at(1), at(9)),
+            ("aa3", at(1), at(99)),
+            ("aa4", at(30), at(99)),
+        ] {
+            let upload = Upload {
+                id: id.to_owned(),
+                account: anna,
+                host: "localhost".to_owned(),
+                name: "a".to_owned(),
+                content_type: None,
+                size: 1,
+                purpose: UploadPurpose::Message,
+                made_at: at(1),
+                stored_at: None,
+                expires_at,
+            };
+            storage.upload_reserve(&upload, LIMITS).await.unwrap();
+            let stored = storage.upload_store(id, None, 9, stored_at).await;
+            assert!(stored.unwrap());
+        }
+        let files = ["aa1", "aa2", "aa5", "aa6", "aa5.0.part"];
+        for id in files {
+            let mut file = folder.begin(id).await.unwrap();
+            file.sync().await.unwrap();
+            file.keep().await.unwrap();
+        }
+        for id in ["aa1", "aa5", "aa5.0.part"] {
+            let file = File::options().write(true).open(path.join("aa").join(id));
+            file.unwrap().set_modified(at(1).to_system()).unwrap();
+        }
+        let (s, store) = (&*storage, &folder);
+        assert_eq!(
+            remove_ended(s, store, None).await.unwrap(),
+            0,
+            "what time is it?"
+        );
+        assert_eq!(remove_ended(s, store, Some(at(30))).await.unwrap(), 1);
+        assert_eq!(compare(s, store, 0xab, at(30)).await.unwrap(), 0);
+        assert_eq!(compare(s, store, 0xaa, at(30)).await.unwrap(), 3);
+        let mut left = folder.list("aa").await.unwrap();
+        left.sort();
+        let left: Vec<_> = left.iter().map(|(id, _)| id.as_str()).collect();
+        assert_eq!(left, ["aa1", "aa6"]);
+        let mut rows = storage.upload_ids("aa").await.unwrap();
+        rows.sort();
+        assert_eq!(
+            rows,
+            [
+                ("aa1".to_owned(), Some(at(1))),
+                ("aa4".to_owned(), Some(at(30)))
+            ]
+        );
+        storage.close().await;
+        std::fs::remove_dir_all(&config.data_directory).unwrap();
+    }
+}

@@ -1,0 +1,294 @@
+//! Reloads the configuration: reads all its sources again and replaces it as a whole.
+//! If the new configuration is invalid, the old one stays in effect.
+
+use std::sync::Arc;
+
+use eider_config::{Changes, Config, ConfigWatch, Error, ExternalComponent, Problem, Sources};
+use eider_storage::{StoredHostList, StoredHostState};
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use super::log::LogControl;
+
+/// Obeys a configuration; answers what is wrong though the server goes on.
+type Follow = Box<dyn Fn(&Config) -> Vec<String> + Send + Sync>;
+
+/// What a reload came to.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Reload {
+    /// What it changed.
+    pub changes: Changes,
+    /// What is wrong though the configuration is valid, as a certificate that cannot be read.
+    pub findings: Vec<String>,
+}
+
+/// Holds the valid configuration and replaces it.
+pub struct Reloader {
+    sources: Sources,
+    config: watch::Sender<Arc<Config>>,
+    log: LogControl,
+    before: Mutex<Vec<Follow>>,
+    /// Components that were added by command. They stand behind those that the sources name.
+    added: Mutex<Vec<ExternalComponent>>,
+    /// Hosts that were added by command.
+    hosts: Mutex<StoredHostList>,
+    /// Held from a read of those hosts until they are applied, so that an older list cannot replace a newer one.
+    pub(crate) loading_hosts: tokio::sync::Mutex<()>,
+    /// One reload after another: else the older file could be installed last.
+    turn: Mutex<()>,
+    /// Whether federation was enabled at startup. If not, `listeners.s2s` were never opened.
+    opened_s2s: bool,
+}
+
+impl Reloader {
+    /// Begins with a configuration that `sources` gave.
+    pub fn new(sources: Sources, config: Config, log: LogControl) -> Self {
+        Self {
+            sources,
+            opened_s2s: config.federation.enabled,
+            config: watch::Sender::new(Arc::new(config)),
+            log,
+            before: Mutex::default(),
+            added: Mutex::default(),
+            hosts: Mutex::default(),
+            loading_hosts: tokio::sync::Mutex::default(),
+            turn: Mutex::default(),
+        }
+    }
+
+    /// Has `follow` called with each new configuration before anyone else sees it; it answers what it finds wrong.
+    pub fn before(&self, follow: impl Fn(&Config) -> Vec<String> + Send + Sync + 'static) {
+        self.before.lock().push(Box::new(follow));
+    }
+
+    /// Does work with the valid configuration that no reload may come between.
+    pub fn in_turn<T>(&self, work: impl FnOnce(&Config) -> T) -> T {
+        let _turn = self.turn.lock();
+        work(&self.current())
+    }
+
+    /// Where parts read the valid configuration and learn of a new one.
+    pub fn watch(&self) -> ConfigWatch {
+        self.config.subscribe()
+    }
+
+    /// The database's password as it is written now. Reads files, and may ask for it elsewhere: not for an async worker.
+    pub fn database_password(&self) -> Option<String> {
+        let config = self.sources.load();
+        let config = config
+            .inspect_err(|error| tracing::warn!("cannot reload the database password: {error}"));
+        Some(config.ok()?.storage.password?.reveal().to_owned())
+    }
+
+    /// Where the configuration is read from.
+    pub fn sources(&self) -> &Sources {
+        &self.sources
+    }
+
+    /// The configuration that is valid now.
+    pub fn current(&self) -> Arc<Config> {
+        self.config.borrow().clone()
+    }
+
+    /// Reads everything again. Where it has problems they are logged and nothing changes. Reads files: short of an
+    /// async worker's time, but not for many at once.
+    ///
+    /// # Errors
+    /// Every problem found.
+    pub fn reload(&self) -> Result<Reload, Error> {
+        let _turn = self.turn.lock();
+        let new = match self.sources.load().and_then(|new| self.complete(new)) {
+            Ok(new) => new,
+            Err(e) => {
+                tracing::error!("configuration not reloaded; keeping the old one: {e}");
+                return Err(e);
+            }
+        };
+        for ignored in new.ignored() {
+            tracing::warn!("{ignored}");
+        }
+        let running = self.current();
+        let mut changes = Changes::between(&running, &new);
+        if new.federation.enabled && !self.opened_s2s {
+            changes.restart.push("listeners.s2s".to_owned());
+        }
+        let new = new.followed_by(&running);
+        self.log.configure(&new.logging);
+        let findings = self.install(new);
+        tracing::info!(
+            changed = eider_config::key_list(&changes.applied),
+            "configuration reloaded"
+        );
+        if !changes.restart.is_empty() {
+            tracing::warn!(
+                "these options take effect after a restart: {}",
+                eider_config::key_list(&changes.restart)
+            );
+        }
+        Ok(Reload { changes, findings })
+    }
+
+    /// Adds the stored components and hosts to a configuration from the sources. It is refused if a host would go out of service,
+    /// for example because its traffic class is gone, or if it adds a host that is being erased.
+    fn complete(&self, config: Config) -> Result<Config, Error> {
+        let config = with_components(config, &self.added.lock());
+        let (config, mut problems) = config.with_stored_hosts(&self.hosts.lock().hosts);
+        let running = self.current();
+        problems.retain(|name, _| running.host(name).is_some_and(|host| host.is_stored));
+        for row in &self.hosts.lock().hosts {
+            let name = &row.name;
+            let is_new = config.host(name).is_some() && running.host(name).is_none();
+            if is_new && row.state == StoredHostState::Erasing {
+                let what = format!(
+                    "is being erased, so the file cannot add it: first run `eider host remove {name} --erase`"
+                );
+                problems.insert(name.clone(), what);
+            }
+        }
+        let problems = problems.into_iter().map(|(name, what)| Problem {
+            place: format!("the stored host {name}"),
+            key: String::new(),
+            value: String::new(),
+            what,
+        });
+        let problems: Vec<_> = problems.collect();
+        match problems.is_empty() {
+            true => Ok(config),
+            false => Err(Error::Problems(problems)),
+        }
+    }
+
+    /// The version of the stored hosts that is in effect.
+    pub fn hosts_version(&self) -> Vec<u8> {
+        self.hosts.lock().version.clone()
+    }
+
+    /// Replaces the hosts that were added by command. This reads certificates, so it blocks.
+    pub fn set_hosts(&self, list: StoredHostList) {
+        let _turn = self.turn.lock();
+        if *self.hosts.lock() != list {
+            self.install(with_hosts((*self.current()).clone(), &list));
+            *self.hosts.lock() = list;
+        }
+    }
+
+    /// Has everybody see a configuration; what is wrong with it all the same.
+    fn install(&self, new: Config) -> Vec<String> {
+        let mut findings = Vec::new();
+        for follow in self.before.lock().iter() {
+            findings.extend(follow(&new));
+        }
+        for finding in &findings {
+            tracing::warn!("{finding}");
+        }
+        self.config.send_replace(Arc::new(new));
+        findings
+    }
+
+    /// The components that were added by command.
+    pub fn added_components(&self) -> Vec<ExternalComponent> {
+        self.added.lock().clone()
+    }
+
+    /// Has these stand in the configuration, in the place of those that were added before.
+    pub fn add_components(&self, all: Vec<ExternalComponent>) {
+        let _turn = self.turn.lock();
+        let mut added = self.added.lock();
+        let mut config = (*self.current()).clone();
+        config.components.retain(|one| !added.contains(one));
+        let config = with_components(config, &all);
+        *added = all;
+        drop(added);
+        let config = with_hosts(config, &self.hosts.lock());
+        self.install(config);
+    }
+}
+
+fn with_hosts(config: Config, list: &StoredHostList) -> Config {
+    let (config, problems) = config.with_stored_hosts(&list.hosts);
+    for (host, problem) in problems {
+        tracing::error!(
+            host,
+            "a stored host is invalid and is not served: {problem}"
+        );
+    }
+    config
+}
+
+/// Where the sources name one too, that counts.
+pub(crate) fn with_components(mut config: Config, added: &[ExternalComponent]) -> Config {
+    let is_new = |one: &&ExternalComponent| config.component(&one.name).is_none();
+    let new: Vec<_> = added.iter().filter(is_new).cloned().collect();
+    config.components.extend(new);
+    config
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::runtime::log;
+
+    fn reloader_of(file: &std::path::Path) -> Reloader {
+        let sources = Sources {
+            file: Some(file.to_owned()),
+            ..Sources::default()
+        };
+        let config = sources.load().unwrap();
+        let log = log::start(&config.logging);
+        Reloader::new(sources, config, log)
+    }
+
+    #[test]
+    fn enabling_federation_needs_a_restart_only_if_it_was_off_at_startup() {
+        let path = std::env::temp_dir().join(format!("eider-s2s-{}.toml", std::process::id()));
+        let set = |on: bool| std::fs::write(&path, format!("federation.enabled = {on}")).unwrap();
+        for (at_startup, restart) in [(false, vec!["listeners.s2s"]), (true, vec![])] {
+            set(at_startup);
+            let reloader = reloader_of(&path);
+            set(false);
+            assert!(reloader.reload().unwrap().changes.restart.is_empty());
+            set(true);
+            assert_eq!(reloader.reload().unwrap().changes.restart, restart);
+        }
+        std::fs::remove_file(path).unwrap();
+    }
+
+    #[test]
+    fn a_bad_file_changes_nothing_a_good_one_all() {
+        let path = std::env::temp_dir().join(format!("eider-reload-{}.toml", std::process::id()));
+        std::fs::write(&path, "[archive]\nretention_days = 1\n").unwrap();
+        let reloader = reloader_of(&path);
+        let mut watch = reloader.watch();
+        assert!(!watch.has_changed().unwrap());
+
+        std::fs::write(&path, "[archive]\nretention = 2\n").unwrap();
+        assert!(reloader.reload().is_err());
+        assert!(!watch.has_changed().unwrap());
+
+        std::fs::write(&path, "[archive]\nretention_days = 2\n").unwrap();
+        assert_eq!(
+            reloader.reload().unwrap().changes.applied,
+            ["archive.retention_days"]
+        );
+        assert_eq!(watch.borrow_and_update().archive.retention_days, 2);
+
+        let text = "data_directory = \"other\"\n[archive]\nretention_days = 3\n";
+        std::fs::write(&path, text).unwrap();
+        let changes = reloader.reload().unwrap().changes;
+        assert_eq!(changes.restart, ["data_directory"]);
+        let now = watch.borrow_and_update().clone();
+        assert_eq!(now.archive.retention_days, 3);
+        assert_eq!(now.data_directory, Config::default().data_directory);
+        assert_eq!(
+            reloader.reload().unwrap().changes,
+            Changes {
+                applied: Vec::new(),
+                ..changes
+            }
+        );
+        reloader.before(|_| vec!["a certificate is broken".to_owned()]);
+        let found = reloader.reload().unwrap().findings;
+        assert_eq!(found, ["a certificate is broken"]);
+        std::fs::remove_file(path).unwrap();
+    }
+}

@@ -1,0 +1,210 @@
+//! The control socket: a Unix socket in the data directory that only the server's own user can open.
+
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::lifecycle::Lifecycle;
+use eider_base::tasks;
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
+use tokio::net::{UnixListener, UnixStream};
+use tokio::sync::{Semaphore, mpsc, watch};
+
+use crate::commands::Answers;
+use crate::operations::{Caller, Request};
+use crate::protocol::{Failure, FailureKind, LINE_BYTES, Reply};
+
+/// Commands that run at once; further ones wait.
+const COMMANDS_AT_ONCE: usize = 32;
+
+/// Replies made and not written yet.
+const REPLIES_WAITING: usize = 64;
+
+/// How long a request waits for the end of a start, before its asker is told what the start is at.
+const STARTUP_WAIT: Duration = Duration::from_secs(3);
+
+/// What answers, now and later.
+pub type Starting = watch::Receiver<Answers>;
+
+/// Opens the socket. One that is there was left by a killed server, for the data directory is this process's own.
+///
+/// # Errors
+/// What the system says.
+pub fn bind(path: &Path) -> io::Result<ControlSocket> {
+    match std::fs::remove_file(path) {
+        Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
+        _ => {}
+    }
+    // Nobody else gets in between bind and chmod: the data directory is the server's own (0700).
+    let listener = UnixListener::bind(path)?;
+    std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o600))?;
+    Ok(ControlSocket {
+        listener,
+        path: path.to_owned(),
+    })
+}
+
+/// The open socket; its file goes with it.
+pub struct ControlSocket {
+    listener: UnixListener,
+    path: PathBuf,
+}
+
+impl Drop for ControlSocket {
+    fn drop(&mut self) {
+        // Gone already is as good.
+        let _ = std::fs::remove_file(&self.path);
+    }
+}
+
+impl ControlSocket {
+    /// Serves requests until the hard stop.
+    pub async fn serve(self, answers: Starting, lifecycle: Lifecycle) {
+        let stop = lifecycle.hard_stop();
+        let slots = Arc::new(Semaphore::new(COMMANDS_AT_ONCE));
+        loop {
+            let accepted = tokio::select! {
+                accepted = self.listener.accept() => accepted,
+                () = stop.cancelled() => return,
+            };
+            let stream = match accepted {
+                Ok((stream, _)) => stream,
+                Err(e) => {
+                    tracing::warn!("cannot accept a connection on the control socket: {e}");
+                    tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+                    continue;
+                }
+            };
+            let Ok(slot) = slots.clone().acquire_owned().await else {
+                return;
+            };
+            let (answers, lifecycle) = (answers.clone(), lifecycle.clone());
+            tasks::spawn(async move {
+                tokio::select! {
+                    () = connection(stream, Caller::CONTROL_SOCKET, answers, &lifecycle) => {}
+                    () = lifecycle.hard_stop().cancelled() => {}
+                }
+                drop(slot);
+            });
+        }
+    }
+}
+
+/// What answers this request, or why nothing can yet.
+async fn started(
+    mut answers: Starting,
+    request: &Request,
+    lifecycle: &Lifecycle,
+) -> Result<Answers, Failure> {
+    let started = answers.wait_for(|answers| answers.know(request));
+    let started = tokio::time::timeout(STARTUP_WAIT, started).await;
+    let answers = started.ok().and_then(Result::ok);
+    answers.map(|there| there.clone()).ok_or_else(|| {
+        let what = format!(
+            "the server has not started yet: it is {}",
+            lifecycle.phase()
+        );
+        Failure::new(FailureKind::Database, what).hint("see its log: journalctl -u eider -e")
+    })
+}
+
+/// Answers the one request of a connection.
+pub async fn connection<S: AsyncRead + AsyncWrite>(
+    stream: S,
+    caller: Caller,
+    answers: Starting,
+    lifecycle: &Lifecycle,
+) {
+    let (read, mut write) = tokio::io::split(stream);
+    let mut reader = BufReader::new(read).take(LINE_BYTES as u64);
+    let mut line = String::new();
+    match reader.read_line(&mut line).await {
+        Ok(n) if n > 0 => {}
+        _ => return,
+    }
+    let (sender, mut replies) = mpsc::channel(REPLIES_WAITING);
+    let work = async move {
+        match serde_json::from_str::<Request>(&line) {
+            Ok(request) => match started(answers, &request, lifecycle).await {
+                Ok(answers) => answers.run(caller, request, &sender).await,
+                // The asker may be gone.
+                Err(failure) => drop(sender.send(Reply::Failed { failure }).await),
+            },
+            Err(e) => {
+                let what = format!("the server cannot parse the request: {e}");
+                let failure = Failure::new(FailureKind::Usage, what)
+                    .hint("check that this binary has the same version as the running server");
+                // The asker may be gone.
+                let _ = sender.send(Reply::Failed { failure }).await;
+            }
+        }
+    };
+    let answer = async move {
+        let mut gone = [0; 1];
+        loop {
+            let reply = tokio::select! {
+                reply = replies.recv() => reply,
+                // The asker says nothing more: whatever can be read is its end.
+                _ = reader.read(&mut gone) => None,
+            };
+            let Some(reply) = reply else { return };
+            let Ok(mut line) = serde_json::to_vec(&reply) else {
+                return;
+            };
+            line.push(b'\n');
+            if write.write_all(&line).await.is_err() {
+                return;
+            }
+        }
+    };
+    // Work of an asker who is gone goes on to its end, traces aside: those see their channel closed.
+    tokio::join!(work, answer);
+}
+
+/// The command's end of a request that is in progress.
+pub struct ControlClient {
+    lines: tokio::io::Lines<BufReader<tokio::net::unix::OwnedReadHalf>>,
+    _write: tokio::net::unix::OwnedWriteHalf,
+}
+
+impl ControlClient {
+    /// Sends a request to the server that listens there; `None` where none does.
+    ///
+    /// # Errors
+    /// What the system says, as missing permission.
+    pub async fn start(path: &Path, request: &Request) -> io::Result<Option<Self>> {
+        let stream = match UnixStream::connect(path).await {
+            Ok(stream) => stream,
+            Err(e)
+                if matches!(
+                    e.kind(),
+                    io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused
+                ) =>
+            {
+                return Ok(None);
+            }
+            Err(e) => return Err(e),
+        };
+        let (read, mut write) = stream.into_split();
+        let mut line = serde_json::to_vec(request)?;
+        line.push(b'\n');
+        write.write_all(&line).await?;
+        Ok(Some(Self {
+            lines: BufReader::new(read).lines(),
+            _write: write,
+        }))
+    }
+
+    /// The next reply; `None` where the server is gone.
+    ///
+    /// # Errors
+    /// What the system says, or a line that is no reply.
+    pub async fn next(&mut self) -> io::Result<Option<Reply>> {
+        match self.lines.next_line().await? {
+            Some(line) => Ok(Some(serde_json::from_str(&line)?)),
+            None => Ok(None),
+        }
+    }
+}

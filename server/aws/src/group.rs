@@ -1,0 +1,110 @@
+//! Lifecycle hooks of this instance's EC2 Auto Scaling group, which delay putting it in service and terminating it.
+
+use std::time::Duration;
+
+use aws_config::imds::Client;
+use axum::http::Request;
+use eider_base::errors::causes;
+use form_urlencoded::Serializer;
+
+use crate::Service;
+
+/// The required name of the group's launch lifecycle hook.
+pub const BEGINS: &str = "begins";
+/// The required name of the group's termination lifecycle hook.
+pub const ENDS: &str = "ends";
+const SERVICE: Service = Service {
+    name: "autoscaling",
+    variable: "AUTO_SCALING",
+};
+/// Instance metadata is served locally, so a short timeout is enough.
+const METADATA_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// This instance's Auto Scaling group, with the identifiers needed to complete its lifecycle actions.
+pub struct Group {
+    name: String,
+    machine: String,
+    region: String,
+    metadata_client: Client,
+}
+
+impl Group {
+    /// Asks the machine who and where it is.
+    ///
+    /// # Errors
+    /// Why it does not say.
+    pub async fn of_this_machine(name: &str) -> Result<Group, String> {
+        let metadata_client = Client::builder()
+            .connect_timeout(METADATA_TIMEOUT)
+            .read_timeout(METADATA_TIMEOUT)
+            .build();
+        Ok(Group {
+            name: name.to_owned(),
+            machine: read(&metadata_client, "instance-id").await?,
+            region: read(&metadata_client, "placement/region").await?,
+            metadata_client,
+        })
+    }
+
+    /// Whether the group wants the machine gone.
+    ///
+    /// # Errors
+    /// Why the machine does not say.
+    pub async fn ends(&self) -> Result<bool, String> {
+        let wanted = read(&self.metadata_client, "autoscaling/target-lifecycle-state").await?;
+        Ok(wanted == "Terminated")
+    }
+
+    /// Lets the group go on: the machine counts, or it may end. True where the group waited for that.
+    ///
+    /// # Errors
+    /// What the service says.
+    pub async fn go_on(&self, hook: &str) -> Result<bool, String> {
+        let more = [("LifecycleActionResult", "CONTINUE")];
+        match self.tell("CompleteLifecycleAction", hook, &more).await {
+            // The hook is not open yet, or was completed earlier.
+            Err(refusal) if refusal.contains("No active Lifecycle Action") => Ok(false),
+            told => told.map(|()| true),
+        }
+    }
+
+    /// Has the group wait longer.
+    ///
+    /// # Errors
+    /// What the service says.
+    pub async fn wait(&self, hook: &str) -> Result<(), String> {
+        self.tell("RecordLifecycleActionHeartbeat", hook, &[]).await
+    }
+
+    async fn tell(&self, action: &str, hook: &str, more: &[(&str, &str)]) -> Result<(), String> {
+        let form = Serializer::new(String::new())
+            .append_pair("Action", action)
+            .append_pair("Version", "2011-01-01")
+            .append_pair("AutoScalingGroupName", &self.name)
+            .append_pair("LifecycleHookName", hook)
+            .append_pair("InstanceId", &self.machine)
+            .extend_pairs(more)
+            .finish();
+        let request = Request::post("/")
+            .header(
+                "content-type",
+                "application/x-www-form-urlencoded; charset=utf-8",
+            )
+            .body(form)
+            .map_err(|error| error.to_string())?;
+        SERVICE.call(&self.region, request).await.map(drop)
+    }
+}
+
+async fn read(metadata_client: &Client, what: &str) -> Result<String, String> {
+    let said = metadata_client
+        .get(format!("/latest/meta-data/{what}"))
+        .await;
+    let said = said.map_err(|error| {
+        format!(
+            "cannot read {what} from the instance metadata: {}",
+            causes(&error)
+        )
+    })?;
+    Ok(said.as_ref().trim().to_owned())
+}

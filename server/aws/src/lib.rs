@@ -1,0 +1,139 @@
+//! The few AWS API calls that Eider makes without a service SDK, signed with this machine's credentials.
+//!
+//! No request is sent unless an option enables it. The usual environment variables override the endpoints of the services and
+//! of instance metadata (`AWS_ENDPOINT_URL`, `AWS_EC2_METADATA_SERVICE_ENDPOINT`).
+
+pub mod group;
+pub mod records;
+pub mod secrets;
+
+use std::time::Duration;
+
+use aws_config::default_provider::credentials::DefaultCredentialsChain;
+use aws_config::provider_config::ProviderConfig;
+use aws_credential_types::Credentials;
+use aws_credential_types::provider::{ProvideCredentials, future};
+use aws_sigv4::http_request::{SignableBody, SignableRequest, SigningSettings, sign};
+use aws_sigv4::sign::v4;
+use axum::http::{HeaderValue, Request, header};
+use bytes::Bytes;
+use eider_base::errors::causes;
+use eider_base::https::Https;
+use eider_base::{clock, https};
+use http_body_util::Full;
+
+/// How long one answer may take.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// What is told of an answer that refuses.
+const ERROR_BODY_CHARACTERS: usize = 400;
+
+/// A service by the names that it has in addresses, signatures and variables.
+#[derive(Debug, Clone, Copy)]
+struct Service {
+    name: &'static str,
+    variable: &'static str,
+}
+
+impl Service {
+    /// Where it is. A region's own services are below its name.
+    fn endpoint(self, region: &str) -> String {
+        let set = |variable: &str| std::env::var(variable).ok().filter(|url| !url.is_empty());
+        let own = format!("AWS_ENDPOINT_URL_{}", self.variable);
+        if let Some(url) = set(&own).or_else(|| set("AWS_ENDPOINT_URL")) {
+            return url.trim_end_matches('/').to_owned();
+        }
+        let domain = match region.starts_with("cn-") {
+            true => "amazonaws.com.cn",
+            false => "amazonaws.com",
+        };
+        match self.name == records::SERVICE.name {
+            true => format!("https://{}.{domain}", self.name),
+            false => format!("https://{}.{region}.{domain}", self.name),
+        }
+    }
+
+    /// Sends a request, whose address is the path, and gives the answer's body.
+    async fn call(self, region: &str, request: Request<String>) -> Result<Bytes, String> {
+        let place = self.endpoint(region);
+        let signing = tokio::time::timeout(REQUEST_TIMEOUT, self.signed(&place, region, request));
+        let late = |_| Err("timeout while loading AWS credentials".to_owned());
+        let signed = signing.await.unwrap_or_else(late);
+        let signed = signed.map_err(|what| format!("{place}: {what}"))?;
+        let https = Https::new(https::public_authorities(), REQUEST_TIMEOUT, true);
+        let https = https.map_err(|error| error.to_string())?;
+        let answer = https.ask(signed.map(Full::new)).await?;
+        if answer.status().is_success() {
+            return Ok(answer.into_body());
+        }
+        let said = String::from_utf8_lossy(answer.body());
+        let said: String = said.trim().chars().take(ERROR_BODY_CHARACTERS).collect();
+        Err(format!(
+            "{place} responded with {}: {said}",
+            answer.status()
+        ))
+    }
+
+    async fn signed(
+        self,
+        place: &str,
+        region: &str,
+        request: Request<String>,
+    ) -> Result<Request<Bytes>, String> {
+        let identity = keys().await?.into();
+        let settings = v4::SigningParams::builder()
+            .identity(&identity)
+            .region(region)
+            .name(self.name)
+            .time(clock::now())
+            .settings(SigningSettings::default());
+        let settings = settings.build().map_err(|error| error.to_string())?.into();
+        let (mut head, body) = request.into_parts();
+        let address = format!("{place}{}", head.uri);
+        head.uri = address
+            .parse()
+            .map_err(|_| "invalid endpoint URL".to_owned())?;
+        if let Some(host) = head.uri.authority() {
+            let host = HeaderValue::from_str(host.as_str());
+            head.headers
+                .insert(header::HOST, host.map_err(|error| error.to_string())?);
+        }
+        let headers: Vec<_> = head
+            .headers
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.to_str().unwrap_or_default()))
+            .collect();
+        let body_signed = SignableBody::Bytes(body.as_bytes());
+        let signable = SignableRequest::new(
+            head.method.as_str(),
+            &address,
+            headers.into_iter(),
+            body_signed,
+        );
+        let signed = signable.and_then(|signable| sign(signable, &settings));
+        let (instructions, _) = signed.map_err(|error| error.to_string())?.into_parts();
+        let mut request = Request::from_parts(head, Bytes::from(body));
+        instructions.apply_to_request_http1x(&mut request);
+        Ok(request)
+    }
+}
+
+/// The keys of this machine: those of the environment, else those of its role, or of its pod's.
+#[derive(Debug)]
+pub struct OwnKeys;
+
+impl ProvideCredentials for OwnKeys {
+    fn provide_credentials<'a>(&'a self) -> future::ProvideCredentials<'a>
+    where
+        Self: 'a,
+    {
+        future::ProvideCredentials::new(async {
+            let chain = DefaultCredentialsChain::builder().configure(ProviderConfig::default());
+            chain.build().await.provide_credentials().await
+        })
+    }
+}
+
+async fn keys() -> Result<Credentials, String> {
+    let keys = OwnKeys.provide_credentials().await;
+    keys.map_err(|error| format!("no AWS credentials found: {}", causes(&error)))
+}

@@ -1,0 +1,18 @@
+//! Foundations that every other crate of the server can use: time, tasks, metrics, the life of the process, DNS and HTTPS.
+
+pub mod byte_stream;
+pub mod clock;
+pub mod dns;
+pub mod errors;
+pub mod fault;
+pub mod https;
+pub mod lifecycle;
+pub mod metrics;
+pub mod networks;
+pub mod programs;
+pub mod random;
+pub mod sealed_ids;
+pub mod slots;
+pub mod tasks;
+pub mod text;
+pub mod trace;

@@ -1,0 +1,465 @@
+//! The life of the process: signals, graceful and immediate shutdown, readiness, systemd notifications, the lock on the data
+//! directory, the open file limit, and the runtime's threads.
+
+mod systemd;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+pub use systemd::patiently;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::watch;
+use tokio::time::MissedTickBehavior;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use crate::tasks;
+
+/// Whether this process executes itself again after the drain.
+static RESTARTS: AtomicBool = AtomicBool::new(false);
+
+/// Whether the drain was begun by [`Lifecycle::restart`], and no stop signal has come since.
+pub fn restarts() -> bool {
+    RESTARTS.load(Ordering::SeqCst)
+}
+
+/// Whether the server takes clients.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Readiness {
+    /// Parts are being built.
+    Starting,
+    /// All listeners accept.
+    Ready,
+    /// Accepting, but something is missing, as the database: the text says what.
+    Degraded(String),
+    /// Without a way to those who serve: listeners are closed until there is one. The text says what is missing.
+    Closed(String),
+    /// No new streams; the present ones are being ended.
+    Draining,
+}
+
+impl Readiness {
+    /// The word shown to probes and administrators.
+    pub fn as_str(&self) -> &str {
+        match self {
+            Self::Starting => "starting",
+            Self::Ready => "ready",
+            Self::Degraded(_) | Self::Closed(_) => "degraded",
+            Self::Draining => "draining",
+        }
+    }
+
+    /// What is missing.
+    pub fn reason(&self) -> Option<&str> {
+        match self {
+            Self::Degraded(reason) | Self::Closed(reason) => Some(reason),
+            _ => None,
+        }
+    }
+
+    /// Whether clients that come now are let in.
+    pub fn is_open(&self) -> bool {
+        matches!(self, Self::Ready | Self::Degraded(_))
+    }
+}
+
+/// The handle by which parts learn of a stop and are waited for. Cheap to clone.
+#[derive(Debug, Clone)]
+pub struct Lifecycle {
+    soft: CancellationToken,
+    hard: CancellationToken,
+    tasks: TaskTracker,
+    readiness: Arc<watch::Sender<Readiness>>,
+    obstacle: Arc<Mutex<Option<String>>>,
+    phase: Arc<Mutex<String>>,
+}
+
+impl Default for Lifecycle {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl Lifecycle {
+    /// A server that starts.
+    pub fn new() -> Self {
+        Self {
+            soft: CancellationToken::new(),
+            hard: CancellationToken::new(),
+            tasks: TaskTracker::new(),
+            readiness: Arc::new(watch::Sender::new(Readiness::Starting)),
+            obstacle: Arc::default(),
+            phase: Arc::default(),
+        }
+    }
+
+    /// Records the current startup step for `eider status` and systemd. For example: "waiting for the database".
+    pub fn begin(&self, phase: String) {
+        systemd::tell(&format!("STATUS={phase}"));
+        *self.phase.lock() = phase;
+    }
+
+    /// What the start is at.
+    pub fn phase(&self) -> String {
+        self.phase.lock().clone()
+    }
+
+    /// Cancelled when the drain begins: accept nothing new, end what there is in order.
+    pub fn soft_stop(&self) -> &CancellationToken {
+        &self.soft
+    }
+
+    /// Cancelled when there is no more time: stop where you are.
+    pub fn hard_stop(&self) -> &CancellationToken {
+        &self.hard
+    }
+
+    /// The tasks that a drain waits for. Spawn streams, sessions and writers on it.
+    pub fn tasks(&self) -> &TaskTracker {
+        &self.tasks
+    }
+
+    /// Begins the drain.
+    pub fn stop(&self) {
+        self.set_readiness(Readiness::Draining);
+        self.soft.cancel();
+    }
+
+    /// Begins the drain, after which the server starts again. Does nothing if it is already stopping.
+    pub fn restart(&self) {
+        if !self.soft.is_cancelled() {
+            RESTARTS.store(true, Ordering::SeqCst);
+            self.stop();
+        }
+    }
+
+    /// Ends the drain: whatever is not done stays undone.
+    pub fn stop_now(&self) {
+        self.stop();
+        self.hard.cancel();
+    }
+
+    /// Says what keeps the server from being ready while everything else is well, or that nothing does.
+    pub fn obstruct(&self, obstacle: Option<String>) {
+        let before = std::mem::replace(&mut *self.obstacle.lock(), obstacle);
+        let now = self.readiness.borrow().clone();
+        if now == Readiness::Ready || before.is_some_and(|why| now == Readiness::Degraded(why)) {
+            self.set_readiness(Readiness::Ready);
+        }
+    }
+
+    /// Says how ready the server is; once draining it stays so.
+    pub fn set_readiness(&self, readiness: Readiness) {
+        let obstacle = self.obstacle.lock().clone();
+        let readiness = match (readiness, obstacle) {
+            (Readiness::Ready, Some(why)) => Readiness::Degraded(why),
+            (readiness, _) => readiness,
+        };
+        self.readiness.send_if_modified(|now| {
+            let changes = *now != Readiness::Draining && *now != readiness;
+            if changes {
+                *now = readiness;
+            }
+            changes
+        });
+    }
+
+    /// How ready the server is.
+    pub fn readiness(&self) -> watch::Receiver<Readiness> {
+        self.readiness.subscribe()
+    }
+
+    /// Waits until every tracked task has ended, for `grace` at most or until a hard stop; then the hard
+    /// stop is given. Returns whether all had ended by themselves.
+    pub async fn drained(&self, grace: Duration) -> bool {
+        self.tasks.close();
+        let all = tokio::select! {
+            () = self.tasks.wait() => true,
+            () = tokio::time::sleep(grace) => false,
+            () = self.hard.cancelled() => false,
+        };
+        self.hard.cancel();
+        all
+    }
+}
+
+/// Watches signals as long as the runtime lives: SIGHUP calls `reload`, SIGTERM and SIGINT begin the drain, a second
+/// of them ends it, and a third ends the process where even that hangs. To be called before anything that may wait:
+/// without a handler SIGHUP ends a process, and one that is the first of its container does not hear SIGTERM.
+///
+/// # Errors
+/// Where the system refuses a handler.
+pub fn watch_signals(
+    lifecycle: &Lifecycle,
+    reload: impl Fn() + Send + 'static,
+) -> std::io::Result<()> {
+    let mut hangup = signal(SignalKind::hangup())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let lifecycle = lifecycle.clone();
+    tasks::spawn(async move {
+        loop {
+            tokio::select! {
+                Some(()) = hangup.recv() => {
+                    reload_with_systemd(&lifecycle, &reload);
+                    continue;
+                }
+                Some(()) = terminate.recv() => {}
+                Some(()) = interrupt.recv() => {}
+            }
+            if RESTARTS.swap(false, Ordering::SeqCst) {
+                tracing::info!("received a stop signal: the server will not restart");
+                systemd::tell("STOPPING=1");
+                continue;
+            }
+            if lifecycle.hard.is_cancelled() {
+                tracing::error!(
+                    "received another stop signal: exiting without waiting for the database"
+                );
+                std::process::exit(EXIT_UNFINISHED);
+            }
+            if lifecycle.soft.is_cancelled() {
+                tracing::warn!("second signal: stopping immediately");
+                lifecycle.stop_now();
+            } else {
+                tracing::info!(
+                    "draining: no new connections are accepted; send the signal again to stop immediately"
+                );
+                systemd::tell("STOPPING=1");
+                lifecycle.stop();
+            }
+        }
+    });
+    Ok(())
+}
+
+/// Reloads, and tells systemd when it begins and ends. READY=1 would end a start, or a stop, that is under way.
+fn reload_with_systemd(lifecycle: &Lifecycle, reload: impl Fn()) {
+    let now = lifecycle.readiness.borrow().clone();
+    if matches!(now, Readiness::Starting | Readiness::Draining) {
+        return reload();
+    }
+    let now = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
+    let micros = now.tv_sec * 1_000_000 + now.tv_nsec / 1_000;
+    systemd::tell(&format!("RELOADING=1\nMONOTONIC_USEC={micros}"));
+    reload();
+    systemd::tell("READY=1");
+}
+
+/// Has a command that is the first process of a container end on SIGTERM and SIGINT, as it does anywhere else: the
+/// system has no default for that one.
+///
+/// # Errors
+/// Where the system refuses a handler.
+pub fn end_on_signals() -> std::io::Result<()> {
+    if std::process::id() != 1 {
+        return Ok(());
+    }
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    tasks::spawn(async move {
+        let ended_by = tokio::select! {
+            _ = terminate.recv() => SignalKind::terminate(),
+            _ = interrupt.recv() => SignalKind::interrupt(),
+        };
+        // As a shell tells of who was ended by a signal.
+        std::process::exit(128 + ended_by.as_raw_value());
+    });
+    Ok(())
+}
+
+/// How long after a look that found the server standing still it is looked at again.
+const RECHECK_DELAY: Duration = Duration::from_secs(1);
+
+/// How a process ends that was not let finish.
+const EXIT_UNFINISHED: i32 = 1;
+
+/// Tells systemd that the server is ready and, until the hard stop, keeps its watchdog content as long as the
+/// server `beats`.
+pub fn tell_systemd_ready(
+    lifecycle: &Lifecycle,
+    status: &str,
+    beats: impl Fn() -> bool + Send + Sync + 'static,
+) {
+    if *lifecycle.readiness.borrow() == Readiness::Draining {
+        return;
+    }
+    systemd::tell(&format!("READY=1\nSTATUS={status}"));
+    let Some(interval) = systemd::watchdog() else {
+        return;
+    };
+    let hard = lifecycle.hard.clone();
+    tasks::spawn(async move {
+        let mut ticks = tokio::time::interval(interval / 4);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                _ = ticks.tick() => if beats_soon(&beats, RECHECK_DELAY).await {
+                    systemd::tell("WATCHDOG=1");
+                } else {
+                    tracing::error!("the archive writer is stuck: not notifying the systemd watchdog");
+                },
+                () = hard.cancelled() => return,
+            }
+        }
+    });
+}
+
+/// Keeps systemd's watchdog content during work that follows the hard stop and has its own time limit.
+pub async fn with_watchdog<T>(work: impl Future<Output = T>) -> T {
+    let Some(interval) = systemd::watchdog() else {
+        return work.await;
+    };
+    let mut work = std::pin::pin!(work);
+    loop {
+        systemd::tell("WATCHDOG=1");
+        if let Ok(done) = tokio::time::timeout(interval / 4, &mut work).await {
+            return done;
+        }
+    }
+}
+
+/// Whether it beats, now or in a moment: where the whole process was paused, whoever looks first sees it stand still.
+async fn beats_soon(beats: &impl Fn() -> bool, moment: Duration) -> bool {
+    if beats() {
+        return true;
+    }
+    tokio::time::sleep(moment).await;
+    beats()
+}
+
+/// Has all files made from now on readable by this user alone: databases, backups and keys hold secrets.
+pub fn keep_files_private() {
+    rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o077));
+}
+
+/// The data directory, which belongs to one process at a time while this lives.
+#[derive(Debug)]
+pub struct DataDirectory {
+    _lock: std::fs::File,
+}
+
+impl DataDirectory {
+    /// Makes the data directory, which nobody but the server's own user can look into, and takes it.
+    ///
+    /// # Errors
+    /// `WouldBlock` where another process has it; where it can be neither made nor written to.
+    pub fn take(path: &std::path::Path) -> std::io::Result<DataDirectory> {
+        prepare_data_directory(path)?;
+        // The file stays: a lock on one that is deleted would keep nobody out.
+        let lock = std::fs::File::create(path.join("lock"))?;
+        lock.try_lock()?;
+        Ok(DataDirectory { _lock: lock })
+    }
+}
+
+fn prepare_data_directory(path: &std::path::Path) -> std::io::Result<()> {
+    use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+    if !path.is_dir() {
+        return std::fs::DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(path);
+    }
+    let mode = path.metadata()?.permissions().mode();
+    if mode & 0o077 == 0 {
+        return Ok(());
+    }
+    match std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode & 0o700)) {
+        // A container's volume can belong to another user. The files in it are private anyway.
+        Err(e) if e.kind() == std::io::ErrorKind::PermissionDenied => {
+            tracing::warn!(
+                "the data directory {} belongs to another user, so it cannot be closed to others",
+                path.display()
+            );
+            Ok(())
+        }
+        narrowed => narrowed,
+    }
+}
+
+/// Raises the limit on open files to the hard limit. Returns the limit that holds now; `None` without one.
+pub fn raise_file_limit() -> Option<u64> {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+    let now = getrlimit(Resource::Nofile);
+    let wanted = Rlimit {
+        current: now.maximum,
+        maximum: now.maximum,
+    };
+    match setrlimit(Resource::Nofile, wanted) {
+        Ok(()) => now.maximum,
+        Err(_) => now.current,
+    }
+}
+
+/// The runtime that serves: as many threads as configured, else one per core.
+///
+/// # Errors
+/// Where the system refuses threads.
+pub fn runtime(worker_threads: u32) -> std::io::Result<tokio::runtime::Runtime> {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let threads = match worker_threads {
+        0 => cores,
+        n => n as usize,
+    };
+    tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(threads)
+        .thread_name("eider")
+        .enable_all()
+        .build()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn drain_waits_for_tasks_and_then_stops_hard() {
+        let lifecycle = Lifecycle::new();
+        let soft = lifecycle.soft_stop().clone();
+        lifecycle
+            .tasks()
+            .spawn(async move { soft.cancelled().await });
+        lifecycle.set_readiness(Readiness::Ready);
+        lifecycle.stop();
+        assert!(lifecycle.drained(Duration::from_secs(10)).await);
+        assert!(lifecycle.hard_stop().is_cancelled());
+        lifecycle.set_readiness(Readiness::Ready);
+        assert_eq!(*lifecycle.readiness().borrow(), Readiness::Draining);
+    }
+
+    #[tokio::test]
+    async fn a_task_that_does_not_end_is_not_waited_for_longer_than_the_grace() {
+        let lifecycle = Lifecycle::new();
+        let hard = lifecycle.hard_stop().clone();
+        lifecycle
+            .tasks()
+            .spawn(async move { hard.cancelled().await });
+        lifecycle.stop();
+        assert!(!lifecycle.drained(Duration::from_millis(10)).await);
+        lifecycle.tasks().wait().await;
+    }
+
+    #[tokio::test]
+    async fn who_was_paused_with_the_watchdog_gets_a_second_look() {
+        let looks = std::cell::Cell::new(0);
+        let look = |well_from: u32| {
+            looks.set(looks.get() + 1);
+            looks.get() >= well_from
+        };
+        assert!(beats_soon(&|| look(2), Duration::ZERO).await);
+        assert_eq!(looks.take(), 2);
+        assert!(!beats_soon(&|| look(3), Duration::ZERO).await);
+    }
+
+    #[test]
+    fn file_limit_is_the_hard_one() {
+        let limit = raise_file_limit();
+        assert_eq!(
+            rustix::process::getrlimit(rustix::process::Resource::Nofile).current,
+            limit
+        );
+    }
+}

@@ -1,0 +1,84 @@
+//! Notifications to systemd and its watchdog, as in sd_notify(3) and sd_watchdog_enabled(3).
+
+use std::ffi::OsStr;
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::time::Duration;
+use std::{env, io};
+
+use tokio::time::MissedTickBehavior;
+
+/// How long the service manager is to wait for the next word of work that goes on.
+const TIMEOUT_EXTENSION: Duration = Duration::from_secs(60);
+/// How often it gets one.
+const EXTENSION_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Tells the service manager, where there is one: lines of `NAME=value`.
+pub(super) fn tell(lines: &str) {
+    let Some(socket) = env::var_os("NOTIFY_SOCKET") else {
+        return;
+    };
+    if let Err(error) = send(&socket, lines) {
+        tracing::debug!("systemd was not told: {error}");
+    }
+}
+
+fn send(socket: &OsStr, lines: &str) -> io::Result<()> {
+    let address = match socket.as_bytes() {
+        // A name without a file, as containers have it.
+        [b'@', name @ ..] => SocketAddr::from_abstract_name(name)?,
+        _ => SocketAddr::from_pathname(socket)?,
+    };
+    let sender = UnixDatagram::unbound()?;
+    sender.send_to_addr(lines.as_bytes(), &address).map(drop)
+}
+
+/// Does work that may take longer than the service manager waits for a start or a stop, and has it wait meanwhile.
+pub async fn patiently<T>(work: impl Future<Output = T>) -> T {
+    let mut ticks = tokio::time::interval(EXTENSION_INTERVAL);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut work = std::pin::pin!(work);
+    loop {
+        tokio::select! {
+            done = &mut work => return done,
+            _ = ticks.tick() => tell(&format!("EXTEND_TIMEOUT_USEC={}", TIMEOUT_EXTENSION.as_micros())),
+        }
+    }
+}
+
+/// The time within which the watchdog wants to hear of this process; `None` without one.
+pub(super) fn watchdog() -> Option<Duration> {
+    let number = |name| env::var(name).ok()?.parse::<u64>().ok();
+    let is_other = env::var_os("WATCHDOG_PID").is_some()
+        && number("WATCHDOG_PID") != Some(std::process::id().into());
+    let micros = number("WATCHDOG_USEC").filter(|micros| *micros > 0)?;
+    (!is_other).then(|| Duration::from_micros(micros))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sockets_are_files_or_abstract_names() {
+        let name = format!("eider-notify-{}", std::process::id());
+        let file = env::temp_dir().join(&name);
+        let abstract_name = SocketAddr::from_abstract_name(&name).unwrap();
+        for (address, told) in [
+            (
+                SocketAddr::from_pathname(&file).unwrap(),
+                file.clone().into_os_string(),
+            ),
+            (abstract_name, format!("@{name}").into()),
+        ] {
+            let manager = UnixDatagram::bind_addr(&address).unwrap();
+            send(&told, "READY=1").unwrap();
+            let mut said = [0; 16];
+            let length = manager.recv(&mut said).unwrap();
+            assert_eq!(&said[..length], b"READY=1");
+        }
+        std::fs::remove_file(file).unwrap();
+        assert!(send("@".as_ref(), "READY=1").is_err());
+    }
+}

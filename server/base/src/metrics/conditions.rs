@@ -1,0 +1,284 @@
+//! The conditions that raise alerts. Each is declared once, as data. The server's evaluator (`admin/src/monitoring/alerts/`) and the
+//! Prometheus rules both read these declarations.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// How urgent an alert is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Urgency {
+    /// Users are affected, or will be with the next failure.
+    Critical,
+    /// It needs attention soon.
+    Warning,
+}
+
+impl Urgency {
+    /// The word in messages and labels.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Critical => "critical",
+            Self::Warning => "warning",
+        }
+    }
+}
+
+/// The number that a condition watches. Series are named as at `/metrics`.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum Measure {
+    /// The value of a gauge.
+    Gauge(&'static str),
+    /// One gauge as a percentage of another with the same labels. Absent if the whole is 0.
+    Percent {
+        /// The part.
+        part: &'static str,
+        /// The whole.
+        whole: &'static str,
+        /// A larger whole counts as this much.
+        cap: Option<f64>,
+    },
+    /// The increase of a counter within `alerts.window_seconds`, added up over its series and over all members.
+    Increase {
+        /// The counter.
+        counter: &'static str,
+        /// Only series with this label and value count.
+        only: Option<(&'static str, &'static str)>,
+    },
+    /// The mean of a histogram of seconds within `alerts.window_seconds`. Absent if nothing was observed.
+    MeanMilliseconds(&'static str),
+}
+
+/// The side of the threshold on which a condition holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Trigger {
+    /// Above this default threshold.
+    Above(u32),
+    /// Below this default threshold.
+    Below(u32),
+    /// The gauge is 0. There is no threshold to configure.
+    Off,
+    /// The gauge is above 0. There is no threshold to configure.
+    On,
+}
+
+impl Trigger {
+    /// Whether lower values are worse.
+    pub fn is_low(self) -> bool {
+        matches!(self, Self::Below(_) | Self::Off)
+    }
+
+    /// The default threshold.
+    pub fn threshold(self) -> u32 {
+        match self {
+            Self::Above(threshold) | Self::Below(threshold) => threshold,
+            Self::Off => 1,
+            Self::On => 0,
+        }
+    }
+}
+
+/// Who reports a condition in a cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Scope {
+    /// Each member, about itself.
+    Member,
+    /// The keeper, from the values of all members, so that one cause is one alert.
+    Cluster,
+}
+
+/// Something that administrators should be told about.
+#[derive(Debug, Clone, Copy)]
+pub struct Condition {
+    /// Its name in options, messages and the log.
+    pub name: &'static str,
+    /// How urgent it is.
+    pub severity: Urgency,
+    /// Who reports it.
+    pub scope: Scope,
+    /// What is watched.
+    pub measure: Measure,
+    /// The label that names the alert's subject. Each subject has an alert of its own.
+    pub by: Option<&'static str>,
+    /// When it holds.
+    pub trigger: Trigger,
+    /// For how long it must hold, by default, before the alert begins.
+    pub seconds: u32,
+    /// What is wrong. `{subject}` and `{value}` are replaced.
+    pub summary: &'static str,
+    /// What to do.
+    pub remedy: &'static str,
+}
+
+/// The condition with this name.
+pub fn named(name: &str) -> Option<&'static Condition> {
+    CONDITIONS.iter().find(|condition| condition.name == name)
+}
+
+/// The gauge that is 1 while this member can read and write the database.
+pub const DATABASE_UP: &str = "eider_database_up";
+/// The gauge of how much of each limit is in use.
+pub const LIMIT_USED: &str = "eider_limit_used";
+/// The gauge of each limit's value.
+pub const LIMIT_MAX: &str = "eider_limit_max";
+
+/// Every condition.
+pub const CONDITIONS: &[Condition] = &[
+    Condition {
+        name: "database-down",
+        severity: Urgency::Critical,
+        scope: Scope::Cluster,
+        measure: Measure::Gauge(DATABASE_UP),
+        by: None,
+        trigger: Trigger::Off,
+        // Longer than a failover of the database.
+        seconds: 60,
+        summary: "The database does not respond or cannot be written.",
+        remedy: "Run `eider check`, and look at the database's log and disk.",
+    },
+    Condition {
+        name: "member-missing",
+        severity: Urgency::Critical,
+        scope: Scope::Cluster,
+        measure: Measure::Gauge("eider_cluster_member_up"),
+        // Counted per member, so that the restarts of a rolling upgrade do not add up.
+        by: Some("member"),
+        trigger: Trigger::Off,
+        seconds: 600,
+        summary: "The cluster member {subject} is down.",
+        remedy: "Start it again. If it is gone for good, run `eider cluster remove` with its id.",
+    },
+    Condition {
+        name: "messages-refused",
+        severity: Urgency::Critical,
+        scope: Scope::Cluster,
+        measure: Measure::Increase {
+            counter: "eider_messages_refused_total",
+            only: None,
+        },
+        by: None,
+        trigger: Trigger::Above(0),
+        seconds: 0,
+        summary: "Messages were refused because they could not be stored ({value} recently).",
+        remedy: "Run `eider check`. If the database works, it is too slow for the load.",
+    },
+    Condition {
+        name: "source-failing",
+        severity: Urgency::Critical,
+        scope: Scope::Cluster,
+        measure: Measure::Gauge("eider_source_failing"),
+        by: Some("host"),
+        trigger: Trigger::On,
+        seconds: 120,
+        summary: "The account source of {subject} is failing, so its users cannot log in with their passwords.",
+        remedy: "Run `eider check`, and look for \"source\" in the log.",
+    },
+    Condition {
+        name: "members-partitioned",
+        severity: Urgency::Warning,
+        scope: Scope::Cluster,
+        measure: Measure::Gauge("eider_cluster_members_unheard"),
+        by: None,
+        trigger: Trigger::On,
+        seconds: 300,
+        summary: "Some cluster members are up, but cannot reach each other.",
+        remedy: "Run `eider cluster status` to see which, and check the network and firewalls between them.",
+    },
+    Condition {
+        name: "commits-slow",
+        severity: Urgency::Warning,
+        scope: Scope::Cluster,
+        measure: Measure::MeanMilliseconds("eider_commit_seconds"),
+        by: None,
+        trigger: Trigger::Above(250),
+        // Longer than the window, so that one slow commit on an idle server is not enough.
+        seconds: 600,
+        summary: "Storing messages takes {value} ms on average.",
+        remedy: "Look at the load and the disk latency of the database's machine.",
+    },
+    Condition {
+        name: "certificate-expiring",
+        severity: Urgency::Warning,
+        scope: Scope::Cluster,
+        // A share, because 6-day certificates are always close to their end. ACME renews with a third or more left, and
+        // the local CA with 30 days.
+        measure: Measure::Percent {
+            part: "eider_certificate_remaining_seconds",
+            whole: "eider_certificate_lifetime_seconds",
+            cap: Some(90.0 * 86_400.0),
+        },
+        by: Some("host"),
+        trigger: Trigger::Below(15),
+        // A server that was switched off needs time to renew.
+        seconds: 7_200,
+        summary: "The certificate for {subject} expires soon or has expired.",
+        remedy: "Run `eider certificate list` to see why it was not renewed, or install a new one.",
+    },
+    Condition {
+        name: "disk-filling",
+        severity: Urgency::Warning,
+        scope: Scope::Member,
+        // A large disk that is 90% full still has plenty of room.
+        measure: Measure::Percent {
+            part: "eider_disk_free_bytes",
+            whole: "eider_disk_size_bytes",
+            cap: Some(20.0 * 1024.0 * 1024.0 * 1024.0),
+        },
+        by: None,
+        trigger: Trigger::Below(10),
+        seconds: 300,
+        summary: "The disk with the data directory is almost full.",
+        remedy: "Enlarge the disk, or keep messages and uploads for a shorter time.",
+    },
+    Condition {
+        name: "limit-near",
+        severity: Urgency::Warning,
+        scope: Scope::Member,
+        measure: Measure::Percent {
+            part: LIMIT_USED,
+            whole: LIMIT_MAX,
+            cap: None,
+        },
+        by: Some("limit"),
+        trigger: Trigger::Above(90),
+        seconds: 300,
+        summary: "{value}% of the limit {subject} is in use.",
+        remedy: "Run `eider limit list`, then raise the limit or find what uses it up.",
+    },
+    Condition {
+        name: "hook-failing",
+        severity: Urgency::Warning,
+        scope: Scope::Cluster,
+        measure: Measure::Gauge("eider_hook_failing"),
+        by: Some("hook"),
+        trigger: Trigger::On,
+        seconds: 300,
+        summary: "The hook {subject} is failing.",
+        remedy: "Run `eider hook list`, and check the hook's target.",
+    },
+    Condition {
+        name: "component-disconnected",
+        severity: Urgency::Warning,
+        scope: Scope::Cluster,
+        measure: Measure::Gauge("eider_component_connected"),
+        by: Some("component"),
+        trigger: Trigger::Off,
+        seconds: 600,
+        summary: "The component {subject} is not connected.",
+        remedy: "Start the component, and look at its log.",
+    },
+    Condition {
+        name: "logins-failing",
+        severity: Urgency::Warning,
+        scope: Scope::Cluster,
+        measure: Measure::Increase {
+            counter: "eider_logins_total",
+            only: Some(("outcome", "refused")),
+        },
+        by: None,
+        trigger: Trigger::Above(500),
+        seconds: 600,
+        summary: "Many logins fail with a wrong password ({value} recently).",
+        remedy: "Somebody may be guessing passwords. The log has the addresses, which an access rule can block.",
+    },
+];

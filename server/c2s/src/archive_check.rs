@@ -1,0 +1,113 @@
+//! After a failover, compares the queue of a device with push notifications with the end of its account's archive. The failed home
+//! may have committed a message without sending it, or its carbon copy, to the session's mirror.
+
+use std::sync::Arc;
+
+use eider_base::tasks;
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::control::Control;
+use eider_core::sessions::ledger::Holders;
+use eider_storage::{AccountId, ArchiveFilter, ArchivedRow, Direction, PageRequest, Timestamp};
+use eider_xmpp::payload::carbons::Copies;
+use eider_xmpp::stanza::Stanza;
+use tokio::sync::Semaphore;
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+
+use crate::session::SessionParts;
+use crate::stream_management::{Sent, StreamManagement};
+
+/// Messages are delivered in commit order, so the missing ones are the newest.
+const NEWEST: PageRequest = PageRequest {
+    direction: Direction::Backward,
+    anchor: None,
+    limit: 50,
+    bytes_max: 256 * 1024,
+    count_max: 0,
+};
+
+/// A failover restores thousands of sessions, whose checks must leave the database to other work.
+static RUNNING: Semaphore = Semaphore::const_new(2);
+
+/// A check in progress.
+pub(crate) struct ArchiveCheck {
+    /// Returns true if the session has missed nothing.
+    pub task: JoinHandle<bool>,
+    /// Cancelled when the client is waiting. The check then does not wait for its turn.
+    pub urgent: CancellationToken,
+}
+
+impl ArchiveCheck {
+    /// Returns `None` if the mirror did not record how far the client had acknowledged, as for devices without push.
+    pub fn start(
+        parts: &Arc<SessionParts>,
+        handle: &Arc<SessionHandle>,
+        sm: &StreamManagement,
+    ) -> Option<Box<ArchiveCheck>> {
+        let (account, since) = handle.account.zip(sm.restored_acknowledged_to)?;
+        let filter = ArchiveFilter {
+            start: Some(Timestamp(since.0 + 1)),
+            end: Some(eider_base::clock::timestamp()),
+            ..ArchiveFilter::default()
+        };
+        let queue: Vec<Sent> = sm.unacknowledged().iter().cloned().collect();
+        let (parts, handle, urgent) = (parts.clone(), handle.clone(), CancellationToken::new());
+        let turn = urgent.clone().run_until_cancelled_owned(RUNNING.acquire());
+        let task = tasks::spawn(async move {
+            let _turn = turn.await;
+            !handle.ended().is_cancelled()
+                && is_complete(&parts, &handle, account, &filter, &queue).await
+        });
+        Some(Box::new(ArchiveCheck { task, urgent }))
+    }
+}
+
+async fn is_complete(
+    parts: &SessionParts,
+    handle: &SessionHandle,
+    account: AccountId,
+    filter: &ArchiveFilter,
+    queue: &[Sent],
+) -> bool {
+    let Ok(page) = parts.storage.archive_query(account, filter, &NEWEST).await else {
+        return false;
+    };
+    for row in page.rows.iter().rev().filter(|row| is_for(handle, row)) {
+        let id = parts.stanza_ids.encode(account, row.pos.0);
+        let has_id = |sent: &Sent| String::from_utf8_lossy(&sent.bytes).contains(id.as_str());
+        if queue.iter().rev().any(has_id) {
+            return true;
+        }
+        if !(row.flags.debt && handle.takes_messages() && reserve(parts, handle, row.pos.0)) {
+            return false;
+        }
+    }
+    page.complete
+}
+
+/// Whether the session should have received this message or a carbon copy of it.
+fn is_for(handle: &SessionHandle, row: &ArchivedRow) -> bool {
+    let Ok(stanza) = Stanza::parse_stored(row.bytes.clone()) else {
+        return false;
+    };
+    let copies = Copies::of(&stanza);
+    if row.flags.outgoing {
+        return handle.carbons() && copies.sent && stanza.from() != Some(&handle.full);
+    }
+    let is_addressed = stanza
+        .to()
+        .is_none_or(|to| to.is_bare() || *to == handle.full);
+    is_addressed || (handle.carbons() && copies.received)
+}
+
+/// Keeps a debt for this session, even if another one reads it first. Returns false if that has already happened.
+fn reserve(parts: &SessionParts, handle: &SessionHandle, position: i64) -> bool {
+    parts.sessions.with(handle.bare.as_str(), |entry| {
+        let Some(entry) = entry.filter(|entry| !entry.ledger.is_paid(position)) else {
+            return false;
+        };
+        entry.ledger.add(position, Holders::new());
+        let _ = handle.mailbox.control(Control::CatchUp);
+        entry.ledger.spares(position, handle.key) || entry.ledger.leave(position, handle.key)
+    })
+}

@@ -1,0 +1,570 @@
+//! RFC 6120 §7 and XEP-0198 §5: an authenticated stream binds a resource for a new session, or resumes an existing one.
+
+mod inline;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aws_lc_rs::rand::SystemRandom;
+use eider_base::random;
+use eider_config::{Config, ResourceConflict};
+use eider_core::sessions::control::{Control, Resume};
+use eider_core::sessions::ledger::Acknowledged;
+use eider_core::sessions::resumable::Lineage;
+use eider_core::sessions::{NoPlace, SessionHandle, Sessions};
+use eider_net::stream::wire::{Read, Wire};
+use eider_net::stream::{Authenticated, GoesOn, Identity, Inline, Kick, LoginBasis};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError, StreamCondition, StreamError};
+use eider_xmpp::framing::Frame;
+use eider_xmpp::jid::{BareJid, FullJid, prepare_resource};
+use eider_xmpp::ns;
+use eider_xmpp::stanza::{IqType, Kind, Received, Stanza, error_reply, iq_result};
+use futures_util::FutureExt as _;
+use rustls::ProtocolVersion;
+use tokio::time::Instant;
+
+use crate::session::{Session, SessionParts, after_panic};
+
+/// How long a client has to receive the last bytes after its stream is closed.
+const CLOSE_TIME: Duration = Duration::from_secs(2);
+/// The most input that is discarded during that time.
+const CLOSE_BYTES: usize = 1024 * 1024;
+/// How long a new session waits in total for the sessions that it replaces to end.
+const REPLACE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long it waits for one such session before it checks again which session is in the way.
+const REPLACE_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Serves an authenticated stream until it ends.
+pub fn serve(
+    parts: Arc<SessionParts>,
+    authenticated: Authenticated,
+) -> impl Future<Output = ()> + Send {
+    // Box these before creating the future. A future keeps space for its arguments for its whole life, and every byte of an idle
+    // session counts.
+    let deadline = Instant::from_std(authenticated.deadline);
+    let binding = Box::new(Binding::new(parts.clone(), authenticated));
+    let binding = Box::pin(bound(parts.clone(), binding, deadline));
+    async move {
+        if let Some(session) = binding.await {
+            run(parts, session).await;
+        }
+    }
+}
+
+/// Runs resource binding and returns the new session. Returns `None` if the stream ended or resumed another session.
+async fn bound(
+    parts: Arc<SessionParts>,
+    mut binding: Box<Binding>,
+    deadline: Instant,
+) -> Option<Box<Session>> {
+    let negotiated = tokio::select! {
+        negotiated = tokio::time::timeout_at(deadline, binding.negotiate()) => negotiated,
+        () = parts.draining.cancelled() => Ok(Outcome::Unfinished),
+    };
+    match negotiated {
+        Ok(Outcome::Bound(handle)) => {
+            let is_late = binding.is_late();
+            // If the account's sessions were closed between login and binding, this one was missed.
+            if let Some(kick) = binding
+                .record_resource(&handle)
+                .await
+                .or(binding.revoked().await)
+            {
+                let _ = handle.mailbox.control(Control::Kick(kick));
+            }
+            let bound = binding.bound_element(&handle).await;
+            let Binding {
+                wire,
+                identity,
+                inline,
+                ..
+            } = *binding;
+            let mut session = Session::new(parts, handle, identity, wire?);
+            if let Some((inline, bound)) = inline.zip(bound) {
+                session.complete_login(&inline, bound);
+            }
+            if is_late {
+                session.drain();
+            }
+            Some(session)
+        }
+        Ok(Outcome::Unfinished) => {
+            if let Some(wire) = binding.wire {
+                flush_and_close(wire).await;
+            }
+            None
+        }
+        Ok(Outcome::HandedOver) => {
+            binding.record_resumed().await;
+            None
+        }
+        Ok(Outcome::Ended(error)) => {
+            end(*binding, error).await;
+            None
+        }
+        Err(_) => {
+            let timeout = StreamError::new(StreamCondition::ConnectionTimeout);
+            end(*binding, Some(timeout)).await;
+            None
+        }
+    }
+}
+
+/// Runs a session. A panic ends only this session.
+pub async fn run(parts: Arc<SessionParts>, session: Box<Session>) {
+    let handle = session.handle();
+    let running = std::panic::AssertUnwindSafe(session.run()).catch_unwind();
+    if running.await.is_err() {
+        Box::pin(after_panic(&parts, &handle)).await;
+    }
+}
+
+async fn end(binding: Binding, error: Option<StreamError>) {
+    let Some(mut wire) = binding.wire else { return };
+    wire.end(error.as_ref());
+    let Some(error) = error else {
+        return close_in_turn(wire).await;
+    };
+    binding.parts.metrics.stream_error(&error);
+    close_and_drain(wire).await;
+}
+
+/// Writes the pending output, then close_notify and FIN, with a timeout.
+pub async fn flush_and_close(mut wire: Wire) {
+    let closing = async {
+        std::future::poll_fn(|cx| wire.poll_write(cx)).await?;
+        std::future::poll_fn(|cx| wire.poll_shutdown(cx)).await
+    };
+    let _ = tokio::time::timeout(CLOSE_TIME, closing).await;
+}
+
+/// Like `flush_and_close`, for a client that may still be sending: its input is discarded for a while. Closing a socket with
+/// unread input resets the connection, and the client might never see the stream error.
+pub async fn close_and_drain(mut wire: Wire) {
+    let closing = async {
+        std::future::poll_fn(|cx| wire.poll_write(cx)).await?;
+        std::future::poll_fn(|cx| wire.poll_shutdown(cx)).await?;
+        drain(&mut wire).await;
+        Ok::<_, std::io::Error>(())
+    };
+    let _ = tokio::time::timeout(CLOSE_TIME, closing).await;
+}
+
+/// Like `flush_and_close`, for a client that closed its stream first and should therefore close the connection (RFC 6120 §4.4).
+/// Some clients miss the server's closing tag if the connection closes right after it.
+pub async fn close_in_turn(mut wire: Wire) {
+    let closing = async {
+        std::future::poll_fn(|cx| wire.poll_write(cx)).await?;
+        drain(&mut wire).await;
+        Ok::<_, std::io::Error>(())
+    };
+    let _ = tokio::time::timeout(CLOSE_TIME, closing).await;
+    flush_and_close(wire).await;
+}
+
+/// Discards input until the client disconnects, up to `CLOSE_BYTES`.
+async fn drain(wire: &mut Wire) {
+    let mut forgotten = 0;
+    while forgotten < CLOSE_BYTES {
+        match std::future::poll_fn(|cx| wire.poll_read(cx)).await {
+            Read::Some(bytes) => forgotten += bytes,
+            Read::End | Read::Broken(_) => break,
+        }
+        wire.forget();
+    }
+}
+
+/// Creates the wire for an authenticated stream. Its framer already has the limits after login.
+pub fn wire(authenticated: Authenticated) -> Wire {
+    let Authenticated {
+        transport,
+        framer,
+        buffered,
+        context,
+        peer,
+        meter,
+        ..
+    } = authenticated;
+    Wire::new(transport, framer, buffered, context, peer, meter)
+}
+
+/// RFC 6120 §4.9.3.19: redirects the client to this address with `see-other-host`.
+pub async fn send_on(authenticated: Authenticated, address: String) {
+    let mut wire = wire(authenticated);
+    wire.end(Some(&StreamError::see_other_host(address)));
+    close_and_drain(wire).await;
+}
+
+/// Closes a stream whose session was resumed on a newer stream (XEP-0198 §5).
+pub async fn superseded(mut wire: Wire) {
+    wire.end(Some(&StreamError::new(StreamCondition::Conflict)));
+    flush_and_close(wire).await;
+}
+
+/// Handles a stream whose session ended before the stream could resume it. A client that asked for that can bind a resource.
+pub async fn resume_failed((mut wire, resume): (Wire, Resume)) {
+    match resume {
+        Resume::Asked { failed, .. } => drop(failed.send(wire)),
+        Resume::Carried(_) => {
+            wire.end(None);
+            flush_and_close(wire).await;
+        }
+    }
+}
+
+/// The `<failed/>` of stream management.
+pub(crate) fn failed(condition: StanzaCondition) -> Element {
+    Element::new("failed", ns::SM).with_child(Element::new(condition.as_str(), ns::STANZA_ERRORS))
+}
+
+enum Outcome {
+    Bound(Arc<SessionHandle>),
+    HandedOver,
+    /// The server is shutting down. The connection closes silently, because the client may have a session to resume, and would
+    /// discard it after an error or a closing tag.
+    Unfinished,
+    Ended(Option<StreamError>),
+}
+
+struct Binding {
+    parts: Arc<SessionParts>,
+    identity: Identity,
+    grounds: LoginBasis,
+    stored: Acknowledged,
+    account: Option<eider_storage::AccountId>,
+    tls: (ProtocolVersion, &'static str),
+    failed: Lineage,
+    wire: Option<Wire>,
+    goes_on: Option<Box<GoesOn>>,
+    /// The requests of a SASL2 login, until `<success/>` is sent.
+    inline: Option<Box<Inline>>,
+    /// The session that the stream was last passed to.
+    resumed: Option<Arc<SessionHandle>>,
+}
+
+impl Binding {
+    fn new(parts: Arc<SessionParts>, mut authenticated: Authenticated) -> Binding {
+        let identity = authenticated.identity.clone();
+        let account = authenticated.login.as_ref().map(|login| login.id);
+        if let Some(login) = &authenticated.login {
+            eider_core::account::last_login::note(&parts.storage, login);
+        }
+        let stored = authenticated
+            .login
+            .as_ref()
+            .map(|login| acknowledged(&login.watermark))
+            .unwrap_or_default();
+        let tls = (authenticated.tls.version, authenticated.tls.suite);
+        let grounds = std::mem::take(&mut authenticated.grounds);
+        let goes_on = authenticated.goes_on.take();
+        let inline = authenticated.inline.take();
+        let wire = Some(wire(authenticated));
+        Binding {
+            inline,
+            resumed: None,
+            goes_on,
+            tls,
+            failed: Lineage::new(),
+            parts,
+            identity,
+            grounds,
+            stored,
+            account,
+            wire,
+        }
+    }
+
+    /// Whether this member is shutting down, or no longer admits sessions for the account's slot.
+    fn is_late(&self) -> bool {
+        let peers = &self.parts.sessions.peers;
+        self.parts.draining.is_cancelled()
+            || !peers.admits(peers.slot(self.identity.account.as_str()))
+    }
+
+    /// Returns why the new session must end, if the account has changed since the login.
+    async fn revoked(&self) -> Option<Kick> {
+        let parts = &self.parts;
+        let revocations = &parts.sessions.revocations;
+        let storage = parts.storage.as_ref();
+        let account = &self.identity.account;
+        self.grounds.revoked(account, revocations, storage).await
+    }
+
+    async fn negotiate(&mut self) -> Outcome {
+        if let Some(how) = self.goes_on.take() {
+            let id = how.session.clone();
+            // If the session has not arrived here, disconnect silently. The client reacts as to a network failure.
+            return self
+                .hand_over(&id, Resume::Carried(*how))
+                .unwrap_or(Outcome::Unfinished);
+        }
+        if let Some(outcome) = self.answer_inline().await {
+            return outcome;
+        }
+        loop {
+            let frame = match self.next_frame().await {
+                Ok(Some(frame)) => frame,
+                Ok(None) => return Outcome::Ended(None),
+                Err(error) => return Outcome::Ended(Some(error)),
+            };
+            let outcome = match frame {
+                Frame::Close => return Outcome::Ended(None),
+                Frame::Open(_) => {
+                    return Outcome::Ended(Some(StreamError::new(StreamCondition::BadFormat)));
+                }
+                Frame::Stanza(bytes) => self.on_element(bytes).await,
+            };
+            match outcome {
+                Ok(Some(outcome)) => return outcome,
+                Ok(None) => {}
+                Err(error) => return Outcome::Ended(Some(error)),
+            }
+        }
+    }
+
+    /// Reads the next frame. Returns `None` if the client has disconnected.
+    async fn next_frame(&mut self) -> Result<Option<Frame>, StreamError> {
+        let Some(wire) = self.wire.as_mut() else {
+            return Ok(None);
+        };
+        loop {
+            if let Some(frame) = wire.next_frame()? {
+                return Ok(Some(frame));
+            }
+            if std::future::poll_fn(|cx| wire.poll_write(cx))
+                .await
+                .is_err()
+            {
+                return Ok(None);
+            }
+            match std::future::poll_fn(|cx| wire.poll_read(cx)).await {
+                Read::Some(_) => {}
+                Read::End | Read::Broken(_) => return Ok(None),
+            }
+        }
+    }
+
+    fn send(&mut self, bytes: &[u8]) {
+        if let Some(wire) = self.wire.as_mut() {
+            wire.send(bytes);
+        }
+    }
+
+    async fn on_element(&mut self, bytes: bytes::Bytes) -> Result<Option<Outcome>, StreamError> {
+        let Some(wire) = self.wire.as_ref() else {
+            return Ok(Some(Outcome::Ended(None)));
+        };
+        match Received::parse(bytes, &wire.context, wire.limits())? {
+            Received::Stanza(stanza) => self.on_stanza(&stanza).await,
+            Received::Other(element) if element.is("resume", ns::SM) => {
+                Ok(self.on_resume(&element).await)
+            }
+            Received::Other(element) if element.is("enable", ns::SM) => {
+                self.send(
+                    failed(StanzaCondition::UnexpectedRequest)
+                        .to_xml()
+                        .as_bytes(),
+                );
+                Ok(None)
+            }
+            Received::Other(_) => Err(StreamError::new(StreamCondition::UnsupportedStanzaType)),
+        }
+    }
+
+    /// RFC 6120 §7.1: before a resource is bound, the only stanza allowed is the bind request.
+    async fn on_stanza(&mut self, stanza: &Stanza) -> Result<Option<Outcome>, StreamError> {
+        let request = stanza.kind() == Kind::Iq && stanza.iq_type() == Ok(IqType::Set);
+        let Some(bind) = request.then(|| stanza.child("bind", ns::BIND)).flatten() else {
+            return Err(StreamError::new(StreamCondition::NotAuthorized));
+        };
+        if stanza.id().is_none() {
+            self.refuse(stanza, &StanzaError::new(StanzaCondition::BadRequest));
+            return Ok(None);
+        }
+        match self.bind(&bind).await {
+            Ok(handle) => {
+                let jid = Element::new("jid", ns::BIND).with_text(handle.full.as_str());
+                let bound = Element::new("bind", ns::BIND).with_child(jid);
+                self.send(iq_result(stanza, Some(bound)).as_bytes());
+                Ok(Some(Outcome::Bound(handle)))
+            }
+            Err(error) => {
+                self.refuse(stanza, &error);
+                Ok(None)
+            }
+        }
+    }
+
+    fn refuse(&mut self, stanza: &Stanza, error: &StanzaError) {
+        self.parts.metrics.stanza_error(error);
+        if let Some(reply) = error_reply(stanza, error) {
+            self.send(reply.as_bytes());
+        }
+    }
+
+    async fn bind(&mut self, bind: &Element) -> Result<Arc<SessionHandle>, StanzaError> {
+        let wished = bind
+            .child_text("resource", ns::BIND)
+            .filter(|resource| !resource.is_empty());
+        let account = self.identity.account.clone();
+        let mut full = match &wished {
+            Some(resource) => prepare_resource(resource)
+                .and_then(|resource| account.with_resource(&resource))
+                .map_err(|_| {
+                    StanzaError::new(StanzaCondition::BadRequest).kind(ErrorType::Modify)
+                })?,
+            None => random_resource(&account),
+        };
+        let config = self.parts.config.borrow().clone();
+        let sessions = self.parts.sessions.of(account.as_str());
+        let replaces = sessions
+            .iter()
+            .any(|session| session.full == *full.as_str());
+        if replaces {
+            match config.login.resource_conflict {
+                ResourceConflict::ReplaceOld => {}
+                ResourceConflict::NewResource => full = random_resource(&account),
+                ResourceConflict::Refuse => {
+                    return Err(StanzaError::new(StanzaCondition::Conflict));
+                }
+            }
+        }
+        self.enter(full, &config).await
+    }
+
+    /// Registers the new session, after any session that it replaces has ended.
+    async fn enter(
+        &mut self,
+        full: FullJid,
+        config: &Config,
+    ) -> Result<Arc<SessionHandle>, StanzaError> {
+        let peer = self.wire.as_ref().map(|wire| wire.peer.ip());
+        let limit = config.limits.session_queue_bytes as usize;
+        let handle = Arc::new(SessionHandle::new(
+            full,
+            self.account,
+            peer,
+            eider_base::clock::now(),
+            limit,
+        ));
+        let max = config.limits.sessions_per_account as usize;
+        find_place(&self.parts.sessions, &handle, &self.stored, max).await?;
+        if let Some(account) = self.account {
+            let failed = std::mem::take(&mut self.failed);
+            let time = eider_base::clock::timestamp();
+            let watch = self
+                .parts
+                .resends
+                .watch(account, failed, Instant::now(), time);
+            *handle.resends.lock() = watch;
+        }
+        self.describe(&handle);
+        handle.set_device_password(self.grounds.device_password);
+        self.parts.metrics.session_added(handle.bare.domain());
+        self.parts.metrics.sessions_started.inc();
+        tracing::info!(
+            jid = %handle.full,
+            mechanism = self.identity.mechanism.as_str(),
+            peer = ?peer,
+            "session started"
+        );
+        let hooks = &self.parts.sessions.hooks;
+        hooks.login(&handle.full, peer, self.identity.mechanism.as_str());
+        Ok(handle)
+    }
+
+    /// Records the SASL mechanism and TLS parameters in the session's handle.
+    fn describe(&self, handle: &SessionHandle) {
+        *handle.about.mechanism.lock() = self.identity.mechanism.as_str();
+        *handle.about.tls.lock() = Some(self.tls);
+    }
+
+    /// Passes the stream to the task of the session with this id. Returns `None` if there is no such session.
+    fn hand_over(&mut self, id: &str, resume: Resume) -> Option<Outcome> {
+        let account = self.identity.account.as_str();
+        let handle = self.parts.resumables.find(id, account)?;
+        self.describe(&handle);
+        // A stream that is carried to another home has not logged in again.
+        if matches!(resume, Resume::Asked { .. }) {
+            handle.set_device_password(self.grounds.device_password);
+        }
+        let resume = Control::Resume(Box::new((self.wire.take()?, resume)));
+        match handle.mailbox.control(resume) {
+            Ok(()) => {
+                self.resumed = Some(handle);
+                Some(Outcome::HandedOver)
+            }
+            Err(Control::Resume(refused)) => {
+                self.wire = Some(refused.0);
+                None
+            }
+            Err(_) => Some(Outcome::Ended(None)),
+        }
+    }
+
+    /// Handles `<resume/>` (XEP-0198 §5).
+    async fn on_resume(&mut self, element: &Element) -> Option<Outcome> {
+        let h = element.attr("h").and_then(|h| h.parse().ok());
+        let (Some(previd), Some(h)) = (element.attr("previd"), h) else {
+            self.send(failed(StanzaCondition::BadRequest).to_xml().as_bytes());
+            return None;
+        };
+        let outcome = self.resume(previd, h, None).await;
+        if outcome.is_none() {
+            self.send(failed(StanzaCondition::ItemNotFound).to_xml().as_bytes());
+        }
+        outcome
+    }
+
+    /// Records a failed resumption. Returns an outcome if the client must try again on a new connection instead.
+    fn not_resumed(&mut self, previd: &str) -> Option<Outcome> {
+        if self.is_late() {
+            // The session may already be saved, and the next process or home will have it.
+            return Some(Outcome::Unfinished);
+        }
+        self.parts.metrics.resumption_failures.inc();
+        self.failed = self.parts.resumables.read(previd);
+        None
+    }
+}
+
+/// Adds a session to its account, which may have `max` sessions. A session that is in the way is told to end, and awaited.
+async fn find_place(
+    sessions: &Sessions,
+    handle: &Arc<SessionHandle>,
+    stored: &Acknowledged,
+    max: usize,
+) -> Result<(), StanzaError> {
+    let deadline = Instant::now() + REPLACE_TIMEOUT;
+    while Instant::now() < deadline {
+        let (holder, order) = match sessions.insert(handle, stored.clone(), max) {
+            Ok(()) => return Ok(()),
+            Err(NoPlace::Taken(holder)) => (holder, Control::Replaced),
+            Err(NoPlace::Full(Some(away))) => (away, Control::GiveWay),
+            Err(NoPlace::Full(None)) => {
+                return Err(StanzaError::over("sessions_per_account").kind(ErrorType::Wait));
+            }
+        };
+        let _ = holder.mailbox.control(order);
+        // A session whose client has just reconnected does not give way, but another one might.
+        let _ = tokio::time::timeout(REPLACE_POLL_INTERVAL, holder.ended().cancelled()).await;
+    }
+    Err(StanzaError::new(StanzaCondition::Conflict))
+}
+
+/// Converts a stored watermark to the ledger's form.
+pub fn acknowledged(watermark: &eider_storage::Watermark) -> Acknowledged {
+    let ranges = watermark.acked_above.iter();
+    Acknowledged {
+        up_to: watermark.acked_up_to.0,
+        above: ranges.map(|range| (range.first.0, range.last.0)).collect(),
+    }
+}
+
+/// Generates a unique resource from 72 random bits.
+fn random_resource(account: &BareJid) -> FullJid {
+    account
+        .with_resource(&random::token::<9>(&SystemRandom::new()))
+        .expect("the base64 alphabet is a resource's")
+}

@@ -1,0 +1,234 @@
+//! XEP-0352: Client State Indication. Holds back stanzas that an inactive client does not need immediately. It does no I/O.
+
+use eider_core::push::{is_retraction, visible};
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::mailbox::{Delivery, Origin};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
+
+/// The most stanzas that are held back. One more wakes the client's connection.
+const HELD_MAX: usize = 512;
+/// The most bytes that are held back.
+const HELD_MAX_BYTES: usize = 64 * 1024;
+
+/// What to do with a stanza for an inactive client.
+#[derive(Debug, PartialEq, Eq)]
+enum Weight {
+    /// Written at once, after everything held back.
+    Important,
+    /// Held back; the latest per sender is enough.
+    Presence,
+    /// Held back, and never replaced by a later stanza.
+    Deferrable,
+    /// Dropped: it has no meaning later.
+    Fleeting,
+}
+
+/// State of one session. Lost with its stream (XEP-0352 §5).
+#[derive(Debug, Default)]
+pub struct ClientState {
+    inactive: bool,
+    /// Only while something is.
+    held: Option<Box<Held>>,
+}
+
+/// What is held back.
+#[derive(Debug, Default)]
+struct Held {
+    /// Oldest first.
+    stanzas: Vec<(Weight, Delivery)>,
+    bytes: usize,
+}
+
+impl ClientState {
+    /// Whether the client said it is inactive.
+    pub fn is_inactive(&self) -> bool {
+        self.inactive
+    }
+
+    /// The client is inactive from now on.
+    pub fn deactivate(&mut self) {
+        self.inactive = true;
+    }
+
+    /// The client is active again: everything held back, in the order it came.
+    pub fn activate(&mut self) -> Vec<Delivery> {
+        self.inactive = false;
+        self.release()
+    }
+
+    /// What is held back, in bytes of a queue's bound.
+    pub fn held_bytes(&self) -> usize {
+        self.held.as_ref().map_or(0, |held| held.bytes)
+    }
+
+    /// Everything held back, in the order it came.
+    pub fn release(&mut self) -> Vec<Delivery> {
+        let held = self
+            .held
+            .take()
+            .map(|held| held.stanzas)
+            .unwrap_or_default();
+        held.into_iter().map(|(_, delivery)| delivery).collect()
+    }
+
+    /// Whether a stanza must not be held back because it is a room's copy of the user's own read marker, which removes a
+    /// notification.
+    pub fn is_urgent(&self, stanza: &Stanza, to: &SessionHandle) -> bool {
+        self.inactive
+            && stanza.has("displayed", ns::MARKERS)
+            && stanza
+                .from()
+                .is_some_and(|from| to.directed().contains(from))
+    }
+
+    /// Passes a stanza on: nothing, or it with what was held back before it.
+    pub fn pass(&mut self, delivery: Delivery) -> Vec<Delivery> {
+        if !self.inactive {
+            return vec![delivery];
+        }
+        match weight(&delivery.stanza) {
+            Weight::Fleeting if delivery.debt.is_none() => Vec::new(),
+            weight @ (Weight::Presence | Weight::Deferrable) if self.can_hold(&delivery) => {
+                self.hold(weight, delivery);
+                Vec::new()
+            }
+            _ => {
+                let mut all = self.release();
+                all.push(delivery);
+                all
+            }
+        }
+    }
+
+    fn can_hold(&self, delivery: &Delivery) -> bool {
+        let count = self.held.as_ref().map_or(0, |held| held.stanzas.len());
+        let is_requested =
+            delivery.origin == Origin::Answer && delivery.stanza.kind() == Kind::Message;
+        !is_requested
+            && count < HELD_MAX
+            && self.held_bytes() + delivery.cost_bytes() <= HELD_MAX_BYTES
+    }
+
+    fn hold(&mut self, weight: Weight, delivery: Delivery) {
+        let held = self.held.get_or_insert_default();
+        let is_replaced = |old: &(Weight, Delivery)| {
+            old.0 == Weight::Presence && old.1.stanza.from() == delivery.stanza.from()
+        };
+        if weight == Weight::Presence
+            && let Some(index) = held.stanzas.iter().position(is_replaced)
+        {
+            let (_, replaced) = held.stanzas.remove(index);
+            held.bytes -= replaced.cost_bytes();
+        }
+        held.bytes += delivery.cost_bytes();
+        held.stanzas.push((weight, delivery));
+    }
+}
+
+fn weight(stanza: &Stanza) -> Weight {
+    if stanza.is_error() || visible(stanza).is_some() || is_retraction(stanza) {
+        return Weight::Important;
+    }
+    match (stanza.kind(), stanza.from()) {
+        (Kind::Presence, Some(_)) => presence_weight(stanza),
+        (Kind::Message, Some(from)) => message_weight(stanza, from),
+        _ => Weight::Important,
+    }
+}
+
+fn presence_weight(presence: &Stanza) -> Weight {
+    if !matches!(
+        presence.presence_type(),
+        Ok(PresenceType::Available | PresenceType::Unavailable)
+    ) {
+        return Weight::Important;
+    }
+    let Some(x) = presence.child("x", ns::MUC_USER) else {
+        return Weight::Presence;
+    };
+    let concerns_user =
+        |child: &Element| child.attr("code") == Some("110") || child.name() == "destroy";
+    if x.children().any(concerns_user) {
+        Weight::Important
+    } else if x.has("status", ns::MUC_USER) {
+        // For example a kick or a new nickname, which the occupant's next presence does not show.
+        Weight::Deferrable
+    } else {
+        Weight::Presence
+    }
+}
+
+fn message_weight(message: &Stanza, from: &Jid) -> Weight {
+    if only_chat_state(message) {
+        return Weight::Fleeting;
+    }
+    // The user's own read markers and PEP events remove notifications, so they must not wait.
+    if message.to().map(Jid::bare_str) == Some(from.bare_str()) {
+        let copied = received_carbon(message);
+        return copied.map_or(Weight::Important, |copied| weight(&copied));
+    }
+    let can_wait = message.children().any(|child| match child.ns.as_ref() {
+        ns::MARKERS => child.name != "markable",
+        ns::RECEIPTS => child.name == "received",
+        // PEP. The events of a pubsub service can be what the app is for.
+        ns::PUBSUB_EVENT => from.localpart().is_some(),
+        _ => false,
+    });
+    if can_wait {
+        Weight::Deferrable
+    } else {
+        Weight::Important
+    }
+}
+
+/// The message that another of the user's clients has received (XEP-0280 §7).
+fn received_carbon(message: &Stanza) -> Option<Stanza> {
+    let received = message.child("received", ns::CARBONS)?;
+    let copied = received
+        .child("forwarded", ns::FORWARD)?
+        .child("message", ns::CLIENT)?;
+    Stanza::parse_stored(copied.to_xml().into()).ok()
+}
+
+fn only_chat_state(stanza: &Stanza) -> bool {
+    let mut states = 0;
+    for child in stanza.children() {
+        match child.ns.as_ref() {
+            ns::CHAT_STATES => states += 1,
+            ns::HINTS | ns::STANZA_ID | ns::OCCUPANT_ID => {}
+            _ if child.name == "thread" => {}
+            _ => return false,
+        }
+    }
+    states > 0
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+
+    fn presence(from: usize, status_bytes: usize) -> Delivery {
+        let status = "x".repeat(status_bytes);
+        let xml = format!("<presence from='a{from}@b/c'><status>{status}</status></presence>");
+        Delivery::copy(Stanza::parse_stored(Bytes::from(xml)).expect("well-formed"))
+    }
+
+    #[test]
+    fn what_is_held_back_is_bounded_in_bytes_and_counted() {
+        let mut state = ClientState::default();
+        state.deactivate();
+        for _ in 0..3 {
+            assert!(state.pass(presence(1, 20_000)).is_empty());
+        }
+        assert!(state.held_bytes() < 21_000, "the latest is enough");
+        assert!(state.pass(presence(2, 20_000)).is_empty());
+        assert!(state.pass(presence(3, 20_000)).is_empty());
+        assert_eq!(state.pass(presence(4, 20_000)).len(), 4);
+        assert_eq!(state.held_bytes(), 0);
+    }
+}

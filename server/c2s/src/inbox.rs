@@ -1,0 +1,153 @@
+//! The bounded FIFO queue of everything read from one client (docs/develop/invariants.md, "Order").
+//!
+//! Items start in order and complete in order. Only messages overlap: a message may start while earlier ones wait for their
+//! commit, so that a burst of messages shares commits.
+
+use std::collections::VecDeque;
+use std::task::{Context, Poll};
+use std::time::Instant;
+
+use eider_core::messages::writer::Stored;
+use eider_xmpp::stanza::{Kind, Stanza};
+use futures_util::future::BoxFuture;
+use tokio::sync::oneshot;
+
+use crate::router::{After, Turn};
+use crate::session::SessionEnd;
+
+/// The processing state of a stanza.
+pub enum State {
+    /// Read from the client, but not routed yet.
+    Unread,
+    /// It waits for the answer of a filter, and is then routed or finished.
+    Filtering(BoxFuture<'static, After>),
+    /// A message that waits for its commit.
+    Committing(oneshot::Receiver<Stored>),
+    /// An asynchronous handler is running.
+    Running(BoxFuture<'static, After>),
+    /// Delivered or answered, but not counted as handled yet.
+    Finished,
+}
+
+/// One stanza, or the end of the client's stream.
+pub enum Item {
+    /// A stanza.
+    Stanza(Entry),
+    /// The end of the input: the closing tag, or a lost connection.
+    End(SessionEnd),
+}
+
+/// One stanza in the FIFO.
+pub struct Entry {
+    /// The stanza as it was read.
+    pub stanza: Stanza,
+    /// Its processing state.
+    pub state: State,
+    /// Whether stream management counts it: it was read after `<enable/>` (XEP-0198 §4).
+    pub counted: bool,
+    /// Whether the filters have seen it. A stanza can be routed several times, but is filtered once.
+    pub is_filtered: bool,
+    /// When it was read, if it is one of the stanzas that are timed.
+    pub read_at: Option<Instant>,
+}
+
+/// The stanzas that a session has read from its client and not finished handling, in order.
+#[derive(Default)]
+pub struct Inbox {
+    items: VecDeque<Item>,
+    bytes: usize,
+    counted: u32,
+}
+
+impl Inbox {
+    /// Adds a stanza at the end.
+    pub fn push(&mut self, stanza: Stanza, counted: bool, read_at: Option<Instant>) {
+        self.bytes += stanza.as_bytes().len();
+        self.counted += u32::from(counted);
+        self.items.push_back(Item::Stanza(Entry {
+            stanza,
+            state: State::Unread,
+            counted,
+            is_filtered: false,
+            read_at,
+        }));
+    }
+
+    /// The number of queued stanzas that stream management will count.
+    pub fn counted(&self) -> u32 {
+        self.counted
+    }
+
+    /// Marks the end of the input.
+    pub fn push_end(&mut self, end: SessionEnd) {
+        self.items.push_back(Item::End(end));
+    }
+
+    /// Whether the inbox is empty.
+    pub fn is_empty(&self) -> bool {
+        self.items.is_empty()
+    }
+
+    /// Whether a limit is reached, so that the session must stop reading.
+    pub fn is_full(&self, stanzas: usize, bytes: usize) -> bool {
+        self.items.len() >= stanzas || self.bytes >= bytes
+    }
+
+    /// The oldest item, which must complete next.
+    pub fn head(&mut self) -> Option<&mut Item> {
+        self.items.front_mut()
+    }
+
+    /// Removes the oldest item.
+    pub fn pop(&mut self) -> Option<Item> {
+        let item = self.items.pop_front();
+        if let Some(Item::Stanza(entry)) = &item {
+            self.bytes -= entry.stanza.as_bytes().len();
+            self.counted -= u32::from(entry.counted);
+        }
+        if self.items.is_empty() {
+            self.items = VecDeque::new();
+        }
+        item
+    }
+
+    /// Polls the filter of a message that follows committing ones, so that filtered messages share commits too. Returns whether
+    /// it has answered.
+    pub fn poll_filter(&mut self, cx: &mut Context<'_>) -> bool {
+        for item in &mut self.items {
+            if let Item::Stanza(entry) = item
+                && let State::Filtering(filter) = &mut entry.state
+            {
+                entry.state = match filter.as_mut().poll(cx) {
+                    Poll::Pending => return false,
+                    Poll::Ready(After::Reroute) => State::Unread,
+                    Poll::Ready(After::Done) => State::Finished,
+                };
+                return true;
+            }
+        }
+        false
+    }
+
+    /// The next stanza that may start: the oldest item, or a message that follows only committing or finished items. The `Turn`
+    /// says whether earlier messages are still committing.
+    pub fn startable(&mut self) -> Option<(&mut Entry, Turn)> {
+        let (mut first, mut turn) = (true, Turn::Now);
+        for item in &mut self.items {
+            let Item::Stanza(entry) = item else {
+                return None;
+            };
+            match entry.state {
+                State::Unread => {
+                    let may = first || entry.stanza.kind() == Kind::Message;
+                    return may.then_some((entry, turn));
+                }
+                State::Filtering(_) | State::Running(_) => return None,
+                State::Committing(_) => turn = Turn::AfterCommits,
+                State::Finished => {}
+            }
+            first = false;
+        }
+        None
+    }
+}

@@ -1,0 +1,16 @@
+//! Client sessions: resource binding, stream management, client state indication and delivery of owed messages.
+
+pub mod anonymous;
+mod archive_check;
+pub mod bind;
+pub mod catch_up;
+mod client_state;
+mod inbox;
+pub mod late;
+pub mod mirrors;
+pub mod remote_rooms;
+pub mod router;
+pub mod saved;
+pub mod saver;
+pub mod session;
+pub mod stream_management;

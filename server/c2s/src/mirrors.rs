@@ -1,0 +1,154 @@
+//! The mirrors that this member holds of other members' sessions.
+//!
+//! A session's mirror is on the member that would take over its slot. If the session's home fails, the session is restored here
+//! from the mirror, and its client can resume.
+
+use std::collections::{HashMap, VecDeque};
+
+use eider_base::slots::{Run, Slot, Slots};
+use eider_core::peers::Repeats;
+use eider_core::peers::messages::{MirrorNews, MirrorShared};
+use eider_storage::{AccountId, SavedSession};
+use foldhash::fast::RandomState;
+use parking_lot::Mutex;
+
+use crate::saved::{Saved, SavedDelivery};
+
+/// A copy of one session, which covers everything that its client has received.
+#[derive(Default)]
+struct Mirror {
+    slot: Option<Slot>,
+    is_inactive: bool,
+    id: Box<str>,
+    account: i64,
+    /// The saved session as JSON, without its queue ([`MirrorNews::state`]).
+    state: Box<str>,
+    handled: u32,
+    acknowledged: u32,
+    /// When the newest acknowledged stanza arrived here, in microseconds.
+    acknowledged_to: i64,
+    queue: VecDeque<SavedDelivery>,
+    heard: Vec<(u32, i64)>,
+    paid: (i64, Vec<(i64, i64)>),
+}
+
+impl Mirror {
+    fn take(&mut self, news: MirrorNews) {
+        if let Some((slot, id, account, state)) = news.state {
+            self.slot = Some(slot);
+            (self.id, self.account, self.state) = (id.into(), account, state.into());
+            self.heard = Vec::new();
+        }
+        let newly = news.acknowledged.wrapping_sub(self.acknowledged) as usize;
+        let newest = self.queue.drain(..newly.min(self.queue.len())).next_back();
+        self.acknowledged_to = newest
+            .and_then(|one| one.at)
+            .unwrap_or(self.acknowledged_to);
+        let sent = news.sent.into_iter();
+        let at = Some(eider_base::clock::timestamp().0);
+        let sent = sent.map(|(stanza, debt, copy)| SavedDelivery {
+            stanza,
+            debt,
+            copy,
+            at,
+        });
+        self.queue.extend(sent);
+        if self.queue.is_empty() {
+            self.queue = VecDeque::new();
+        }
+        for (seat, position) in news.heard {
+            match self.heard.iter_mut().find(|known| known.0 == seat) {
+                Some(known) => known.1 = position,
+                None => self.heard.push((seat, position)),
+            }
+        }
+        (self.handled, self.acknowledged, self.paid) = (news.handled, news.acknowledged, news.paid);
+        self.is_inactive = news.is_inactive;
+    }
+
+    /// Converts the mirror to the record that a graceful shutdown would have saved.
+    fn saved(self) -> Option<SavedSession> {
+        let mut saved: Saved = serde_json::from_str(&self.state).ok()?;
+        (saved.handled, saved.acknowledged) = (self.handled, self.acknowledged);
+        saved.acknowledged_to = saved.acknowledged_to.map(|at| at.max(self.acknowledged_to));
+        saved.queue = self.queue.into();
+        for (seat, position) in &self.heard {
+            saved.seats.0.get_mut(*seat as usize)?.heard = *position;
+        }
+        saved.mirrored = Some(self.paid);
+        (saved.is_unsure, saved.has_missed) = (true, saved.has_missed || self.is_inactive);
+        saved.stored(self.id.into(), AccountId(self.account))
+    }
+}
+
+/// The mirrors from one run of another member.
+#[derive(Default)]
+struct OfRun {
+    by_key: HashMap<u64, Box<Mirror>, RandomState>,
+    repeats: Repeats,
+}
+
+impl OfRun {
+    fn take(&mut self, news: MirrorNews) -> bool {
+        if news.is_whole {
+            self.by_key.insert(news.key, Box::default());
+        }
+        let mirror = self.by_key.get_mut(&news.key);
+        mirror.map(|mirror| mirror.take(news)).is_some()
+    }
+}
+
+/// All mirrors on this member, grouped by the run that has the real sessions.
+#[derive(Default)]
+pub struct Mirrors(Mutex<HashMap<Run, OfRun>>);
+
+impl Mirrors {
+    /// Applies an update to a session of that run. Returns false if it is a partial update for an unknown mirror.
+    pub fn take(&self, run: Run, news: MirrorNews) -> bool {
+        self.0.lock().entry(run).or_default().take(news)
+    }
+
+    /// Like [`Mirrors::take`]. An update that repeats an unknown stanza removes its mirror, which would be incomplete.
+    pub fn take_shared(&self, run: Run, shared: MirrorShared) -> bool {
+        let (mut all, key) = (self.0.lock(), shared.news.key);
+        let mirrors = all.entry(run).or_default();
+        let Some(news) = mirrors.repeats.unpack(shared) else {
+            mirrors.by_key.remove(&key);
+            return false;
+        };
+        mirrors.take(news)
+    }
+
+    /// Removes a mirror, because its session has ended or is now mirrored on another member.
+    pub fn remove(&self, run: Run, key: u64) {
+        if let Some(mirrors) = self.0.lock().get_mut(&run) {
+            mirrors.by_key.remove(&key);
+        }
+    }
+
+    /// Drops the mirrors of a dead run, when this member will take over no more of its slots.
+    pub fn forget(&self, run: Run) {
+        self.0.lock().remove(&run);
+    }
+
+    /// Removes and returns the sessions that dead runs had in these slots.
+    pub fn inherit(
+        &self,
+        is_dead: impl Fn(Run) -> bool,
+        slots: &Slots,
+    ) -> impl Iterator<Item = SavedSession> {
+        let (mut all, mut taken) = (self.0.lock(), Vec::new());
+        let is_wanted =
+            |_: &u64, one: &mut Box<Mirror>| one.slot.is_some_and(|slot| slots.contains(&slot));
+        for (_, mirrors) in all.iter_mut().filter(|(run, _)| is_dead(**run)) {
+            taken.extend(mirrors.by_key.extract_if(is_wanted));
+        }
+        // Convert them outside the lock, because live sessions are waiting for their mirror updates.
+        taken.into_iter().filter_map(|(_, mirror)| mirror.saved())
+    }
+
+    /// The number of mirrors.
+    pub fn count(&self) -> usize {
+        self.0.lock().values().map(|run| run.by_key.len()).sum()
+    }
+}

@@ -1,0 +1,23 @@
+//! The messages of remote rooms are not stored here, so nothing shows whether a failed member had any in transit.
+
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::mailbox::Gap;
+use eider_xmpp::jid::Jid;
+
+use crate::session::SessionParts;
+
+/// Makes a device with push log in again and read the archives, if it is in a remote room whose domain `is_affected`.
+pub fn assume_missed(
+    parts: &SessionParts,
+    session: &SessionHandle,
+    is_affected: impl Fn(&str) -> bool,
+) {
+    let is_remote_occupant = |address: &Jid| {
+        let is_host = parts.config.borrow().host(address.domain()).is_some();
+        !(is_host || address.is_bare() || parts.presence.is_room(address))
+            && is_affected(address.domain())
+    };
+    if session.can_hibernate() && session.directed().iter().any(is_remote_occupant) {
+        session.mailbox.add_gap(Gap::State);
+    }
+}

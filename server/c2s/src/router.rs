@@ -1,0 +1,557 @@
+//! Routes each stanza to its [`Destination`]. No other module decides where a stanza goes.
+
+mod blocked;
+mod cross_member;
+mod delegated;
+mod duplicates;
+mod filters;
+mod inbound;
+mod iq;
+mod new_recipients;
+mod pending_requests;
+mod privileged;
+mod restrictions;
+mod write_order;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::errors::storage_error;
+use eider_base::metrics::Metrics;
+use eider_base::slots::Slot;
+use eider_config::{Action, Config, ConfigWatch};
+use eider_core::account::cache::AccountCache;
+use eider_core::account::sourced::SourcedAccounts;
+use eider_core::destination::Destination;
+use eider_core::messages::delivery::LocalDelivery;
+use eider_core::messages::federation::RemoteDomains;
+use eider_core::messages::message::Message;
+use eider_core::messages::pipeline::{Next, Pipeline, Sides};
+use eider_core::messages::writer::{Stored, Writer};
+use eider_core::peers::Stay;
+use eider_core::presence::Presence;
+use eider_core::roster::Rosters;
+use eider_core::sessions::mailbox::Delivery;
+use eider_core::sessions::resends::Resends;
+use eider_core::sessions::{SessionHandle, Sessions};
+use eider_core::spec::Component;
+use eider_muc::Rooms;
+use eider_net::access::{Policy, Subject};
+use eider_services::messages::Post;
+use eider_services::pubsub::PubsubServices;
+use eider_storage::Storage;
+use eider_xep::pep::{Pep, decides_on_subscription};
+use eider_xep::received_reports::ReceivedReports;
+use eider_xep::{Routes, request_kind};
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::stanza::{Kind, MessageType, Stanza, error_reply};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use pending_requests::PendingRequests;
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+/// The pause before a failed read is retried for a message that may already be stored.
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
+
+/// When an inbox item that has been started may be delivered.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Turn {
+    /// Immediately, because all earlier items have been delivered.
+    Now,
+    /// After earlier messages that are waiting for their commit.
+    AfterCommits,
+    /// Immediately. The caller already holds the addressee's slot on this member, even if the slot has since started to move.
+    Admitted,
+}
+
+impl Turn {
+    /// Whether the addressee's slot is already held on this member, either by the caller or because it is the sender's own.
+    fn holds_slot(self, from: &SessionHandle, to: &Jid) -> bool {
+        self == Turn::Admitted || to.bare_str() == from.bare.as_str()
+    }
+}
+
+/// The state of a stanza when the router returns.
+pub enum Step {
+    /// The stanza is handled.
+    Done,
+    /// The stanza is handled when the writer answers.
+    Committing(oneshot::Receiver<Stored>),
+    /// The stanza is handled, or must be routed again, when this future completes.
+    Run(BoxFuture<'static, After>),
+}
+
+impl Step {
+    /// Keeps the addressee's slot on this member until an IQ `set` has completed.
+    fn staying(self, request: &Stanza, stay: Stay) -> Step {
+        match self {
+            Step::Run(run) if stay.matters() && request_kind(request) == Some(true) => {
+                Step::Run(Box::pin(run.inspect(move |_| drop(stay))))
+            }
+            step => step,
+        }
+    }
+}
+
+/// The result of a [`Step::Run`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum After {
+    /// The stanza is handled.
+    Done,
+    /// The missing data has been loaded, so the stanza must be routed again.
+    Reroute,
+}
+
+/// Passes stanzas from clients, remote servers and components to the code that handles their destination.
+pub struct Router {
+    config: ConfigWatch,
+    facts: Arc<AccountCache>,
+    sessions: Arc<Sessions>,
+    post: Post,
+    delivery: Arc<LocalDelivery>,
+    presence: Arc<Presence>,
+    writer: Writer,
+    routes: Arc<Routes>,
+    pep: Arc<Pep>,
+    sourced: Arc<SourcedAccounts>,
+    rooms: Rooms,
+    pubsub: PubsubServices,
+    resends: Arc<Resends>,
+    metrics: Arc<Metrics>,
+    policy: Arc<Policy>,
+    remote_domains: Arc<RemoteDomains>,
+    asks: PendingRequests,
+    reports: ReceivedReports,
+    write_order: Arc<write_order::WriteOrder>,
+}
+
+/// The dependencies of a [`Router`].
+pub struct RouterParts {
+    /// The current configuration.
+    pub config: ConfigWatch,
+    /// The database.
+    pub storage: Arc<dyn Storage>,
+    /// Bound sessions.
+    pub sessions: Arc<Sessions>,
+    /// The account cache.
+    pub facts: Arc<AccountCache>,
+    /// Rosters.
+    pub rosters: Arc<Rosters>,
+    /// Delivery to local accounts.
+    pub delivery: Arc<LocalDelivery>,
+    /// Presence and subscriptions.
+    pub presence: Arc<Presence>,
+    /// The archive writer.
+    pub writer: Writer,
+    /// The handlers of IQ requests.
+    pub routes: Arc<Routes>,
+    /// PEP, which receives clients' answers to capability queries and owners' decisions on subscriptions.
+    pub pep: Arc<Pep>,
+    /// Creates recipients who are in an account source.
+    pub sourced: Arc<SourcedAccounts>,
+    /// Group chats.
+    pub rooms: Rooms,
+    /// Publish-subscribe services.
+    pub pubsub: PubsubServices,
+    /// Duplicate detection.
+    pub resends: Arc<Resends>,
+    /// Metrics.
+    pub metrics: Arc<Metrics>,
+    /// Access rules.
+    pub policy: Arc<Policy>,
+    /// Remote servers and external components.
+    pub remote_domains: Arc<RemoteDomains>,
+}
+
+impl Router {
+    /// Creates a router.
+    pub fn new(parts: RouterParts) -> Router {
+        let pipeline = Pipeline::new(
+            parts.sessions.clone(),
+            parts.facts.clone(),
+            parts.rosters.clone(),
+            parts.remote_domains.clone(),
+        );
+        let post = Post {
+            config: parts.config.clone(),
+            pipeline,
+            facts: parts.facts.clone(),
+            rosters: parts.rosters,
+            delivery: parts.delivery.clone(),
+            writer: parts.writer.clone(),
+            peers: parts.sessions.peers.clone(),
+        };
+        Router {
+            write_order: Arc::default(),
+            config: parts.config,
+            facts: parts.facts,
+            sessions: parts.sessions,
+            post,
+            delivery: parts.delivery,
+            presence: parts.presence,
+            writer: parts.writer,
+            routes: parts.routes,
+            pep: parts.pep,
+            sourced: parts.sourced,
+            rooms: parts.rooms,
+            pubsub: parts.pubsub,
+            resends: parts.resends,
+            metrics: parts.metrics,
+            policy: parts.policy,
+            remote_domains: parts.remote_domains,
+            asks: PendingRequests::default(),
+            reports: ReceivedReports::new(parts.storage),
+        }
+    }
+
+    /// The handlers of IQ requests.
+    pub fn routes(&self) -> &Routes {
+        &self.routes
+    }
+
+    /// Group chats.
+    pub fn rooms(&self) -> &Rooms {
+        &self.rooms
+    }
+
+    /// The publish-subscribe services.
+    pub fn pubsub(&self) -> &PubsubServices {
+        &self.pubsub
+    }
+
+    /// Routes a stanza that a session sent.
+    pub fn route(&self, from: &Arc<SessionHandle>, stanza: &Stanza, turn: Turn) -> Step {
+        if self.refuse_separated(from, stanza) {
+            return Step::Done;
+        }
+        let config = self.config.borrow().clone();
+        if stanza.kind() == Kind::Presence {
+            let first = self.new_recipient(&config, from, stanza);
+            return first.unwrap_or_else(|| self.presence(config, from, stanza));
+        }
+        // A stanza without `to` is addressed to the sender's own account (RFC 6120 §10.3).
+        let to = match stanza.to() {
+            Some(to) => to.clone(),
+            None => from.bare.to_jid(),
+        };
+        let destination = Destination::of(&config, &to);
+        if let Err(error) = may_send(&self.policy, &config, from, (&to, destination)) {
+            refuse(from, stanza, &error);
+            return Step::Done;
+        }
+        if let Some(step) = self.denied(from, (&to, destination), stanza) {
+            return step;
+        }
+        let is_to_pubsub = matches!(destination, Destination::Component(Component::Pubsub, _));
+        if stanza.kind() == Kind::Iq || is_to_pubsub {
+            let stay = match turn.holds_slot(from, &to) {
+                true => Ok(Stay::default()),
+                false => self.sessions.peers.enter(&to),
+            };
+            return match stay {
+                Err(slot) => self.ask_remote_home(from, stanza, slot),
+                Ok(_) if stanza.kind() != Kind::Iq => self.to_pubsub(from, stanza),
+                Ok(stay) => self
+                    .iq(&config, from, &to, destination, stanza)
+                    .staying(stanza, stay),
+            };
+        }
+        if self.rooms.ban_lists().takes(&to, stanza) {
+            return Step::Done;
+        }
+        if decides_on_subscription(from, stanza) {
+            return self.decision(from, stanza);
+        }
+        // For an admitted stanza, the member that read it has done this.
+        if matches!(destination, Destination::Account(host) if host.source.kind.is_some())
+            && turn != Turn::Admitted
+            && let Some(step) = self.new_recipient(&config, from, stanza)
+        {
+            return step;
+        }
+        self.presence.push.note_sent(from, &to, stanza);
+        self.message(&config, from, &to, destination, stanza, turn)
+    }
+
+    fn to_pubsub(&self, from: &Arc<SessionHandle>, message: &Stanza) -> Step {
+        let taken = self.pubsub.message(from, message);
+        Step::Run(Box::pin(taken.map(|()| After::Done)))
+    }
+
+    fn presence(&self, config: Arc<Config>, from: &Arc<SessionHandle>, stanza: &Stanza) -> Step {
+        let (presence, policy) = (self.presence.clone(), self.policy.clone());
+        let (metrics, from, stanza) = (self.metrics.clone(), from.clone(), stanza.clone());
+        Step::Run(Box::pin(async move {
+            let to = stanza.to().map(|to| (to, Destination::of(&config, to)));
+            let destination = to.map(|(_, destination)| destination);
+            let done = match to.map_or(Ok(()), |to| may_send(&policy, &config, &from, to)) {
+                Ok(()) => presence.sent(&config, &from, &stanza, destination).await,
+                refused => refused,
+            };
+            if let Err(error) = done {
+                metrics.stanza_error(&error);
+                refuse(&from, &stanza, &error);
+            }
+            After::Done
+        }))
+    }
+
+    /// XEP-0060 §8.6: an account approves or denies a subscription to one of its PEP nodes.
+    fn decision(&self, from: &Arc<SessionHandle>, stanza: &Stanza) -> Step {
+        let (pep, from, stanza) = (self.pep.clone(), from.clone(), stanza.clone());
+        Step::Run(Box::pin(async move {
+            pep.authorization(&from, &stanza).await;
+            After::Done
+        }))
+    }
+
+    fn message(
+        &self,
+        config: &Config,
+        from: &Arc<SessionHandle>,
+        to: &Jid,
+        destination: Destination<'_>,
+        stanza: &Stanza,
+        turn: Turn,
+    ) -> Step {
+        // The slot stays on this member until the writer or the room has the message.
+        let stay = match turn.holds_slot(from, to) {
+            true => Ok(Stay::default()),
+            false if self.may_be_half_done(from, stanza, destination) => {
+                Err(self.post.slot(to, destination))
+            }
+            false => self.post.enter(to, destination),
+        };
+        let (remote_slot, pipeline) = (stay.as_ref().err().copied(), &self.post.pipeline);
+        let sides = remote_slot.map_or(Sides::Both, |_| Sides::Sender);
+        match pipeline.message(config, (&from.full, to), destination, stanza, sides) {
+            Next::Load(accounts) => self.load(from, stanza, accounts.into_vec()),
+            Next::LoadOwed(account) => self.load_owed(from, stanza, account),
+            Next::LoadContacts(account) => self.load_contacts(from, stanza, account),
+            Next::Deliver(message) if turn != Turn::AfterCommits => {
+                self.delivery.deliver(&message, &[]);
+                Step::Done
+            }
+            // There is nothing to store, but going through the writer keeps it behind the sender's earlier messages.
+            Next::Deliver(message) => Step::Committing(self.writer.submit(message, from.weight())),
+            Next::Commit(message) => self.commit(from, stanza, message),
+            Next::Room(message) => self.to_room(from, stanza, message, remote_slot),
+            Next::CrossMember(own) => self.send_to_home(
+                from,
+                stanza,
+                (remote_slot.unwrap_or(Slot::KEEPER), own),
+                turn,
+            ),
+            Next::End(reply) => {
+                answer(from, reply);
+                Step::Done
+            }
+        }
+    }
+
+    /// Routes a message to a room. It is handled when the room has sent it to its occupants.
+    fn to_room(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+        message: Message,
+        remote_slot: Option<Slot>,
+    ) -> Step {
+        // Duplicates of a groupchat message are found in the room's archive, and those of a private message in the account's.
+        let is_to_all = message.stanza.message_type() == MessageType::Groupchat;
+        if !is_to_all && let Some(step) = self.sent_before(from, stanza, &message) {
+            return step;
+        }
+        if let Some(slot) = remote_slot {
+            return self.send_to_room_home(from, slot, &message);
+        }
+        let failed = is_to_all
+            .then(|| self.said_before(from, &message))
+            .flatten();
+        match self.rooms.message(from, message, failed) {
+            Ok(answer) => Step::Committing(answer),
+            Err(message) => {
+                let rooms = self.rooms.clone();
+                Step::Run(Box::pin(async move {
+                    rooms.wait(&message.to.bare()).await;
+                    After::Reroute
+                }))
+            }
+        }
+    }
+
+    /// Submits a message to the writer, unless it is a duplicate.
+    fn commit(&self, from: &Arc<SessionHandle>, stanza: &Stanza, message: Message) -> Step {
+        if let Some(step) = self.sent_before(from, stanza, &message) {
+            return step;
+        }
+        match message.rows.first().filter(|_| from.account.is_none()) {
+            Some(row) => self.commit_once(from, stanza, row.owner, message),
+            None => self.submit(from, message),
+        }
+    }
+
+    fn submit(&self, from: &SessionHandle, message: Message) -> Step {
+        if let Some(error) = self.over_bound(&message) {
+            refuse(from, &message.stanza, &error);
+            return Step::Done;
+        }
+        Step::Committing(self.writer.submit(message, from.weight()))
+    }
+
+    /// The error for a message that exceeds its recipient's offline limit, if it does. Also counts the refusal.
+    fn over_bound(&self, message: &Message) -> Option<StanzaError> {
+        message.over_bound.then(|| {
+            let archived = message.rows.iter().any(|row| row.debt && row.archived);
+            self.metrics.refused(match archived {
+                true => "offline_archived_messages",
+                false => "offline_messages",
+            });
+            StanzaError::new(StanzaCondition::ServiceUnavailable)
+        })
+    }
+
+    /// Loads accounts into the cache, and has the stanza routed again.
+    fn load(&self, from: &Arc<SessionHandle>, stanza: &Stanza, accounts: Vec<BareJid>) -> Step {
+        let facts = self.facts.clone();
+        read_first(from, stanza, move || {
+            let (facts, accounts) = (facts.clone(), accounts.clone());
+            async move {
+                for account in &accounts {
+                    facts.load(account).await?;
+                }
+                Ok(())
+            }
+        })
+    }
+
+    /// Loads an account's contacts, and has the stanza routed again.
+    fn load_contacts(&self, from: &Arc<SessionHandle>, stanza: &Stanza, account: BareJid) -> Step {
+        let presence = self.presence.clone();
+        read_first(from, stanza, move || {
+            let (presence, account) = (presence.clone(), account.clone());
+            async move { presence.contacts(&account).await.map(drop) }
+        })
+    }
+
+    /// Loads the size of an account's offline backlog, and has the stanza routed again.
+    fn load_owed(&self, from: &Arc<SessionHandle>, stanza: &Stanza, account: BareJid) -> Step {
+        let facts = self.facts.clone();
+        read_first(from, stanza, move || {
+            let (facts, account) = (facts.clone(), account.clone());
+            async move { facts.load_owed(&account).await }
+        })
+    }
+
+    /// Answers a stanza that could not be stored with `resource-constraint`, so that the sender can retry.
+    pub fn not_stored(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
+        let error = StanzaError::new(StanzaCondition::ResourceConstraint)
+            .kind(eider_xmpp::error::ErrorType::Wait);
+        refuse(from, stanza, &error);
+    }
+
+    /// Tells the sender that its stanza was neither confirmed nor refused, so it may have arrived.
+    pub fn unconfirmed(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
+        refuse(from, stanza, &eider_base::errors::unconfirmed());
+    }
+
+    /// Returns an error to the sender of a stanza that could not be delivered ([`LocalDelivery::bounce`]).
+    pub fn bounce(&self, stanza: &Stanza, error: &StanzaError) {
+        self.delivery.bounce(stanza, error);
+    }
+
+    /// Delivers an error to a session on this member ([`LocalDelivery::bounce_locally`]).
+    pub fn bounce_locally(&self, reply: &Stanza) {
+        self.delivery.bounce_locally(reply);
+    }
+
+    /// Bounces a stanza that its session ended without delivering, unless it is still owed or was not a direct delivery
+    /// (docs/develop/invariants.md, "When a session ends").
+    pub fn undelivered(&self, delivery: &Delivery) {
+        if delivery.debt.is_some()
+            || delivery.origin != eider_core::sessions::mailbox::Origin::Direct
+        {
+            return;
+        }
+        self.delivery.bounce_undelivered(&delivery.stanza);
+    }
+
+    /// Reports the requests that wait for an answer, and the tables of the rooms.
+    pub fn measure(&self, metrics: &Metrics) {
+        self.asks.measure(metrics);
+        self.rooms.measure(metrics);
+    }
+}
+
+/// Loads the data that a stanza needs and has it routed again, or refuses it if the database fails.
+///
+/// A message that may be a resend waits for the database instead. It may already be stored, so an error could be untrue.
+fn read_first<R>(
+    from: &Arc<SessionHandle>,
+    stanza: &Stanza,
+    read: impl Fn() -> R + Send + 'static,
+) -> Step
+where
+    R: Future<Output = Result<(), eider_storage::Error>> + Send + 'static,
+{
+    let (from, stanza) = (from.clone(), stanza.clone());
+    let may_be_stored = |from: &SessionHandle, stanza: &Stanza| {
+        stanza.kind() == Kind::Message && from.resends.lock().holds(stanza, Instant::now())
+    };
+    Step::Run(Box::pin(async move {
+        let mut waits = may_be_stored(&from, &stanza);
+        while let Err(error) = read().await {
+            if !(waits && error.is_transient()) {
+                refuse(&from, &stanza, &storage_error(&error));
+                return After::Done;
+            }
+            tokio::time::sleep(RETRY_PAUSE).await;
+            waits = may_be_stored(&from, &stanza);
+        }
+        After::Reroute
+    }))
+}
+
+/// Checks that the session may send to this address. Access rules restrict only stanzas that leave this server and its
+/// components. Anonymous users are confined to their host and its `anonymous_domains`, and never reach a remote server, because
+/// anybody could send spam that way.
+fn may_send(
+    policy: &Policy,
+    config: &Config,
+    from: &SessionHandle,
+    (to, destination): (&Jid, Destination<'_>),
+) -> Result<(), StanzaError> {
+    let subject = || Subject {
+        account: from.account.map(|_| from.bare.as_str()),
+        host: Some(from.bare.domain()),
+        address: from.peer(),
+    };
+    // A handle that acts for a host has no account either, but it also has no resource.
+    let is_anonymous = from.account.is_none() && from.full.resource().is_some();
+    let is_denied_remote = matches!(destination, Destination::Remote)
+        && (is_anonymous || !policy.allows(Action::SendOutside, &subject()))
+        && config.component(to.domain()).is_none();
+    let confined_to = is_anonymous.then(|| config.host(from.bare.domain()));
+    let leaves_host = confined_to.flatten().is_some_and(|own| {
+        let is_own = destination.host().is_some_and(|host| host.name == own.name);
+        !is_own && !own.anonymous_domains.iter().any(|one| one == to.domain())
+    });
+    match is_denied_remote || leaves_host {
+        true => Err(StanzaError::new(StanzaCondition::NotAllowed)),
+        false => Ok(()),
+    }
+}
+
+/// Sends a reply, if there is one, to the session that made the request.
+fn answer(to: &SessionHandle, reply: Option<Stanza>) {
+    if let Some(reply) = reply {
+        let _ = to.mailbox.push(Delivery::answer(reply));
+    }
+}
+
+/// Sends an error to the session, unless the stanza must not be answered with one.
+fn refuse(to: &SessionHandle, stanza: &Stanza, error: &StanzaError) {
+    answer(to, error_reply(stanza, error));
+}

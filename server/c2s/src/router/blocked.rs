@@ -1,0 +1,106 @@
+//! Stops IQs between two parties if one blocks the other (XEP-0016, XEP-0191), and all stanzas that would cross a host's barrier.
+
+use std::sync::Arc;
+
+use eider_base::errors::separated;
+use eider_config::{Config, Feature};
+use eider_core::account::cache::CachedAccount;
+use eider_core::destination::Destination;
+use eider_core::sessions::SessionHandle;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::payload::blocking::blocked_error;
+use eider_xmpp::payload::privacy::{Traffic, denied};
+use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
+
+use super::{Router, Step, read_first, refuse};
+
+impl Router {
+    /// Refuses a stanza that would cross a barrier, and returns whether it did. An occupant can always leave a room.
+    pub(super) fn refuse_separated(&self, from: &SessionHandle, stanza: &Stanza) -> bool {
+        let barriers = &self.policy.barriers;
+        let Some(to) = stanza.to().filter(|to| barriers.separates(&from.full, to)) else {
+            return false;
+        };
+        let is_unavailable = stanza.kind() == Kind::Presence
+            && stanza.presence_type() == Ok(PresenceType::Unavailable);
+        if is_unavailable && self.presence.is_room(to) {
+            return false;
+        }
+        let error = separated();
+        self.metrics.stanza_error(&error);
+        refuse(from, stanza, &error);
+        true
+    }
+
+    /// XEP-0016 §2.13: stops an IQ to another account that the sender's list denies. Only the sender's home knows that list.
+    pub(super) fn denied(
+        &self,
+        from: &Arc<SessionHandle>,
+        (to, destination): (&Jid, Destination<'_>),
+        stanza: &Stanza,
+    ) -> Option<Step> {
+        let applies = stanza.kind() == Kind::Iq
+            && matches!(destination, Destination::Account(_) | Destination::Remote)
+            && to.bare_str() != from.bare.as_str()
+            && from.account.is_some()
+            && from.mailbox.home().is_none();
+        if applies && !from.privacy.is_loaded() {
+            let (presence, session) = (self.presence.clone(), from.clone());
+            return Some(read_first(from, stanza, move || {
+                let (presence, session) = (presence.clone(), session.clone());
+                async move { presence.load_privacy(&session).await }
+            }));
+        }
+        (applies && from.denies(to, Traffic::Other)).then(|| {
+            refuse(from, stanza, &denied());
+            Step::Done
+        })
+    }
+
+    /// XEP-0191 §3.3 and §3.5: an iq between accounts one of which blocks the other ends here.
+    pub(super) fn blocked(
+        &self,
+        config: &Config,
+        from: &Arc<SessionHandle>,
+        to: &Jid,
+        stanza: &Stanza,
+    ) -> Option<Step> {
+        if to.bare_str() == from.bare.as_str() {
+            return None;
+        }
+        // Of people elsewhere nothing is stored.
+        let known = |bare: &str, domain: &str| match config.host(domain) {
+            Some(_) => self.facts.cached(bare),
+            None => Some(None),
+        };
+        let (Some(sender), Some(recipient)) = (
+            known(from.bare.as_str(), from.bare.domain()),
+            known(to.bare_str(), to.domain()),
+        ) else {
+            return Some(self.load(from, stanza, vec![from.bare.clone(), to.bare()]));
+        };
+        let (sender, recipient) = (sender.as_deref(), recipient.as_deref());
+        let has_blocking = config
+            .host(to.domain())
+            .is_none_or(|host| host.has(Feature::Blocking));
+        let is_refused = |facts: &CachedAccount| {
+            facts.excludes(&from.full) || facts.refuses(&self.sessions, to, &from.full, Traffic::Iq)
+        };
+        let error = if has_blocking && blocks(sender, to) {
+            blocked_error()
+        } else if (has_blocking && blocks(recipient, &from.full))
+            || recipient.is_some_and(is_refused)
+        {
+            StanzaError::new(StanzaCondition::ServiceUnavailable)
+        } else {
+            return None;
+        };
+        refuse(from, stanza, &error);
+        Some(Step::Done)
+    }
+}
+
+fn blocks(facts: Option<&CachedAccount>, jid: &Jid) -> bool {
+    facts.is_some_and(|facts| facts.blocks(jid))
+}

@@ -1,0 +1,262 @@
+//! Stanzas whose addressee has its home on another member: forwarding them, and handling them on that member.
+
+use std::sync::Arc;
+
+use eider_base::errors::unconfirmed;
+use eider_base::slots::{Run, Slot};
+use eider_base::tasks;
+use eider_core::destination::Destination;
+use eider_core::messages::cross_member::{keep_own, kept, own_side};
+use eider_core::messages::message::{Message, Outward};
+use eider_core::messages::pipeline::{Next, Sides};
+use eider_core::peers::messages::{Doubt, SenderCopy};
+use eider_core::peers::{Receipt, Verdict, messages};
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::resends::arrival_key;
+use eider_core::sessions::resends::federation::Seen;
+use eider_core::sessions::resumable::{Lineage, Resumable};
+use eider_storage::{AccountId, Timestamp};
+use eider_xmpp::stanza::{Kind, MessageType, Stanza, error_reply};
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use super::{After, Router, Step, Turn, answer, refuse};
+
+/// A message that a client resends is assumed to have been first sent at most this long before its session started.
+const RESEND_WINDOW_SECONDS: u64 = 7_200;
+/// The tolerated difference between the clocks of two members.
+const SKEW_SECONDS: u64 = 60;
+
+fn lineage(doubt: &Doubt) -> Lineage {
+    let session = |&(jid, since): &(u64, i64)| Resumable {
+        jid,
+        since: Timestamp(since),
+    };
+    doubt.failed.iter().map(session).collect()
+}
+
+impl Router {
+    /// Marks a message as a possible duplicate if its client may have sent it before. The recipient's home must check for
+    /// itself: the recipient's side is committed first, so it can exist although the sender's archive has nothing.
+    fn doubt(&self, from: &SessionHandle, own: &Message) -> Option<Doubt> {
+        let failed = self.said_before(from, own)?;
+        let began = Timestamp::from_system(from.since).minus_seconds(RESEND_WINDOW_SECONDS);
+        let since = failed.iter().map(|session| session.since).min();
+        Some(Doubt {
+            by: from.key,
+            since: since.unwrap_or(began).minus_seconds(SKEW_SECONDS).0,
+            failed: failed.iter().map(|one| (one.jid, one.since.0)).collect(),
+        })
+    }
+
+    /// Whether the recipient's side of a message may be stored without the sender's, because the two had different homes when
+    /// it was first sent. Such a message takes the cross-member path again, even if they now share a home.
+    pub(super) fn may_be_half_done(
+        &self,
+        from: &SessionHandle,
+        stanza: &Stanza,
+        to: Destination<'_>,
+    ) -> bool {
+        let is_suspect = || {
+            let mut watch = from.resends.lock();
+            watch.forget_if_over(Instant::now());
+            watch.suspects(stanza).is_some()
+        };
+        let has_side = matches!(to, Destination::Account(_) | Destination::Remote);
+        self.sessions.peers.is_member() && has_side && is_suspect()
+    }
+
+    /// The account in whose rows or resend keys a duplicate of this message would be found: the recipient's, or the sender's if
+    /// the message is for a remote server. `None` if nothing is stored for the message.
+    async fn known_by(&self, message: &mut Message) -> Option<AccountId> {
+        if message.outward.and_then(Outward::kept).is_none() {
+            return message.rows.first().map(|row| row.owner);
+        }
+        let sender = self.facts.load(&message.from.bare()).await.ok()??;
+        message.resend_key =
+            arrival_key(sender.id, &message.stanza, eider_base::clock::timestamp());
+        Some(sender.id)
+    }
+
+    /// Sends a message to its recipient's home. `own` is the sender's side, which is stored once the recipient's is accepted.
+    pub(super) fn send_to_home(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+        (slot, own): (Slot, Message),
+        turn: Turn,
+    ) -> Step {
+        if let Some(step) = self.sent_before(from, stanza, &own) {
+            return step;
+        }
+        let request = messages::Message {
+            stanza: own.stanza.clone(),
+            weight: from.weight(),
+            is_behind: turn == Turn::AfterCommits,
+            doubt: self.doubt(from, &own),
+        };
+        let (done, handled) = oneshot::channel();
+        let (writer, from) = (self.writer.weak(), from.clone());
+        let then = move |reply| match (reply, writer.upgrade()) {
+            (Some(Verdict::Accepted), Some(writer)) => keep_own(&writer, own, from.weight(), done),
+            (Some(Verdict::Refused(reply)), _) => {
+                answer(&from, reply);
+                let _ = done.send(Ok(0));
+            }
+            // Dropping `done` unanswered tells the sender that the message may have arrived.
+            _ => drop(done),
+        };
+        self.sessions.peers.send(slot, &request, then);
+        Step::Committing(handled)
+    }
+
+    /// Handles the recipient's side of a message that another member sent; `run` identifies that member's process. Returns when
+    /// the next message may start.
+    pub async fn receive(
+        &self,
+        stanza: Stanza,
+        (weight, is_behind): (u32, bool),
+        (run, doubt): (Run, Option<Doubt>),
+        receipt: Receipt<Verdict>,
+    ) {
+        let Some((from, to)) = stanza.from().zip(stanza.to()) else {
+            return;
+        };
+        let doubts = &self.resends.federation;
+        let is_doubtful = doubts.tell(from, run, doubt.as_ref());
+        let mut message = match self.post.staged(&stanza, to, Sides::Recipient).await {
+            Ok(Next::Deliver(message) | Next::Commit(message)) => message,
+            Ok(Next::End(reply)) => return receipt.answer(Verdict::Refused(reply)),
+            Ok(_) | Err(_) => return,
+        };
+        let owner = self.known_by(&mut message).await;
+        if let Some(owner) = owner.filter(|_| is_doubtful) {
+            let look = || doubts.look(&message.stanza, (owner, true), |seen| seen);
+            let (mut seen, under_way) = (look(), self.config.borrow().limits.under_way());
+            while seen == Seen::Unknown {
+                let is_read = self.writer.settled().await;
+                if !is_read || doubts.load(from, to, owner, under_way).await.is_err() {
+                    return;
+                }
+                seen = look();
+            }
+            if seen == Seen::Again {
+                self.metrics.resends_recognised.inc();
+                return receipt.answer(Verdict::Accepted);
+            }
+        }
+        if let Some(error) = self.over_bound(&message) {
+            return receipt.answer(Verdict::Refused(error_reply(&message.stanza, &error)));
+        }
+        message.receipt = Some(receipt.accepting());
+        match message.is_stored() || is_behind {
+            true => drop(self.writer.submit(message, weight)),
+            false => self.delivery.deliver(&message, &[]),
+        }
+    }
+
+    /// Sends a message to its room's home.
+    pub(super) fn send_to_room_home(
+        &self,
+        from: &Arc<SessionHandle>,
+        slot: Slot,
+        own: &Message,
+    ) -> Step {
+        let is_to_all = own.stanza.message_type() == MessageType::Groupchat;
+        let doubt = is_to_all.then(|| self.doubt(from, own)).flatten();
+        let who = self.sessions.who(from);
+        let request = messages::RoomMessage {
+            who,
+            stanza: own.stanza.clone(),
+            kept: kept(own),
+            doubt,
+        };
+        let (done, handled) = oneshot::channel();
+        self.sessions.peers.send(slot, &request, move |reply| {
+            if reply.is_some() {
+                let _ = done.send(Ok(0));
+            }
+        });
+        Step::Committing(handled)
+    }
+
+    /// Passes a message from a session on another member to a room on this one.
+    pub async fn receive_for_room(
+        &self,
+        from: &Arc<SessionHandle>,
+        (stanza, kept): (Stanza, SenderCopy),
+        doubt: Option<Doubt>,
+        receipt: Receipt,
+    ) {
+        let is_to_all = stanza.message_type() == MessageType::Groupchat;
+        let failed = doubt.filter(|_| is_to_all).map(|doubt| lineage(&doubt));
+        let mut next = own_side(stanza, kept);
+        while let Some(message) = next.take() {
+            match self.rooms.message(from, message, failed.clone()) {
+                Ok(stored) => {
+                    return drop(tasks::spawn(async move {
+                        if let Ok(Ok(_)) = stored.await {
+                            receipt.done();
+                        }
+                    }));
+                }
+                Err(message) if self.rooms.wait(&message.to.bare()).await => next = Some(*message),
+                Err(_) => {}
+            }
+        }
+    }
+
+    /// Forwards an IQ, or a message for a pubsub service, to its addressee's home, and waits until it is handled.
+    pub(super) fn ask_remote_home(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+        slot: Slot,
+    ) -> Step {
+        let request = messages::SessionStanza {
+            who: self.sessions.who(from),
+            stanza: stanza.clone(),
+        };
+        let answer = self.sessions.peers.ask(slot, &request);
+        let (from, stanza) = (from.clone(), stanza.clone());
+        Step::Run(Box::pin(async move {
+            if answer.get().await.is_none() {
+                refuse(&from, &stanza, &unconfirmed());
+            }
+            After::Done
+        }))
+    }
+
+    /// Handles a request from a session on another member. It runs concurrently, because the session sends no other request
+    /// until this one is answered.
+    pub fn answer_remote_session(
+        self: &Arc<Self>,
+        from: Arc<SessionHandle>,
+        stanza: Stanza,
+        receipt: Receipt,
+    ) {
+        let (this, is_read) = (self.clone(), stanza.type_attr().as_deref() == Some("get"));
+        // A read does not hold the slot, so it may continue after the slot has moved, however slow its client is.
+        let stay = Some(receipt.begun()).filter(|_| !is_read);
+        let to = stanza.to().cloned().unwrap_or_else(|| from.bare.to_jid());
+        // A request to a full JID is only forwarded, so it changes nothing on the server.
+        let is_change = !is_read && to.resource().is_none();
+        let ticket = is_change.then(|| self.write_order.ticket(from.bare.as_str(), to.as_str()));
+        tasks::spawn(async move {
+            if let Some(ticket) = &ticket {
+                ticket.wait().await;
+            }
+            let config = this.config.borrow().clone();
+            let destination = Destination::of(&config, &to);
+            let route = || match stanza.kind() {
+                Kind::Iq => this.iq(&config, &from, &to, destination, &stanza),
+                _ => this.to_pubsub(&from, &stanza),
+            };
+            while let Step::Run(run) = route()
+                && run.await == After::Reroute
+            {}
+            receipt.done();
+            drop(stay);
+        });
+    }
+}

@@ -1,0 +1,89 @@
+//! XEP-0355: forwards requests for a host or its accounts to the component that their namespace is delegated to.
+
+use std::sync::Arc;
+
+use eider_base::tasks;
+use eider_config::{Config, ExternalComponent};
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::federation::Outbound;
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::delegation;
+use eider_xmpp::stanza::{Child, Stanza, iq_result};
+
+use super::pending_requests::within_time;
+use super::{Router, answer, refuse};
+
+/// The component that answers requests with this payload in the place of a host.
+fn managing<'c>(
+    config: &'c Config,
+    host: &str,
+    payload: &Child<'_>,
+) -> Option<&'c ExternalComponent> {
+    let mut all = config.components.iter();
+    all.find(|component| {
+        let mut delegations = component.delegations.iter();
+        delegations.any(|one| {
+            let mut attributes = one.attributes.iter();
+            payload.ns == one.namespace && attributes.all(|name| payload.attr(name).is_some())
+        }) && config.trusts(component, host)
+    })
+}
+
+impl Router {
+    /// Whether somebody else answers a request; then it is on its way there. Nobody waits for that but who asks.
+    pub(super) fn is_delegated(
+        &self,
+        config: &Config,
+        from: &Arc<SessionHandle>,
+        to: &Jid,
+        stanza: &Stanza,
+        payload: &Child<'_>,
+    ) -> bool {
+        if config.components.is_empty() {
+            return false;
+        }
+        let Some(component) = managing(config, to.domain(), payload) else {
+            return false;
+        };
+        // Its own requests are for this server, also those that it makes for accounts: whoever acts so has no resource.
+        let is_acting = from.account.is_some() && from.full.resource().is_none();
+        if is_acting || component.names().any(|name| name == from.bare.domain()) {
+            return false;
+        }
+        let Some((id, answered)) = self.asks.expect(&from.bare) else {
+            let error = StanzaError::over("delegated_requests").kind(ErrorType::Wait);
+            refuse(from, stanza, &error);
+            return true;
+        };
+        let request = stanza.addressed(&from.full, to);
+        let forwarded = Element::new("iq", ns::CLIENT)
+            .with_attr("type", "set")
+            .with_attr("id", id)
+            .with_attr("from", to.domain())
+            .with_attr("to", component.name.as_str())
+            .with_child(delegation::forward(&request));
+        let sent = Outbound::fleeting(Stanza::from_element(&forwarded));
+        let unavailable = StanzaError::new(StanzaCondition::ServiceUnavailable);
+        if self.remote_domains.deliver(sent).is_err() {
+            refuse(from, stanza, &unavailable);
+            return true;
+        }
+        let (from, stanza) = (from.clone(), stanza.clone());
+        tasks::spawn(async move {
+            // The request must not count against the account's next session.
+            let reply = tokio::select! {
+                reply = within_time(answered) => reply,
+                () = from.ended().cancelled() => None,
+            };
+            match reply.and_then(|reply| delegation::answer(&request, &reply)) {
+                Some(Ok(payload)) => answer(&from, Some(iq_result(&stanza, payload))),
+                Some(Err(error)) => refuse(&from, &stanza, &error),
+                None => refuse(&from, &stanza, &unavailable),
+            }
+        });
+        true
+    }
+}

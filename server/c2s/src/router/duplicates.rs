@@ -1,0 +1,182 @@
+//! Filters out duplicates: messages that a client resends after losing its session, or a remote server after a broken stream.
+//! `core/src/sessions/resends.rs` recognises them.
+
+use std::sync::Arc;
+
+use eider_base::errors::unconfirmed;
+use eider_core::messages::message::Message;
+use eider_core::messages::writer::Writer;
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::resends::federation::Seen;
+use eider_core::sessions::resends::{Resends, Suspicion, Watch};
+use eider_core::sessions::resumable::Lineage;
+use eider_storage::AccountId;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::stanza::{Kind, Stanza};
+use futures_util::future::BoxFuture;
+use tokio::time::Instant;
+
+use super::filters::refusal;
+use super::{After, Router, Step, answer, read_first};
+
+impl Router {
+    /// The step for a message that the account has sent before, or that cannot be checked until its earlier messages are
+    /// loaded. `None` if the message is new.
+    pub(super) fn sent_before(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+        message: &Message,
+    ) -> Option<Step> {
+        let mut watch = from.resends.lock();
+        watch.forget_if_over(Instant::now());
+        match &mut *watch {
+            Watch::Suspect(suspicion) if suspicion.concerns(&message.stanza) => {
+                let suspicion = suspicion.as_ref().clone();
+                drop(watch);
+                Some(self.load_resends(from, stanza, suspicion))
+            }
+            Watch::Window(window) => {
+                let is_duplicate = window.recognises(&message.stanza);
+                is_duplicate.then(|| {
+                    self.metrics.resends_recognised.inc();
+                    Step::Done
+                })
+            }
+            // A message without an id leaves the suspicion in place, because the next one may have an id.
+            Watch::No | Watch::Suspect(_) => None,
+        }
+    }
+
+    /// If the message may be a duplicate, the earlier sessions whose messages a room must compare it with.
+    pub(super) fn said_before(&self, from: &SessionHandle, message: &Message) -> Option<Lineage> {
+        if from.account.is_none() {
+            return self.resends.federation.suspects(&from.full, &message.to);
+        }
+        let mut watch = from.resends.lock();
+        watch.forget_if_over(Instant::now());
+        watch.suspects(&message.stanza)
+    }
+
+    /// Submits a message from a remote server, unless the account already has it.
+    pub(super) fn commit_once(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+        account: AccountId,
+        message: Message,
+    ) -> Step {
+        let (stamped, keeps) = (message.stanza.clone(), !message.over_bound);
+        let then = |seen| match seen {
+            Seen::New => self.submit(from, message),
+            Seen::Again => {
+                self.metrics.resends_recognised.inc();
+                // The original may not be committed yet.
+                let writer = self.writer.clone();
+                Step::Run(Box::pin(async move {
+                    while !writer.settled().await {}
+                    After::Done
+                }))
+            }
+            Seen::Unknown => {
+                let (resends, writer) = (self.resends.clone(), self.writer.clone());
+                let (sender, to) = (message.from, message.to);
+                let under_way = self.config.borrow().limits.under_way();
+                read_first(from, stanza, move || {
+                    let (resends, writer) = (resends.clone(), writer.clone());
+                    let (sender, to) = (sender.clone(), to.clone());
+                    async move {
+                        settled(&writer).await?;
+                        resends
+                            .federation
+                            .load(&sender, &to, account, under_way)
+                            .await
+                    }
+                })
+            }
+        };
+        self.resends
+            .federation
+            .look(&stamped, (account, keeps), then)
+    }
+
+    /// Waits for the decision of a filter or a restriction. A refusal is not sent for a duplicate of a stored message.
+    pub(super) fn refuse_unless_stored(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+        decision: BoxFuture<'static, Result<(), StanzaError>>,
+    ) -> BoxFuture<'static, After> {
+        let (resends, writer) = (self.resends.clone(), self.writer.clone());
+        let (from, stanza) = (from.clone(), stanza.clone());
+        Box::pin(async move {
+            let Err(mut error) = decision.await else {
+                return After::Reroute;
+            };
+            from.resends.lock().forget_if_over(Instant::now());
+            let is_suspect = from.resends.lock().suspects(&stanza).is_some();
+            if is_suspect && stanza.kind() == Kind::Message {
+                if Box::pin(is_stored(&resends, &writer, &from, &stanza)).await {
+                    return After::Done;
+                }
+                // The original may be only in a room's archive, or at the recipient's home.
+                if error.condition == StanzaCondition::ResourceConstraint {
+                    error = unconfirmed();
+                }
+            }
+            answer(&from, refusal(&stanza, &error));
+            After::Done
+        })
+    }
+
+    fn load_resends(&self, from: &Arc<SessionHandle>, stanza: &Stanza, why: Suspicion) -> Step {
+        let (resends, writer, session) = (self.resends.clone(), self.writer.clone(), from.clone());
+        read_first(from, stanza, move || {
+            let (resends, writer, session) = (resends.clone(), writer.clone(), session.clone());
+            let why = why.clone();
+            async move {
+                let Some(account) = session.account else {
+                    *session.resends.lock() = Watch::No;
+                    return Ok(());
+                };
+                settled(&writer).await?;
+                let window = resends.load(account, why).await?;
+                *session.resends.lock() = window;
+                Ok(())
+            }
+        })
+    }
+}
+
+/// Whether the account is known to have sent this message before.
+async fn is_stored(
+    resends: &Resends,
+    writer: &Writer,
+    from: &SessionHandle,
+    stanza: &Stanza,
+) -> bool {
+    let unread = match &*from.resends.lock() {
+        Watch::Suspect(suspicion) => Some(suspicion.as_ref().clone()),
+        Watch::No | Watch::Window(_) => None,
+    };
+    if let Some((account, why)) = from.account.zip(unread)
+        && writer.settled().await
+        && let Ok(window) = resends.load(account, why).await
+    {
+        *from.resends.lock() = window;
+    }
+    match (&mut *from.resends.lock(), stanza.to()) {
+        (Watch::Window(window), Some(to)) => window.recognises(&stanza.addressed(&from.full, to)),
+        _ => false,
+    }
+}
+
+/// Waits for pending commits, because the last messages of a broken stream may not be stored yet.
+async fn settled(writer: &Writer) -> Result<(), eider_storage::Error> {
+    match writer.settled().await {
+        true => Ok(()),
+        false => Err(eider_storage::Error::Unavailable(
+            "pending commits did not finish in time".into(),
+        )),
+    }
+}

@@ -1,0 +1,122 @@
+//! Asks the hooks that filter messages and room joins, before a stanza is routed (`core/src/hooks/filters.rs`).
+//!
+//! The member that has read a stanza asks once, and holds no slot of the recipient meanwhile.
+
+use std::sync::Arc;
+
+use eider_base::errors::separated;
+use eider_core::destination::Destination;
+use eider_core::sessions::SessionHandle;
+use eider_xmpp::element::Element;
+use eider_xmpp::error::StanzaError;
+use eider_xmpp::ns;
+use eider_xmpp::payload::privilege;
+use eider_xmpp::stanza::{Fragment, Kind, MessageType, PresenceType, Stanza, error_reply};
+use futures_util::future::BoxFuture;
+
+use super::privileged::wraps_message;
+use super::{After, Router, answer, refuse};
+
+pub(super) fn refusal(stanza: &Stanza, error: &StanzaError) -> Option<Stanza> {
+    let reply = error_reply(stanza, error)?;
+    if reply.kind() != Kind::Presence || !stanza.has("x", ns::MUC) {
+        return Some(reply);
+    }
+    // XEP-0045 §7.2.5: clients recognise a failed join by this element.
+    let x = Fragment::new(&Element::new("x", ns::MUC));
+    Some(reply.rewrite().append(&x).build())
+}
+
+impl Router {
+    /// The future that decides on a session's stanza, if its account's restrictions or a hook must. An allowed stanza must then
+    /// be routed.
+    pub fn filter(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+    ) -> Option<BoxFuture<'static, After>> {
+        let check = from
+            .may_be_restricted()
+            .then(|| self.restrictions(from, stanza));
+        let (check, hooks) = (check.flatten(), &self.sessions.hooks);
+        if check.is_none() && !hooks.filters_stanzas() {
+            return None;
+        }
+        let question = hooks.about_stanza(&from.full, stanza, from.peer());
+        if check.is_none() && question.is_none() {
+            return None;
+        }
+        // The hook may belong to the host beyond the barrier.
+        if self.refuse_separated(from, stanza) {
+            return Some(Box::pin(std::future::ready(After::Done)));
+        }
+        let metrics = self.metrics.clone();
+        let decision = async move {
+            if let Some(check) = check {
+                check
+                    .await
+                    .inspect_err(|error| metrics.stanza_error(error))?;
+            }
+            match question {
+                Some(question) => question.ask().await,
+                None => Ok(()),
+            }
+        };
+        Some(self.refuse_unless_stored(from, stanza, Box::pin(decision)))
+    }
+
+    /// Whether the filters allow a stanza from a remote server or a component. If not, its sender has been answered.
+    pub(super) async fn allows_arrival(&self, stanza: &Stanza) -> bool {
+        let Some((from, to)) = stanza.from().zip(stanza.to()) else {
+            return true;
+        };
+        if self.rooms.ban_lists().is_notice(to, stanza) {
+            return true;
+        }
+        let config = self.config.borrow().clone();
+        // A message that a component sends for an account is filtered as that account's.
+        let is_for_account =
+            config.component(from.domain()).is_some() && wraps_message(&config, stanza);
+        let wrapped = is_for_account.then(|| privilege::message(stanza)).flatten();
+        let asked = wrapped.as_ref().unwrap_or(stanza);
+        let hooks = &self.sessions.hooks;
+        let sender = asked.from().unwrap_or(from);
+        let Some(question) = hooks.about_stanza(sender, asked, None) else {
+            return true;
+        };
+        // No hook sees a stanza that a barrier stops.
+        let barriers = &self.policy.barriers;
+        if asked.to().is_some_and(|to| barriers.separates(sender, to)) {
+            let error = separated();
+            self.metrics.stanza_error(&error);
+            refuse(&self.remote_domains.visitor(from), stanza, &error);
+            return false;
+        }
+        let Err(error) = question.ask().await else {
+            return true;
+        };
+        self.refuse_arrival(stanza, &error);
+        false
+    }
+
+    /// Answers a stanza from a remote server or a component with an error, unless that would do harm.
+    pub(super) fn refuse_arrival(&self, stanza: &Stanza, error: &StanzaError) {
+        let Some((from, to)) = stanza.from().zip(stanza.to()) else {
+            return;
+        };
+        // A remote room removes an occupant who answers with an error.
+        let may_be_from_room = match stanza.kind() {
+            Kind::Message => matches!(
+                stanza.message_type(),
+                MessageType::Groupchat | MessageType::Headline
+            ),
+            Kind::Presence => stanza.presence_type() != Ok(PresenceType::Subscribe),
+            Kind::Iq => false,
+        };
+        let config = self.config.borrow().clone();
+        let is_for_account = matches!(Destination::of(&config, to), Destination::Account(_));
+        if !(may_be_from_room && is_for_account) {
+            answer(&self.remote_domains.visitor(from), refusal(stanza, error));
+        }
+    }
+}

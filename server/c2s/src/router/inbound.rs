@@ -1,0 +1,406 @@
+//! Routes stanzas from remote servers and components. They take the same path as stanzas from clients: the same pipeline, the
+//! same writer and the same replies.
+
+use std::sync::Arc;
+
+use eider_base::slots::{Run, Slot};
+use eider_config::{Config, Feature};
+use eider_core::destination::Destination;
+use eider_core::messages::delivery::Takers;
+use eider_core::messages::message::{Message, Row};
+use eider_core::messages::writer::SERVICE_WEIGHT;
+use eider_core::peers::messages::Doubt;
+use eider_core::peers::{Encode as _, handled, messages};
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::federation::{InboundRoute, Outbound, StreamNews};
+use eider_xep::received_reports::is_report;
+use eider_xep::request_kind;
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::{offline, privilege};
+use eider_xmpp::stanza::{Kind, MessageType, PresenceType, Stanza, error_reply};
+use futures_util::future::{BoxFuture, join_all};
+use smallvec::smallvec;
+
+use super::privileged::wraps_message;
+use super::{After, Router, Step, Turn, refuse};
+
+fn may_be_kept(stanza: &Stanza) -> bool {
+    stanza.kind() == Kind::Message && stanza.message_type() != MessageType::Error
+}
+
+impl InboundRoute for Router {
+    fn arrive(&self, stanza: Stanza) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            // Boxed, so that stanzas that are not filtered do not carry its state.
+            if !self.sessions.hooks.filters_stanzas()
+                || Box::pin(self.allows_arrival(&stanza)).await
+            {
+                self.admit(stanza).await;
+            }
+        })
+    }
+
+    fn abandon(&self, stanza: &Stanza) {
+        let error = StanzaError::new(StanzaCondition::ResourceConstraint)
+            .kind(ErrorType::Wait)
+            .text("the stream ended before this stanza was handled; try again later");
+        self.metrics.stanza_error(&error);
+        self.refuse_arrival(stanza, &error);
+    }
+
+    fn returned(&self, outbound: Outbound, error: StanzaError) -> BoxFuture<'_, bool> {
+        Box::pin(async move {
+            self.metrics.stanza_error(&error);
+            let stanza = &outbound.stanza;
+            if stanza.kind() == Kind::Presence
+                && error.condition == StanzaCondition::RemoteServerTimeout
+                && let Some((from, to)) = stanza.from().zip(stanza.to())
+            {
+                let peers = &self.sessions.peers;
+                match peers.remote_slot(from) {
+                    Some(slot) => {
+                        let (from, to) = (from.clone(), to.clone());
+                        peers.send(slot, &messages::NotTold { from, to }, drop);
+                    }
+                    None => self.presence.not_told(from, to),
+                }
+            }
+            let Some(reply) = error_reply(stanza, &error) else {
+                return true;
+            };
+            let stored = match outbound.kept {
+                Some(_) => self.keep_for_sender(&reply).await,
+                None => Some(false),
+            };
+            if stored != Some(true) {
+                // As if the other server had said it: whoever sent it, a room too, has to know.
+                self.admit(reply).await;
+            }
+            stored.is_some()
+        })
+    }
+
+    fn stream(&self, theirs: &str, ours: &str, news: StreamNews) {
+        self.resends.federation.stream(theirs, ours, news);
+        if news == StreamNews::Began {
+            self.presence.met(theirs);
+            let domain = theirs.to_owned();
+            (self.sessions.peers).tell_all(|| Some(messages::Met { domain }));
+        }
+    }
+
+    fn gap(&self, theirs: &str) {
+        self.presence.gap(theirs);
+        let domain = theirs.to_owned();
+        (self.sessions.peers).tell_all(|| Some(messages::Gap { domain }));
+    }
+}
+
+impl Router {
+    /// Handles a stanza that needs no more filtering, or passes it to the home of its addressee.
+    async fn admit(&self, stanza: Stanza) {
+        let Some((from, to)) = stanza.from().zip(stanza.to()) else {
+            return;
+        };
+        let (is_for_account, new) = {
+            let config = self.config.borrow();
+            let new = self.arrives_for_new(&config, &stanza);
+            (wraps_message(&config, &stanza), new)
+        };
+        if let Some(account) = new
+            && !Box::pin(self.create_for_arrival(&stanza, account)).await
+        {
+            return;
+        }
+        // What a component says for an account begins at the home of that.
+        let said = is_for_account
+            .then(|| privilege::message(&stanza))
+            .flatten();
+        let name = said.as_ref().and_then(Stanza::from).unwrap_or(to);
+        let peers = &self.sessions.peers;
+        // Only the keeper follows ban lists.
+        let entered = match self.rooms.ban_lists().is_notice(to, &stanza) {
+            true => peers.enter_slot(Slot::KEEPER),
+            false => peers.enter(name),
+        };
+        match entered {
+            // It stays here, in the lane: a stream at another member may be bringing the same message.
+            Ok(_stay) if may_be_kept(&stanza) => {
+                let _lane = peers.lane_of_arrivals(from).await;
+                self.resends.federation.untell(from);
+                self.arrive_locally(stanza, Turn::Admitted).await;
+            }
+            Ok(stay) => {
+                drop(stay);
+                self.arrive_locally(stanza, Turn::Now).await;
+            }
+            Err(slot) => {
+                let doubt = self.resends.federation.to_tell(from, to);
+                let arrived = messages::Arrived {
+                    stanza: stanza.clone(),
+                    doubt,
+                };
+                let answer = peers.ask(slot, &arrived);
+                if arrived.route().is_lasting {
+                    // It can wait for its home without limit, and must not block the stream meanwhile.
+                    handled([answer]).await;
+                } else if answer.get().await.is_none() {
+                    self.unconfirmed(&self.remote_domains.visitor(from), &stanza);
+                }
+            }
+        }
+    }
+
+    /// A stanza that the run with its stream has passed on to the home of its addressee. Its parcel keeps the slot here.
+    pub async fn arrive_from_member(&self, stanza: Stanza, run: Run, doubt: Option<Doubt>) {
+        let sides = stanza.from().zip(stanza.to());
+        let Some((from, to)) = sides.filter(|_| may_be_kept(&stanza)) else {
+            return self.arrive_locally(stanza, Turn::Admitted).await;
+        };
+        let doubts = &self.resends.federation;
+        if self.sessions.peers.is_own(run) && !doubt.as_ref().is_some_and(Doubt::is_repeated) {
+            doubts.untell(from);
+            return self.arrive_locally(stanza, Turn::Admitted).await;
+        }
+        doubts.tell(from, run, doubt.as_ref());
+        // A stream here may bring the same, before or after it.
+        doubts.forget_of_streams(from, to);
+        self.arrive_locally(stanza.clone(), Turn::Admitted).await;
+        doubts.forget_of_streams(from, to);
+    }
+
+    /// Whether a reply is one that somebody here has waited for.
+    pub fn is_awaited(&self, reply: &Stanza) -> bool {
+        self.remote_domains.answers().take(reply) || self.asks.is_answered(reply)
+    }
+
+    /// The rarer branches are boxed, because every message allocates and copies this future.
+    async fn arrive_locally(&self, stanza: Stanza, turn: Turn) {
+        let (Some(from), Some(to)) = (stanza.from(), stanza.to()) else {
+            return;
+        };
+        if self.remote_domains.answers().take(&stanza) {
+            return;
+        }
+        let config = self.config.borrow().clone();
+        let destination = Destination::of(&config, to);
+        if matches!(destination, Destination::Remote) {
+            let has_component = |jid: &Jid| config.component(jid.domain()).is_some();
+            // Nobody sends through this server to a third one.
+            if has_component(from) || has_component(to) {
+                Box::pin(self.pass_on(stanza)).await;
+            }
+            return;
+        }
+        // A chat message that does not fit is read from storage later.
+        if matches!(destination, Destination::Account(_))
+            && stanza.message_type() != MessageType::Chat
+        {
+            self.pace(to, &stanza).await;
+        }
+        if stanza.kind() == Kind::Iq && to.is_domain() && request_kind(&stanza).is_none() {
+            // Any home may have asked in the name of a host or a service.
+            (self.sessions.peers).tell_all(|| {
+                Some(messages::Answer {
+                    stanza: stanza.clone(),
+                })
+            });
+        }
+        if let Some(component) = config.component(from.domain())
+            && Box::pin(self.is_privileged(&config, component, &stanza)).await
+        {
+            return;
+        }
+        let visitor = self.remote_domains.visitor(from);
+        if self.refuse_separated(&visitor, &stanza) {
+            return;
+        }
+        let checked = match destination {
+            Destination::Server(host) if is_report(&stanza, host) => {
+                match Box::pin(self.reports.take(&config, host, from, &stanza)).await {
+                    Ok(()) => return,
+                    refused => refused,
+                }
+            }
+            _ => self.strangers(&config, from, to, &stanza).await,
+        };
+        if let Err(error) = checked {
+            self.metrics.stanza_error(&error);
+            return refuse(&visitor, &stanza, &error);
+        }
+        if stanza.kind() == Kind::Presence {
+            if let Err(error) = Box::pin(self.presence.arrived(&config, &visitor, &stanza)).await {
+                refuse(&visitor, &stanza, &error);
+            }
+            return;
+        }
+        self.take(&visitor, &stanza, turn).await;
+    }
+
+    /// Waits until the connected clients at this address have room for a stanza.
+    pub(super) async fn pace(&self, to: &Jid, stanza: &Stanza) {
+        let bytes = stanza.as_bytes().len();
+        let is_behind = |session: &&Arc<SessionHandle>| {
+            (to.is_bare() || session.full == *to)
+                && session.has_stream()
+                && session.mailbox.needs_pacing(bytes)
+        };
+        let behind: Vec<_> = self.sessions.with(to.bare_str(), |entry| {
+            let sessions = entry.map(|entry| entry.sessions.as_slice());
+            sessions
+                .unwrap_or_default()
+                .iter()
+                .filter(is_behind)
+                .cloned()
+                .collect()
+        });
+        if !behind.is_empty() {
+            join_all(behind.iter().map(|session| session.mailbox.pace(bytes))).await;
+        }
+    }
+
+    /// Counts what somebody sends to an account that does not know him, for its user to read.
+    async fn strangers(
+        &self,
+        config: &Config,
+        from: &Jid,
+        to: &Jid,
+        stanza: &Stanza,
+    ) -> Result<(), StanzaError> {
+        let is_read = match stanza.kind() {
+            Kind::Message => {
+                let kind = stanza.message_type();
+                // Pages of an archive, and headlines of pubsub nodes, come because the account has asked.
+                let is_asked_for = match kind {
+                    MessageType::Headline => true,
+                    _ => to.resource().is_some() && stanza.has("result", ns::MAM),
+                };
+                !matches!(kind, MessageType::Groupchat | MessageType::Error)
+                    && (!is_asked_for || stanza.has("body", ns::CLIENT))
+            }
+            Kind::Presence => stanza.presence_type() == Ok(PresenceType::Subscribe),
+            Kind::Iq => false,
+        };
+        let is_gateway = config.component(from.domain()).is_some();
+        let is_for_account = matches!(Destination::of(config, to), Destination::Account(_));
+        if !is_read || is_gateway || !is_for_account {
+            return Ok(());
+        }
+        let account = to.bare();
+        let facts = match self.facts.cached(account.as_str()) {
+            Some(known) => known,
+            None => Box::pin(self.facts.load(&account))
+                .await
+                .unwrap_or_default(),
+        };
+        let has_rosters = (config.host(to.domain())).is_some_and(|host| host.has(Feature::Roster));
+        let cached = (facts.as_ref().filter(|_| has_rosters))
+            .and_then(|facts| self.post.rosters.cached_contacts(facts.id));
+        let contacts = match cached {
+            Some(contacts) => Ok(contacts),
+            None => Box::pin(self.presence.contacts(&account)).await,
+        };
+        // Where the roster cannot be read, nothing can be stored either.
+        if contacts.is_ok_and(|contacts| contacts.find(from.bare_str()).is_some()) {
+            return Ok(());
+        }
+        // A room that it is in is no stranger; who is blocked uses up nothing that others need.
+        if self.presence.may_see(&account, &from.bare()) == Some(true)
+            || facts.is_some_and(|facts| facts.blocks(from))
+        {
+            return Ok(());
+        }
+        let (limits, now) = (&config.federation, eider_base::clock::timestamp());
+        self.remote_domains
+            .strangers()
+            .count(limits, from.domain(), account, now)
+    }
+
+    /// Handles a stanza of somebody who has no session of ours.
+    pub(super) async fn take(&self, from: &Arc<SessionHandle>, stanza: &Stanza, turn: Turn) {
+        loop {
+            match self.route(from, stanza, turn) {
+                Step::Done => return,
+                Step::Committing(stored) => {
+                    let stored = stored.await;
+                    if !matches!(stored, Ok(Ok(_))) {
+                        if let Some(to) = stanza.to() {
+                            self.resends.federation.forget(&from.full, to);
+                        }
+                        match stored {
+                            Ok(_) => self.not_stored(from, stanza),
+                            Err(_) => self.unconfirmed(from, stanza),
+                        }
+                    }
+                    return;
+                }
+                Step::Run(run) => {
+                    if run.await == After::Done {
+                        return;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Between a component and whoever is not here either: nothing of it is stored here but what has to wait.
+    async fn pass_on(&self, stanza: Stanza) {
+        let is_kept = match stanza.kind() {
+            Kind::Message => offline::storable(&stanza, stanza.message_type()),
+            Kind::Presence => stanza
+                .type_attr()
+                .is_some_and(|kind| kind.contains("subscribe")),
+            Kind::Iq => false,
+        };
+        let passed = match is_kept {
+            true => self.remote_domains.keep(stanza.clone()).await,
+            false => self
+                .remote_domains
+                .deliver(Outbound::fleeting(stanza.clone())),
+        };
+        if let Err(error) = passed {
+            self.delivery.bounce(&stanza, &error);
+        }
+    }
+
+    /// The sender of a message that was acknowledged learns that nobody gets it, also where it is away by now. False where it
+    /// has no account; `None` where the database fails.
+    async fn keep_for_sender(&self, reply: &Stanza) -> Option<bool> {
+        let peers = &self.sessions.peers;
+        match peers.enter(reply.to()?) {
+            Ok(_stay) => self.keep_locally(reply).await,
+            Err(slot) => {
+                let error = reply.clone();
+                peers.ask(slot, &messages::Returned { error }).get().await?
+            }
+        }
+    }
+
+    /// The same at the home of the sender.
+    pub async fn keep_locally(&self, reply: &Stanza) -> Option<bool> {
+        let (Some(from), Some(to)) = (reply.from(), reply.to()) else {
+            return Some(false);
+        };
+        let Some(facts) = self.facts.load(&to.bare()).await.ok()? else {
+            return Some(false);
+        };
+        let row = Row {
+            owner: facts.id,
+            outgoing: false,
+            archived: false,
+            debt: true,
+        };
+        let message = Message {
+            takers: Some(match to.resource() {
+                Some(_) => Takers::Resource,
+                None => Takers::Account,
+            }),
+            rows: smallvec![row],
+            ..Message::new(reply.clone(), from.clone(), to.clone())
+        };
+        let stored = self.writer.submit(message, SERVICE_WEIGHT).await;
+        matches!(stored, Ok(Ok(_))).then_some(true)
+    }
+}

@@ -1,0 +1,175 @@
+//! Routes IQ requests and responses on the member that is their addressee's home.
+
+use std::sync::Arc;
+
+use eider_config::{Config, Host};
+use eider_core::destination::Destination;
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::federation::Outbound;
+use eider_core::spec::{Component, Target};
+use eider_xep::{Afterwards, Request, request_kind};
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::{FullJid, Jid};
+use eider_xmpp::stanza::{IqType, Stanza, error_reply, iq_result};
+
+use super::{After, Router, Step, answer, refuse};
+
+impl Router {
+    pub(super) fn iq(
+        &self,
+        config: &Arc<Config>,
+        from: &Arc<SessionHandle>,
+        to: &Jid,
+        destination: Destination<'_>,
+        stanza: &Stanza,
+    ) -> Step {
+        if let Err(error) = well_formed_iq(stanza) {
+            refuse(from, stanza, &error);
+            return Step::Done;
+        }
+        let host = match destination {
+            Destination::Remote => {
+                if let Some(step) = self.blocked(config, from, to, stanza) {
+                    return step;
+                }
+                let stamped = stanza.addressed(&from.full, to);
+                if let Err(error) = self.remote_domains.deliver(Outbound::fleeting(stamped)) {
+                    refuse(from, stanza, &error);
+                }
+                return Step::Done;
+            }
+            Destination::Server(host) => {
+                return self.request(Target::Server, config, host, from, to, stanza);
+            }
+            Destination::Component(component, host) if to.localpart().is_none() => {
+                let target = Target::Component(component);
+                return self.request(target, config, host, from, to, stanza);
+            }
+            Destination::Component(Component::Rooms, _) => {
+                let (rooms, from) = (self.rooms.clone(), from.clone());
+                let stanza = stanza.addressed(&from.full, to);
+                return Step::Run(Box::pin(async move {
+                    rooms.iq(&from, stanza).await;
+                    After::Done
+                }));
+            }
+            Destination::Component(..) => {
+                let error = StanzaError::new(StanzaCondition::ServiceUnavailable);
+                refuse(from, stanza, &error);
+                return Step::Done;
+            }
+            Destination::Account(host) => host,
+        };
+        if let Some(step) = self.blocked(config, from, to, stanza) {
+            return step;
+        }
+        match to.to_full() {
+            Some(full) => self.iq_to_resource(config, from, &full, stanza),
+            None => self.request(Target::Account, config, host, from, to, stanza),
+        }
+    }
+
+    /// RFC 6121 §8.5.3: delivered as it is, or `service-unavailable`.
+    fn iq_to_resource(
+        &self,
+        config: &Config,
+        from: &Arc<SessionHandle>,
+        to: &FullJid,
+        stanza: &Stanza,
+    ) -> Step {
+        let stamped = stanza.addressed(&from.full, &to.to_jid());
+        let strict = config.compatibility.strict_iq_privacy && request_kind(stanza).is_some();
+        let private = strict
+            && match self.presence.may_see(&to.bare(), &from.bare) {
+                Some(may_see) => !may_see,
+                None => return self.load_contacts(from, stanza, to.bare()),
+            };
+        if !private {
+            self.presence.push.note_iq(&stamped);
+        }
+        if private || !self.delivery.iq(to, stamped) {
+            refuse(
+                from,
+                stanza,
+                &StanzaError::new(StanzaCondition::ServiceUnavailable),
+            );
+        }
+        Step::Done
+    }
+
+    /// A request to the server or an account; results and errors end here.
+    fn request(
+        &self,
+        target: Target,
+        config: &Arc<Config>,
+        host: &Host,
+        from: &Arc<SessionHandle>,
+        to: &Jid,
+        stanza: &Stanza,
+    ) -> Step {
+        let Some(set) = request_kind(stanza) else {
+            if !self.asks.is_answered(stanza) {
+                self.pep.answered(from, stanza);
+            }
+            return Step::Done;
+        };
+        let Some(payload) = stanza.children().next() else {
+            return Step::Done;
+        };
+        if !matches!(target, Target::Component(_))
+            && self.is_delegated(config, from, to, stanza, &payload)
+        {
+            return Step::Done;
+        }
+        let is_own = to.bare_str() == from.bare.as_str();
+        if self.routes.answers_empty(target, &payload, host, is_own) {
+            answer(from, Some(iq_result(stanza, None)));
+            return Step::Done;
+        }
+        let (payload, to) = (payload.element(), to.bare());
+        let stamped = stanza.addressed(&from.full, &to.to_jid());
+        let request = Request {
+            stanza: stamped,
+            payload,
+            set,
+            from: from.full.clone(),
+            to,
+            session: Some(from.clone()),
+            config: config.clone(),
+            afterwards: Afterwards::default(),
+        };
+        let afterwards = request.afterwards.clone();
+        let answered = self.routes.answer(target, request);
+        let (from, stanza, metrics) = (from.clone(), stanza.clone(), self.metrics.clone());
+        Step::Run(Box::pin(async move {
+            let reply = match answered.await {
+                Ok(payload) => Some(iq_result(&stanza, payload)),
+                Err(error) => {
+                    metrics.stanza_error(&error);
+                    error_reply(&stanza, &error)
+                }
+            };
+            answer(&from, reply);
+            afterwards.run().await;
+            After::Done
+        }))
+    }
+}
+
+/// RFC 6120 §8.2.3: an id, a known type, one payload in a request, none or one in a result.
+fn well_formed_iq(stanza: &Stanza) -> Result<(), StanzaError> {
+    let bad = || StanzaError::new(StanzaCondition::BadRequest);
+    if stanza.bad_to() || stanza.bad_from() {
+        return Err(StanzaError::new(StanzaCondition::JidMalformed));
+    }
+    if stanza.id().is_none() {
+        return Err(bad());
+    }
+    let payloads = stanza.children().len();
+    match stanza.iq_type() {
+        Ok(IqType::Get | IqType::Set) if payloads == 1 => Ok(()),
+        Ok(IqType::Result) if payloads <= 1 => Ok(()),
+        Ok(IqType::Error) => Ok(()),
+        _ => Err(bad()),
+    }
+}

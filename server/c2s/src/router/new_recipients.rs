@@ -1,0 +1,92 @@
+//! Creates the account of a recipient who is in the host's account source, but has never logged in.
+//!
+//! The member that has read the stanza asks the source, and holds no slot or lane of the cluster meanwhile.
+
+use std::sync::Arc;
+
+use eider_base::errors::storage_error;
+use eider_config::Config;
+use eider_core::sessions::SessionHandle;
+use eider_sources::Sender;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::stanza::{Kind, MessageType, PresenceType, Stanza};
+
+use super::{After, Router, Step, refuse};
+
+/// The recipient of a message or a subscription request, if its host has a source.
+fn recipient<'a>(config: &Config, stanza: &'a Stanza) -> Option<&'a Jid> {
+    let is_for_person = match stanza.kind() {
+        Kind::Message => matches!(
+            stanza.message_type(),
+            MessageType::Chat | MessageType::Normal
+        ),
+        Kind::Presence => stanza.presence_type() == Ok(PresenceType::Subscribe),
+        Kind::Iq => false,
+    };
+    let to = stanza.to().filter(|_| is_for_person)?;
+    let host = config.host(to.domain())?;
+    host.is_from_source(to.localpart()?).then_some(to)
+}
+
+impl Router {
+    /// The step that must come before a session's stanza is routed, if its recipient may have to be created.
+    pub(super) fn new_recipient(
+        &self,
+        config: &Config,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+    ) -> Option<Step> {
+        let to = recipient(config, stanza)?;
+        match self.facts.cached(to.bare_str()) {
+            Some(Some(_)) => return None,
+            Some(None) => {}
+            None => return Some(self.load(from, stanza, vec![to.bare()])),
+        }
+        let account = to.bare();
+        let source = self.sourced.source_to_ask(&account)?;
+        let sender = match from.account.is_some() && from.bare.domain() == to.domain() {
+            true => Sender::Colleague,
+            false => Sender::Stranger,
+        };
+        let (sourced, metrics) = (self.sourced.clone(), self.metrics.clone());
+        let (from, stanza) = (from.clone(), stanza.clone());
+        Some(Step::Run(Box::pin(async move {
+            let Err(error) = sourced.create_recipient(&source, &account, sender).await else {
+                return After::Reroute;
+            };
+            metrics.stanza_error(&error);
+            refuse(&from, &stanza, &error);
+            After::Done
+        })))
+    }
+
+    /// The recipient of a stanza from a remote server or a component, if it may have to be created.
+    pub(super) fn arrives_for_new(&self, config: &Config, stanza: &Stanza) -> Option<BareJid> {
+        let to = recipient(config, stanza)?;
+        let exists = matches!(self.facts.cached(to.bare_str()), Some(Some(_)));
+        let is_separated = |from: &Jid| self.policy.barriers.separates(from, to);
+        (!exists && !stanza.from().is_some_and(is_separated)).then(|| to.bare())
+    }
+
+    /// Creates that recipient if its source knows it. Returns false if the sender has been answered with an error.
+    pub(super) async fn create_for_arrival(&self, stanza: &Stanza, account: BareJid) -> bool {
+        let done = match self.facts.load(&account).await {
+            Ok(Some(_)) => Ok(()),
+            Ok(None) => match self.sourced.source_to_ask(&account) {
+                Some(source) => {
+                    let sender = Sender::Stranger;
+                    self.sourced
+                        .create_recipient(&source, &account, sender)
+                        .await
+                }
+                None => Ok(()),
+            },
+            Err(error) => Err(storage_error(&error)),
+        };
+        if let Err(error) = &done {
+            self.metrics.stanza_error(error);
+            self.refuse_arrival(stanza, error);
+        }
+        done.is_ok()
+    }
+}

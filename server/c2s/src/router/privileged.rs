@@ -1,0 +1,357 @@
+//! XEP-0356: stanzas that privileged components send on behalf of accounts. They take the same path as the accounts' own
+//! stanzas. Administrative operations act for accounts in the same way.
+
+use std::sync::Arc;
+
+use eider_base::errors::{storage_error, unconfirmed};
+use eider_base::tasks;
+use eider_config::{Config, ExternalComponent};
+use eider_core::destination::Destination;
+use eider_core::gateway_permissions::{log_refusal, permits};
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::federation::{Outbound, OutboundRoute};
+use eider_core::sessions::mailbox::Refused;
+use eider_core::spec::Component;
+use eider_services::acting::Actor;
+use eider_xep::request_kind;
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::privilege;
+use eider_xmpp::stanza::{Kind, MessageType, Stanza, error_reply, iq_result};
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+
+use super::pending_requests::within_time;
+use super::{Router, Turn};
+
+/// What somebody for whom a component acts is told at once: the component waits for it.
+#[derive(Default)]
+struct CapturedReply(Mutex<Option<Stanza>>);
+
+impl OutboundRoute for CapturedReply {
+    fn send(&self, outbound: Outbound) -> Result<(), Refused> {
+        self.0.lock().get_or_insert(outbound.stanza);
+        Ok(())
+    }
+
+    fn allows(&self, _: &Jid, _: &Jid) -> bool {
+        true
+    }
+
+    fn half_empty<'a>(&'a self, _: &'a str) -> BoxFuture<'a, ()> {
+        Box::pin(std::future::ready(()))
+    }
+}
+
+fn forbidden() -> StanzaError {
+    StanzaError::new(StanzaCondition::Forbidden)
+}
+
+/// XEP-0356 §5.3: whether a stanza asks a host to send a message for one of its accounts.
+pub(super) fn wraps_message(config: &Config, stanza: &Stanza) -> bool {
+    let is_host = |to: &Jid| matches!(Destination::of(config, to), Destination::Server(_));
+    let to = stanza.to().filter(|to| to.localpart().is_none());
+    stanza.kind() == Kind::Message
+        && to.is_some_and(is_host)
+        && stanza.has("privilege", ns::PRIVILEGE)
+}
+
+impl Router {
+    /// Whether a stanza of a component is one that only some may send. Then it is done, or on its way.
+    pub(super) async fn is_privileged(
+        &self,
+        config: &Config,
+        component: &ExternalComponent,
+        stanza: &Stanza,
+    ) -> bool {
+        let Some(to) = stanza.to() else {
+            return false;
+        };
+        let done = match (stanza.kind(), Destination::of(config, to)) {
+            _ if wraps_message(config, stanza) => {
+                let what = "send messages for accounts";
+                let granted = (component.privileges.messages, "privileges.messages");
+                let is_allowed = permits(config, (component, to.domain()), granted, what);
+                match privilege::message(stanza).filter(|_| is_allowed) {
+                    Some(message) => self.message_for(to, &message).await,
+                    None => Err(forbidden()),
+                }
+            }
+            (Kind::Iq, Destination::Account(_)) if to.is_bare() => {
+                let Some(set) = request_kind(stanza) else {
+                    return false;
+                };
+                let Some(payload) = stanza.children().next().map(|payload| payload.element())
+                else {
+                    return false;
+                };
+                if payload.is("privileged_iq", ns::PRIVILEGE) {
+                    let request = privilege::request(&payload);
+                    let request = request.filter(|iq| {
+                        request_kind(iq) == Some(set) && may_ask(config, component, iq, to)
+                    });
+                    match request {
+                        Some(request) => self.request_for(&to.bare(), stanza, &request).await,
+                        None => Err(forbidden()),
+                    }
+                } else if payload.is("query", ns::ROSTER)
+                    && may_use_roster(config, component, to, set)
+                {
+                    self.roster_for(&to.bare(), stanza, payload).await
+                } else {
+                    return false;
+                }
+            }
+            (Kind::Iq, Destination::Component(Component::Upload, host))
+                if request_kind(stanza).is_some() && stanza.has("request", ns::UPLOAD) =>
+            {
+                self.upload_for(component, &host.name, stanza).await
+            }
+            (Kind::Presence, Destination::Account(_)) if stanza.is_error() => {
+                return self.answers_forwarded_presence(component, stanza, to).await;
+            }
+            _ => return false,
+        };
+        if let Err(error) = done {
+            self.metrics.stanza_error(&error);
+            if let Some(reply) = error_reply(stanza, &error) {
+                self.remote_domains.tell(reply);
+            }
+        }
+        true
+    }
+
+    /// §7.1: whether an error is about presence that this server forwarded. The user did not address the component, and must not
+    /// hear of it.
+    async fn answers_forwarded_presence(
+        &self,
+        component: &ExternalComponent,
+        error: &Stanza,
+        to: &Jid,
+    ) -> bool {
+        let from = error.from().filter(|from| from.as_str() == component.name);
+        let Some(from) = from.filter(|_| component.privileges.presence) else {
+            return false;
+        };
+        let account = to.bare();
+        // `may_see` needs the contacts in memory.
+        let _ = self.presence.contacts(&account).await;
+        self.presence.may_see(&account, &from.bare()) != Some(true)
+    }
+
+    /// Somebody who acts for an account, or for a host.
+    async fn acting(
+        &self,
+        who: &BareJid,
+        heard: &Arc<CapturedReply>,
+    ) -> Result<Arc<SessionHandle>, StanzaError> {
+        let account = match who.localpart() {
+            None => None,
+            Some(_) => {
+                let facts = self.facts.load(who).await;
+                let facts = facts.map_err(|error| storage_error(&error))?;
+                Some(facts.ok_or_else(forbidden)?.id)
+            }
+        };
+        let acting = SessionHandle::acting(who, account, heard.clone());
+        Ok(Arc::new(acting))
+    }
+
+    /// §5.3: sent by the host `to`, or by one of its accounts.
+    async fn message_for(&self, to: &Jid, message: &Stanza) -> Result<(), StanzaError> {
+        let from = message.from().and_then(Jid::to_bare);
+        let from = from.filter(|from| from.domain() == to.domain());
+        let heard = Arc::<CapturedReply>::default();
+        let acting = self.acting(&from.ok_or_else(forbidden)?, &heard).await?;
+        // Its clients get a carbon copy.
+        self.pace(&acting.full, message).await;
+        self.take(&acting, message, Turn::Now).await;
+        let refused = heard.0.lock().take();
+        let error = refused.and_then(|refused| refused.child("error", ns::CLIENT));
+        error.map_or(Ok(()), |error| Err(StanzaError::from_element(&error)))
+    }
+
+    /// A request for an upload slot in the component's own name. Every file needs an owner, which is its `upload_account`.
+    async fn upload_for(
+        &self,
+        component: &ExternalComponent,
+        host: &str,
+        request: &Stanza,
+    ) -> Result<(), StanzaError> {
+        let refused = |what: String| {
+            log_refusal(component, "upload_account", &what);
+            forbidden()
+        };
+        let account = component.upload_account.as_deref();
+        let account = account.and_then(|account| BareJid::parse(account).ok());
+        let account = account.filter(|account| account.domain() == host);
+        let account = account.ok_or_else(|| refused(format!("upload files on {host}")))?;
+        let heard = Arc::<CapturedReply>::default();
+        let acting = self.acting(&account, &heard).await;
+        let acting = acting.map_err(|error| match error.condition {
+            StanzaCondition::Forbidden => {
+                refused(format!("upload files as {account}, which does not exist"))
+            }
+            _ => error,
+        })?;
+        self.take(&acting, request, Turn::Now).await;
+        let reply = heard.0.lock().take();
+        let reply = reply.ok_or_else(|| StanzaError::new(StanzaCondition::InternalServerError))?;
+        self.remote_domains.tell(reply);
+        Ok(())
+    }
+
+    /// §4.3: the roster is asked as if its account did.
+    async fn roster_for(
+        &self,
+        account: &BareJid,
+        asked: &Stanza,
+        payload: Element,
+    ) -> Result<(), StanzaError> {
+        let payload = match request_kind(asked) {
+            // Whoever names a version is told changes one by one; a component keeps none.
+            Some(false) => Element::new("query", ns::ROSTER),
+            _ => payload,
+        };
+        let request = Element::new("iq", ns::CLIENT)
+            .with_attr("type", asked.type_attr().unwrap_or_default())
+            .with_attr("id", "roster")
+            .with_child(payload);
+        let heard = Arc::<CapturedReply>::default();
+        let acting = self.acting(account, &heard).await?;
+        self.take(&acting, &Stanza::from_element(&request), Turn::Now)
+            .await;
+        let reply = heard.0.lock().take();
+        let reply = reply.ok_or_else(|| StanzaError::new(StanzaCondition::InternalServerError))?;
+        if let Some(error) = reply.child("error", ns::CLIENT) {
+            return Err(StanzaError::from_element(&error));
+        }
+        let payload = reply.children().next().map(|payload| payload.element());
+        self.remote_domains.tell(iq_result(asked, payload));
+        Ok(())
+    }
+
+    /// §6.3: a request that somebody may answer who is not here. Nobody else waits for that.
+    async fn request_for(
+        &self,
+        account: &BareJid,
+        asked: &Stanza,
+        request: &Stanza,
+    ) -> Result<(), StanzaError> {
+        let heard = Arc::<CapturedReply>::default();
+        let acting = self.acting(account, &heard).await?;
+        let component = asked.from().map(Jid::bare).ok_or_else(forbidden)?;
+        let too_many = || StanzaError::over("privileged_requests").kind(ErrorType::Wait);
+        let (id, answered) = self.asks.expect(&component).ok_or_else(too_many)?;
+        let sent = request.rewrite().id(&id).build();
+        self.take(&acting, &sent, Turn::Now).await;
+        let at_once = heard.0.lock().take();
+        let (asked, request) = (asked.clone(), request.clone());
+        let (account, remote_domains) = (account.to_jid(), self.remote_domains.clone());
+        let answering = async move {
+            let reply = match at_once {
+                Some(reply) => Some(reply),
+                None => within_time(answered).await,
+            };
+            let answer = match reply {
+                Some(reply) => {
+                    let reply = reply.rewrite().to(account);
+                    let id = request.id().unwrap_or_default();
+                    let payload = privilege::answer(&reply.id(&id).build());
+                    Some(iq_result(&asked, Some(payload)))
+                }
+                None => {
+                    let error = StanzaError::new(StanzaCondition::RemoteServerTimeout);
+                    error_reply(&asked, &error)
+                }
+            };
+            if let Some(answer) = answer {
+                remote_domains.tell(answer);
+            }
+        };
+        tasks::spawn(answering);
+        Ok(())
+    }
+}
+
+impl Actor for Router {
+    fn act<'a>(
+        &'a self,
+        sender: &'a BareJid,
+        stanza: &'a Stanza,
+    ) -> BoxFuture<'a, Result<(), StanzaError>> {
+        Box::pin(async move {
+            if stanza.kind() == Kind::Message && stanza.message_type() == MessageType::Groupchat {
+                let heard = Arc::<CapturedReply>::default();
+                let acting = self.acting(sender, &heard).await?;
+                self.rooms.post(&acting, stanza.clone()).await?;
+                let refusal = heard.0.lock().take();
+                let error = refusal.and_then(|refusal| refusal.child("error", ns::CLIENT));
+                return error.map_or(Ok(()), |error| Err(StanzaError::from_element(&error)));
+            }
+            if sender.localpart().is_none() {
+                return self
+                    .post
+                    .send(stanza, stanza.to().ok_or_else(forbidden)?)
+                    .await;
+            }
+            let busy = |text: &str| {
+                let error = StanzaError::new(StanzaCondition::ResourceConstraint);
+                error.kind(ErrorType::Wait).text(text)
+            };
+            let stay = self.sessions.peers.enter(&sender.to_jid());
+            let stay = stay.map_err(|_| busy("the account is moving to another member"))?;
+            let heard = Arc::<CapturedReply>::default();
+            let acting = self.acting(sender, &heard).await?;
+            let answered = if stanza.kind() == Kind::Iq {
+                let expected = self.asks.expect(sender);
+                let (id, answered) =
+                    expected.ok_or_else(|| busy("too many requests are waiting"))?;
+                let request = stanza.rewrite().id(&id).build();
+                self.take(&acting, &request, Turn::Now).await;
+                Some(answered)
+            } else {
+                self.take(&acting, stanza, Turn::Now).await;
+                None
+            };
+            drop(stay);
+            let at_once = heard.0.lock().take();
+            let reply = match (at_once, answered) {
+                (None, Some(answered)) => {
+                    Some(within_time(answered).await.ok_or_else(unconfirmed)?)
+                }
+                (reply, _) => reply,
+            };
+            let error = reply.and_then(|reply| reply.child("error", ns::CLIENT));
+            error.map_or(Ok(()), |error| Err(StanzaError::from_element(&error)))
+        })
+    }
+}
+
+/// §4.3: whether the component may read, or change, the roster of the account `to`.
+fn may_use_roster(config: &Config, component: &ExternalComponent, to: &Jid, set: bool) -> bool {
+    let granted = (component.privileges.roster.allows(set), "privileges.roster");
+    let what = if set {
+        "change rosters"
+    } else {
+        "read rosters"
+    };
+    permits(config, (component, to.domain()), granted, what)
+}
+
+/// §6.3: whether the component may make this request in the name of the account `to`.
+fn may_ask(config: &Config, component: &ExternalComponent, request: &Stanza, to: &Jid) -> bool {
+    let Some(payload) = request.children().next() else {
+        return false;
+    };
+    let set = request_kind(request) == Some(true);
+    let mut allowed = component.privileges.requests.iter();
+    let is_by_account = !request.bad_from() && request.from().is_none_or(|from| from == to);
+    let is_granted = allowed.any(|one| one.namespace == payload.ns && one.allow.allows(set));
+    let kind = if set { "set" } else { "get" };
+    let what = format!("send {kind} requests in {:?} for accounts", payload.ns);
+    let granted = (is_granted, "privileges.requests");
+    is_by_account && permits(config, (component, to.domain()), granted, &what)
+}

@@ -1,0 +1,132 @@
+//! Applies an account's contact policy and its limits for strangers (`core/src/spam.rs`) to the stanzas of its sessions.
+//!
+//! This runs once for each stanza, before it is routed. For a trusted account without a policy it is one atomic read.
+
+use std::sync::Arc;
+
+use eider_base::errors::{separated, storage_error};
+use eider_config::Config;
+use eider_core::account::cache::{AccountCache, CachedAccount};
+use eider_core::destination::Destination;
+use eider_core::roster::contacts::Contacts;
+use eider_core::sessions::SessionHandle;
+use eider_core::spam::addressees::{Addressee, addressees};
+use eider_storage::Trust;
+use eider_xmpp::error::StanzaError;
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
+use futures_util::future::BoxFuture;
+use smallvec::SmallVec;
+
+use super::Router;
+
+/// Whether the account's contact policy stops a stanza. An occupant can always leave a room.
+fn is_excluded(account: &CachedAccount, stanza: &Stanza, to: &Jid) -> bool {
+    account.excludes(to)
+        && !(stanza.kind() == Kind::Presence
+            && stanza.presence_type() == Ok(PresenceType::Unavailable))
+}
+
+/// A roster item without a subscription does not count, because the account can create it alone.
+fn is_contact(contacts: &Contacts, jid: &str) -> bool {
+    let state = contacts.state(jid);
+    state.to() || state.from()
+}
+
+/// The addressees of a stanza who are strangers, as far as memory knows.
+fn strangers(
+    (config, facts): (&Config, &AccountCache),
+    (account, contacts): (&CachedAccount, &Contacts),
+    from: &SessionHandle,
+    (stanza, to): (&Stanza, &Jid),
+) -> SmallVec<[Addressee; 1]> {
+    let mut all = addressees(from, stanza, (to, Destination::of(config, to)));
+    all.retain(|one| {
+        let jid = one.jid.as_str();
+        !is_contact(contacts, jid) && !facts.correspondents.contains(account.id, jid)
+    });
+    all
+}
+
+impl Router {
+    /// The future that checks a stanza, unless memory shows that it is allowed.
+    pub(super) fn restrictions(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+    ) -> Option<BoxFuture<'static, Result<(), StanzaError>>> {
+        let to = stanza
+            .to()
+            .filter(|to| to.bare_str() != from.bare.as_str())?;
+        if to.as_str() == from.bare.domain() || self.is_surely_allowed(from, stanza, to) {
+            return None;
+        }
+        let (config, facts) = (self.config.borrow().clone(), self.facts.clone());
+        let (rosters, metrics) = (self.post.rosters.clone(), self.metrics.clone());
+        let (from, stanza, to) = (from.clone(), stanza.clone(), to.clone());
+        Some(Box::pin(async move {
+            let account = match facts.load(&from.bare).await {
+                Ok(Some(account)) => account,
+                // Routing needs the account too, and knows which stanzas must wait for the database.
+                Ok(None) | Err(_) => return Ok(()),
+            };
+            if is_excluded(&account, &stanza, &to) {
+                return Err(separated());
+            }
+            if account.status.trust == Trust::Trusted {
+                return Ok(());
+            }
+            let contacts = rosters.contacts(account.id).await;
+            let contacts = contacts.map_err(|error| storage_error(&error))?;
+            let all = strangers(
+                (&config, &facts),
+                (&account, &contacts),
+                &from,
+                (&stanza, &to),
+            );
+            for one in &all {
+                let parts = (facts.storage(), &*metrics);
+                let known = &facts.correspondents;
+                known.approach(parts, &config.spam, &account, one).await?;
+            }
+            Ok(())
+        }))
+    }
+
+    fn is_surely_allowed(&self, from: &SessionHandle, stanza: &Stanza, to: &Jid) -> bool {
+        // Cleared before the lookup, so that a concurrent change of the account sets it again.
+        from.set_may_be_restricted(false);
+        let known = from.account.map(|_| self.facts.cached(from.bare.as_str()));
+        let account = match known {
+            None | Some(Some(None)) => return true,
+            Some(Some(Some(account))) if !account.is_restricted() => return true,
+            Some(account) => account.flatten(),
+        };
+        from.set_may_be_restricted(true);
+        let Some(account) = account.filter(|account| !is_excluded(account, stanza, to)) else {
+            return false;
+        };
+        if account.status.trust == Trust::Trusted {
+            return true;
+        }
+        let Some(contacts) = self.post.rosters.cached_contacts(account.id) else {
+            return false;
+        };
+        // The common case, without an allocation.
+        if stanza.kind() == Kind::Message
+            && is_contact(&contacts, to.bare_str())
+            && !stanza.has("x", ns::MUC_USER)
+        {
+            return true;
+        }
+        let config = self.config.borrow();
+        strangers(
+            (&config, &self.facts),
+            (&account, &contacts),
+            from,
+            (stanza, to),
+        )
+        .is_empty()
+    }
+}

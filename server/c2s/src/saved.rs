@@ -1,0 +1,396 @@
+//! The saved form of a session, from which it is restored after a restart, a slot move or a failover (XEP-0198 §5).
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, SystemTime};
+
+use bytes::Bytes;
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::joined_rooms::Seats;
+use eider_core::sessions::ledger::Acknowledged;
+use eider_core::sessions::mailbox::{Gap, Origin};
+use eider_core::sessions::privacy::Privacy;
+use eider_storage::{AccountId, SavedSession, Timestamp};
+use eider_xmpp::jid::FullJid;
+use eider_xmpp::sasl::Mechanism;
+use eider_xmpp::stanza::Stanza;
+use serde::{Deserialize, Serialize};
+
+use crate::stream_management::{Sent, StreamManagement};
+
+/// Format written now; older ones are read by what they lack.
+const VERSION: u32 = 1;
+/// The format of a session with a privacy list or invisibility. An older release ends such a session, instead of revealing it.
+const VERSION_WITH_PRIVACY: u32 = 2;
+/// The format of a session with a gap. An older release ends such a session, instead of resuming it.
+const VERSION_WITH_GAP: u32 = 3;
+
+/// One session as stored.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Saved {
+    version: u32,
+    /// Its full JID.
+    pub jid: String,
+    mechanism: String,
+    since_micros: i64,
+    resume_seconds: u64,
+    pub(crate) handled: u32,
+    pub(crate) acknowledged: u32,
+    presence: Option<SavedPresence>,
+    carbons: bool,
+    interested: bool,
+    blocking_interest: bool,
+    directed: Vec<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    hides_avatar: bool,
+    /// Fingerprints of the legacy bookmarks that the client last saw ([`SessionHandle::bookmarks_seen`]).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    bookmarks_seen: Vec<(u64, u64)>,
+    /// Bytes and stanzas its client has sent.
+    #[serde(default)]
+    sent: (u64, u64),
+    /// The debts that the session left in storage ([`Ledger::left_by`](eider_core::sessions::ledger::Ledger::left_by)).
+    #[serde(default)]
+    pub(crate) left: Vec<(i64, bool)>,
+    pub(crate) queue: Vec<SavedDelivery>,
+    #[serde(default)]
+    pub(crate) seats: Seats,
+    /// Where its home has died and this is its mirror: what its account had acknowledged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) mirrored: Option<(i64, Vec<(i64, i64)>)>,
+    /// A home has died with it lately: its client may send again what that had stored and not counted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_unsure: bool,
+    /// That home held presence back for its sleeping client.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_missed: bool,
+    /// Set if the session's device has push notifications.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    hibernation: Option<Hibernation>,
+    /// The remote rooms in which only mentions wake its device.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    public_rooms: Vec<String>,
+    /// The id of the device password of its login.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    device_password: Option<i64>,
+    /// Its privacy list and invisibility.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    privacy: Option<Privacy>,
+    /// Set if it has missed stanzas, and must not be resumed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    gap: Option<Gap>,
+    /// For a device with push notifications: its client has everything that was queued until then, in microseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) acknowledged_to: Option<i64>,
+}
+
+/// The longer resumption time of a device with push notifications. A restore does not restart it.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+struct Hibernation {
+    seconds: u32,
+    /// When the session was disconnected, in Unix seconds; 0 if it was connected.
+    since: u64,
+}
+
+impl Hibernation {
+    fn of(handle: &SessionHandle) -> Option<Hibernation> {
+        let seconds = handle.push.resume_seconds();
+        let since = handle.about.waits_since.load(Ordering::Relaxed);
+        // A session that is not resumable is saved only while its stream is carried to another member.
+        handle
+            .can_hibernate()
+            .then_some(Hibernation { seconds, since })
+    }
+
+    /// How long the session has been disconnected.
+    fn waited(self) -> Duration {
+        if self.since == 0 {
+            return Duration::ZERO;
+        }
+        let since = SystemTime::UNIX_EPOCH + Duration::from_secs(self.since);
+        let waited = eider_base::clock::now().duration_since(since);
+        waited.unwrap_or_default()
+    }
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct SavedPresence {
+    stanza: String,
+    priority: i8,
+}
+
+/// A stanza that its client has not acknowledged.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct SavedDelivery {
+    pub stanza: String,
+    pub debt: Option<i64>,
+    pub copy: bool,
+    /// When it was queued, in microseconds. Older versions do not save it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<i64>,
+}
+
+/// What a restored session starts from.
+pub struct Restored {
+    /// The handle, with presence and flags as they were.
+    pub handle: Arc<SessionHandle>,
+    /// Counters and queue.
+    pub sm: StreamManagement,
+    /// The mechanism of its login.
+    pub mechanism: Mechanism,
+    /// Debts in its queue.
+    pub debts: Vec<i64>,
+    /// Bytes and stanzas its client has sent.
+    pub sent: (u64, u64),
+    /// Debts that it had no room for, and whether another client has them.
+    pub left: Vec<(i64, bool)>,
+    /// What its account had acknowledged, where it comes from its mirror.
+    pub mirrored: Option<Acknowledged>,
+    /// Where a home has died with it lately.
+    pub orphaned: Option<Orphaned>,
+    /// The part of its resumption time that has passed.
+    pub waited: Duration,
+}
+
+/// What a session has to see to when its client is back after the death of its home.
+#[derive(Debug, Clone, Copy)]
+pub struct Orphaned {
+    /// The client cannot have had more stanzas, unless that home went on without its mirror.
+    pub sent: u32,
+    /// That home held presence back for it.
+    pub has_missed: bool,
+}
+
+impl Saved {
+    /// A session with the bytes and stanzas its client has `sent` and the debts it has `left`.
+    pub fn whole(
+        handle: &SessionHandle,
+        sm: &StreamManagement,
+        mechanism: &str,
+        sent: (u64, u64),
+        left: Vec<(i64, bool)>,
+        orphaned: Option<Orphaned>,
+    ) -> Saved {
+        Saved {
+            is_unsure: orphaned.is_some(),
+            has_missed: orphaned.is_some_and(|orphaned| orphaned.has_missed),
+            sent,
+            left,
+            queue: sm.unacknowledged().iter().map(delivery).collect(),
+            ..Saved::of(handle, sm, mechanism)
+        }
+    }
+
+    /// A session without its queue.
+    pub(crate) fn of(handle: &SessionHandle, sm: &StreamManagement, mechanism: &str) -> Saved {
+        let presence = handle.presence().zip(handle.priority());
+        let privacy = handle.privacy.get().map(Arc::unwrap_or_clone);
+        let is_private = |state: &Privacy| state.is_invisible || !state.items.is_empty();
+        let earlier = sm
+            .restored_acknowledged_to
+            .unwrap_or(Timestamp::from_system(handle.since));
+        let mut saved = Saved {
+            version: match privacy.as_ref().is_some_and(is_private) {
+                true => VERSION_WITH_PRIVACY,
+                false => VERSION,
+            },
+            jid: handle.full.as_str().to_owned(),
+            mechanism: mechanism.to_owned(),
+            since_micros: Timestamp::from_system(handle.since).0,
+            resume_seconds: sm.resume.as_secs(),
+            handled: sm.handled,
+            acknowledged: sm.acknowledged,
+            presence: presence.map(|(stanza, priority)| SavedPresence {
+                stanza: text(stanza.as_bytes()),
+                priority,
+            }),
+            carbons: handle.carbons(),
+            interested: handle.interested(),
+            blocking_interest: handle.blocking_interest(),
+            directed: handle.directed().iter().map(ToString::to_string).collect(),
+            hides_avatar: handle.hides_avatar(),
+            bookmarks_seen: handle.bookmarks_seen(),
+            sent: (0, 0),
+            left: Vec::new(),
+            queue: Vec::new(),
+            seats: handle.with_seats(|seats| seats.clone()),
+            mirrored: None,
+            is_unsure: false,
+            has_missed: false,
+            hibernation: Hibernation::of(handle),
+            public_rooms: handle.push.public_rooms(),
+            device_password: handle.device_password(),
+            privacy,
+            gap: None,
+            acknowledged_to: handle
+                .can_hibernate()
+                .then_some(sm.acknowledged_to.max(earlier).0),
+        };
+        saved.add_gap(handle.mailbox.gap_if_restored());
+        saved
+    }
+
+    /// Records a gap, if there is one.
+    pub(crate) fn add_gap(&mut self, gap: Option<Gap>) {
+        if gap > self.gap {
+            (self.gap, self.version) = (gap, VERSION_WITH_GAP);
+        }
+    }
+
+    /// As storage takes it; it waits for its client from now on.
+    pub(crate) fn stored(&self, id: String, account: AccountId) -> Option<SavedSession> {
+        let mut resume = Duration::from_secs(self.resume_seconds);
+        if let Some(hibernation) = self.hibernation {
+            let whole = resume.max(Duration::from_secs(hibernation.seconds.into()));
+            resume = whole.saturating_sub(hibernation.waited());
+        }
+        Some(SavedSession {
+            id,
+            account,
+            state: Bytes::from(serde_json::to_vec(self).ok()?),
+            expires_at: Timestamp::from_system(eider_base::clock::now() + resume),
+        })
+    }
+}
+
+/// Reads a session back. `None` where it was not written by a version we know.
+pub fn restore(
+    (id, account): (&str, Option<AccountId>),
+    state: &[u8],
+    limit_bytes: usize,
+) -> Option<Restored> {
+    let state: Saved = serde_json::from_slice(state).ok()?;
+    if state.version > VERSION_WITH_GAP {
+        return None;
+    }
+    let full: FullJid = state.jid.parse().ok()?;
+    let since = Timestamp(state.since_micros).to_system();
+    let handle = handle(&state, full, account, since, limit_bytes)?;
+    let mut queue = VecDeque::with_capacity(state.queue.len());
+    for delivery in &state.queue {
+        queue.push_back(restored_delivery(delivery)?);
+    }
+    let debts = queue.iter().filter_map(|delivery| delivery.debt).collect();
+    let resume = Duration::from_secs(state.resume_seconds);
+    let id = id.to_owned();
+    let mut sm = StreamManagement::restored(id, resume, state.handled, state.acknowledged, queue);
+    sm.restored_acknowledged_to = state.acknowledged_to.map(Timestamp);
+    let mechanism = Mechanism::from_name(&state.mechanism)?;
+    let (sent, has_missed) = (sm.sent, state.has_missed);
+    Some(Restored {
+        orphaned: state.is_unsure.then_some(Orphaned { sent, has_missed }),
+        handle,
+        sm,
+        mechanism,
+        debts,
+        waited: state
+            .hibernation
+            .map_or(Duration::ZERO, Hibernation::waited),
+        sent: state.sent,
+        left: state.left,
+        mirrored: (state.mirrored).map(|(up_to, above)| Acknowledged { up_to, above }),
+    })
+}
+
+fn handle(
+    state: &Saved,
+    full: FullJid,
+    account: Option<AccountId>,
+    since: SystemTime,
+    limit_bytes: usize,
+) -> Option<Arc<SessionHandle>> {
+    let handle = SessionHandle::new(full, account, None, since, limit_bytes);
+    if let Some(gap) = state.gap {
+        handle.mailbox.add_gap(gap);
+    }
+    handle.set_carbons(state.carbons);
+    handle.set_device_password(state.device_password);
+    if let Some(hibernation) = state.hibernation {
+        handle.push.set_resume_seconds(hibernation.seconds);
+    }
+    handle.push.set_public_rooms(state.public_rooms.clone());
+    if state.interested {
+        handle.set_interested();
+    }
+    if state.blocking_interest {
+        handle.set_blocking_interest();
+    }
+    if let Some(saved) = &state.privacy {
+        handle.change_privacy(|privacy| privacy.clone_from(saved));
+    }
+    handle.set_hides_avatar(state.hides_avatar);
+    handle.set_bookmarks_seen(state.bookmarks_seen.clone());
+    for jid in &state.directed {
+        handle.add_directed(jid.parse().ok()?, usize::MAX);
+    }
+    handle.with_seats(|seats| *seats = state.seats.clone());
+    if let Some(presence) = &state.presence {
+        handle.set_presence(Some((stanza(&presence.stanza)?, presence.priority)));
+        handle.privacy.set_loaded();
+    }
+    Some(Arc::new(handle))
+}
+
+fn text(stanza: &[u8]) -> String {
+    String::from_utf8_lossy(stanza).into_owned()
+}
+
+fn stanza(text: &str) -> Option<Stanza> {
+    Stanza::parse_stored(Bytes::copy_from_slice(text.as_bytes())).ok()
+}
+
+/// As it is saved.
+pub(crate) fn delivery(sent: &Sent) -> SavedDelivery {
+    SavedDelivery {
+        stanza: text(&sent.bytes),
+        debt: sent.debt,
+        copy: sent.origin != Origin::Direct,
+        at: Some(sent.at.0),
+    }
+}
+
+/// The same with the time written into the stanza, because an update of a mirror has no field for it.
+pub(crate) fn delayed_delivery(sent: &Sent, host: &str) -> SavedDelivery {
+    let mut saved = delivery(sent);
+    if let Some(delayed) = sent.delayed(host) {
+        saved.stanza = text(delayed.as_bytes());
+    }
+    saved
+}
+
+fn restored_delivery(saved: &SavedDelivery) -> Option<Sent> {
+    let origin = if saved.copy {
+        Origin::Copy
+    } else {
+        Origin::Direct
+    };
+    Some(Sent {
+        bytes: stanza(&saved.stanza)?.into_bytes(),
+        debt: saved.debt,
+        origin,
+        at: saved
+            .at
+            .map_or_else(eider_base::clock::timestamp, Timestamp),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Mirrors and anonymous sessions are sent in this form to other members, which may run another version.
+    #[test]
+    fn a_saved_session_keeps_its_json() {
+        let pinned = concat!(
+            r#"{"version":1,"jid":"a@h/1","mechanism":"PLAIN","since_micros":2,"resume_seconds":3,"#,
+            r#""handled":4,"acknowledged":5,"presence":{"stanza":"<presence/>","priority":6},"#,
+            r#""carbons":true,"interested":false,"blocking_interest":true,"directed":["b@h"],"#,
+            r#""sent":[7,8],"left":[[9,true]],"queue":[{"stanza":"<message/>","debt":10,"copy":true}],"#,
+            r#""seats":[{"address":"r@m/n","since":11,"heard":12}],"mirrored":[13,[[14,15]]],"#,
+            r#""is_unsure":true,"has_missed":true}"#,
+        );
+        let saved: Saved = serde_json::from_str(pinned).expect("it is read");
+        assert_eq!(serde_json::to_string(&saved).expect("JSON"), pinned);
+    }
+}

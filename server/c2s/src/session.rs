@@ -1,0 +1,455 @@
+//! A client session: a bound resource, its state, and the task that owns both.
+//!
+//! With stream management, the task outlives its stream. All its events are polled in one place, `Session::poll`, so that reading
+//! from the client and writing to it never block each other.
+
+mod carried;
+mod deliver;
+mod end;
+mod fetch;
+mod frames;
+mod gaps;
+mod hibernation;
+mod mirror;
+mod owed;
+mod resume;
+mod timers;
+mod work;
+
+use std::collections::VecDeque;
+use std::net::IpAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use eider_base::metrics::{HostCounters, Metrics};
+use eider_base::tasks;
+use eider_base::trace::Tracer;
+use eider_config::{Config, ConfigWatch, Feature};
+use eider_core::messages::writer::Writer;
+use eider_core::presence::Presence;
+use eider_core::sessions::control::{Control, Parting, Resume};
+use eider_core::sessions::mailbox::Queued;
+use eider_core::sessions::resends::Resends;
+use eider_core::sessions::resumable::Resumables;
+use eider_core::sessions::{SessionHandle, Sessions};
+use eider_net::access::{Class, Meter, Policy};
+use eider_net::stream::wire::Wire;
+use eider_net::stream::{Identity, limits_after_login};
+use eider_storage::{AccountId, Storage};
+use eider_xmpp::error::StreamError;
+pub use end::{SessionEnd, after_panic};
+use tokio::time::{Instant, Sleep};
+use tokio_util::sync::CancellationToken;
+
+use crate::bind;
+use crate::catch_up::CatchUp;
+use crate::client_state::ClientState;
+use crate::inbox::Inbox;
+use crate::router::Router;
+use crate::saved::{Orphaned, Restored};
+use crate::saver::Saver;
+use crate::stream_management::StreamManagement;
+
+/// The parts of the server that all sessions share.
+pub struct SessionParts {
+    /// The current configuration.
+    pub config: ConfigWatch,
+    /// Routes the client's stanzas.
+    pub router: Arc<Router>,
+    /// The registry of bound sessions.
+    pub sessions: Arc<Sessions>,
+    /// The sessions that can be resumed, by id.
+    pub resumables: Arc<Resumables>,
+    /// Handles presence, for example when a session ends.
+    pub presence: Arc<Presence>,
+    /// The database.
+    pub storage: Arc<dyn Storage>,
+    /// Makes the ids of archived messages.
+    pub stanza_ids: Arc<eider_core::messages::stanza_ids::StanzaIds>,
+    /// Saves sessions for the next start or the next home.
+    pub saver: Saver,
+    /// The archive writer, which also stores which debts are paid.
+    pub writer: Writer,
+    /// Reads owed messages.
+    pub catch_up: Arc<crate::catch_up::OwedMessages>,
+    /// Traffic classes.
+    pub policy: Arc<Policy>,
+    /// The server's metrics.
+    pub metrics: Arc<Metrics>,
+    /// Records stanzas for `eider trace`.
+    pub tracer: Tracer,
+    /// Cancelled when the server starts to close its sessions for a shutdown.
+    pub draining: CancellationToken,
+    /// Detects messages that a client sends twice.
+    pub resends: Arc<Resends>,
+}
+
+/// The state of one bound resource. Only the session's own task uses it; other tasks use its `SessionHandle`.
+pub struct Session {
+    parts: Arc<SessionParts>,
+    handle: Arc<SessionHandle>,
+    identity: Identity,
+    wire: Option<Box<Wire>>,
+    inbox: Inbox,
+    host_counters: Arc<HostCounters>,
+    sm: Option<Box<StreamManagement>>,
+    client_state: ClientState,
+    catch_up: Option<Box<CatchUp>>,
+    owed_retry_at: Option<Instant>,
+    /// Whether the last presence made this resource a recipient of its account's messages.
+    took_messages: bool,
+    /// Live stanzas that wait behind the owed messages, and markers for messages that were left in storage.
+    behind_owed: VecDeque<Queued>,
+    /// Without stream management: debts that are paid once the stream is written up to a byte offset, as (offset, debt).
+    paid_when_written: VecDeque<(u64, i64)>,
+    /// The `h` at which an `<a/>` is due, because an `<r/>` arrived while stanzas were pending.
+    acknowledge_at: Option<u32>,
+    /// While that `<r/>` is unanswered: when it gets the current count instead.
+    acknowledge_by: Option<Instant>,
+    pending_resume: Option<Box<(Wire, Resume)>>,
+    /// An `<a/>` is in the write buffer.
+    acknowledging: bool,
+    draining: bool,
+    /// Set while the session's slot is about to move. Nothing is read from the client then.
+    parting: Option<Box<Parting>>,
+    mirrored: Option<Box<mirror::Mirrored>>,
+    /// Set after a failover, until the client resumes.
+    orphaned: Option<Orphaned>,
+    gaps: gaps::Gaps,
+    /// Set while the session is disconnected and its device has push notifications.
+    sleep: Option<hibernation::Woken>,
+    detached_at: Option<Instant>,
+    /// How long a hibernating session had been disconnected when it was restored.
+    waited: Duration,
+    /// Reading is paused until this time, because the client exceeded the rate of its traffic class.
+    paused_until: Option<Instant>,
+    request_at: Option<Instant>,
+    /// When the unanswered `<r/>` was sent.
+    requested_at: Option<Instant>,
+    /// Stanzas started since the client's last acknowledgement, while its unacknowledged answers exceeded the limit.
+    begun_over_bound: usize,
+    probed_at: Option<Instant>,
+    /// The traffic meter of the last stream, kept while the session is disconnected.
+    meter: Option<Box<Meter>>,
+    limits: SessionLimits,
+    bound_at: Instant,
+    timer: Pin<Box<Sleep>>,
+    timer_at: Instant,
+}
+
+/// A copy of the configuration values that a session needs for every stanza.
+#[derive(Debug, Clone, Copy)]
+struct SessionLimits {
+    inbox_stanzas: usize,
+    inbox_bytes: usize,
+    queue_bytes: usize,
+    request_stanzas: u32,
+    request_bytes: usize,
+}
+
+impl SessionLimits {
+    fn new(config: &Config) -> SessionLimits {
+        SessionLimits {
+            inbox_stanzas: config.limits.session_inbox_stanzas as usize,
+            inbox_bytes: config.limits.session_inbox_bytes as usize,
+            queue_bytes: config.limits.session_queue_bytes as usize,
+            request_stanzas: config.stream_management.request_stanzas,
+            request_bytes: config.stream_management.request_bytes as usize,
+        }
+    }
+}
+
+impl Session {
+    /// Creates a session that has just been bound on `wire`.
+    pub fn new(
+        parts: Arc<SessionParts>,
+        handle: Arc<SessionHandle>,
+        identity: Identity,
+        wire: Wire,
+    ) -> Box<Session> {
+        let mut session = Session::without_stream(parts, handle, identity);
+        session.attach(wire);
+        // The configuration may have been reloaded since the login.
+        session.follow_config();
+        session.check_host();
+        session.after_presence();
+        session
+    }
+
+    /// Restores a saved session, which then waits for its client to resume.
+    pub fn restored(parts: Arc<SessionParts>, restored: Restored) -> Box<Session> {
+        let account = restored.handle.bare.clone();
+        let identity = Identity {
+            account,
+            mechanism: restored.mechanism,
+            anonymous: restored.handle.account.is_none(),
+        };
+        let mut session = Session::without_stream(parts, restored.handle, identity);
+        session.took_messages = session.handle.takes_messages();
+        session.sm = Some(Box::new(restored.sm));
+        session.orphaned = restored.orphaned;
+        session.waited = restored.waited;
+        session.note_progress();
+        let mut meter = Meter::new(session.traffic_class(None), std::time::Instant::now());
+        meter.add_totals(restored.sent);
+        session.meter = Some(Box::new(meter));
+        let about = &session.handle.about;
+        about.stream_management.store(true, Ordering::Relaxed);
+        about.resumable.store(true, Ordering::Relaxed);
+        session.wait();
+        if restored.mirrored.is_some() {
+            session.check_failover();
+        }
+        session.begin_mirror();
+        // Messages that arrived during the shutdown are owed, but are not in the saved queue.
+        session.start_catch_up();
+        session.check_host();
+        session
+    }
+
+    /// Attaches the stream. Its stanzas have this session as their sender from now on (RFC 6120 §8.1.2.1).
+    fn attach(&mut self, mut wire: Wire) {
+        wire.context.sender = self.handle.full.to_full();
+        self.wire = Some(Box::new(wire));
+        self.detached_at = None;
+    }
+
+    /// Makes the session end on its first poll if its host was removed from the configuration after the login.
+    fn check_host(&self) {
+        if !self.is_served() {
+            let _ = self.handle.mailbox.control(Control::Reconfigured);
+        }
+    }
+
+    /// Whether the session's host is still configured.
+    fn is_served(&self) -> bool {
+        let config = self.parts.config.borrow();
+        config.host(self.handle.bare.domain()).is_some()
+    }
+
+    fn without_stream(
+        parts: Arc<SessionParts>,
+        handle: Arc<SessionHandle>,
+        identity: Identity,
+    ) -> Box<Session> {
+        let now = Instant::now();
+        let config = parts.config.borrow().clone();
+        let limits = SessionLimits::new(&config);
+        let host = config.host(handle.bare.domain());
+        if host.is_some_and(|host| !host.has(Feature::Presence)) {
+            handle.set_available();
+        }
+        Box::new(Session {
+            host_counters: parts.metrics.host(handle.bare.domain()),
+            handle,
+            identity,
+            wire: None,
+            inbox: Inbox::default(),
+            sm: None,
+            client_state: ClientState::default(),
+            catch_up: None,
+            owed_retry_at: None,
+            took_messages: false,
+            behind_owed: VecDeque::new(),
+            paid_when_written: VecDeque::new(),
+            acknowledge_at: None,
+            acknowledge_by: None,
+            pending_resume: None,
+            acknowledging: false,
+            draining: false,
+            parting: None,
+            mirrored: None,
+            orphaned: None,
+            gaps: gaps::Gaps::default(),
+            sleep: None,
+            detached_at: Some(now),
+            waited: Duration::ZERO,
+            paused_until: None,
+            request_at: None,
+            requested_at: None,
+            begun_over_bound: 0,
+            probed_at: None,
+            meter: None,
+            limits,
+            bound_at: now,
+            timer: Box::pin(tokio::time::sleep_until(now)),
+            timer_at: now,
+            parts,
+        })
+    }
+
+    /// Runs the session until it ends.
+    pub async fn run(mut self: Box<Self>) {
+        let end = std::future::poll_fn(|cx| self.poll(cx)).await;
+        // Boxed, so that a running session does not reserve memory for this future.
+        Box::pin(self.finish(end)).await;
+    }
+
+    /// Makes the session end without reading anything, because it was bound too late to be served here.
+    pub fn drain(&mut self) {
+        self.draining = true;
+    }
+
+    /// The handle through which other tasks reach this session.
+    pub fn handle(&self) -> Arc<SessionHandle> {
+        self.handle.clone()
+    }
+
+    fn account(&self) -> Option<AccountId> {
+        self.handle.account
+    }
+
+    /// Repeats all steps until none makes progress, then polls the timer.
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<SessionEnd> {
+        self.handle.mailbox.awake();
+        if let Some(wire) = self.wire.as_mut() {
+            wire.read_later = false;
+        }
+        loop {
+            if std::task::ready!(self.poll_mirror(cx))
+                && let Move::End(end) = self.write(cx)
+            {
+                return Poll::Ready(end);
+            }
+            let mut moved = false;
+            // Each step feeds the later ones, so most stanzas need only one round.
+            for step in [
+                Session::poll_read,
+                Session::poll_inbox,
+                Session::poll_mail,
+                Session::poll_owed,
+                Session::poll_gaps,
+                Session::poll_write,
+            ] {
+                match step(self, cx) {
+                    Move::None => {}
+                    Move::Some => moved = true,
+                    Move::End(end) => return Poll::Ready(end),
+                }
+            }
+            if moved {
+                continue;
+            }
+            match self.poll_timer(cx) {
+                Move::None => return Poll::Pending,
+                Move::Some => {}
+                Move::End(end) => return Poll::Ready(end),
+            }
+        }
+    }
+
+    /// Applies the current configuration: limits, traffic class and keepalive times.
+    fn follow_config(&mut self) {
+        let config = self.parts.config.borrow().clone();
+        self.limits = SessionLimits::new(&config);
+        self.handle.mailbox.set_limit(self.limits.queue_bytes);
+        let address = self.wire.as_ref().map(|wire| wire.peer.ip());
+        let class = self.traffic_class(address);
+        if let Some(wire) = self.wire.as_mut() {
+            wire.set_limits(limits_after_login(&config));
+            wire.meter().set_class(class);
+            self.handle.set_weight(wire.weight());
+        }
+        if !self.host_has(Feature::ClientState) {
+            self.activate();
+        }
+        self.wake_at(Instant::now());
+    }
+
+    /// The client's traffic class, for a connection from this address.
+    fn traffic_class(&self, address: Option<IpAddr>) -> Arc<Class> {
+        self.parts.policy.class(&self.identity.subject(address))
+    }
+
+    /// Empties the mailbox. Catch-up commands are handled first, then stanzas, then the other commands.
+    fn poll_mail(&mut self, cx: &mut Context<'_>) -> Move {
+        let held = self.all_held_bytes();
+        // If the slot moves, a slow client gets its remaining stanzas from the next home.
+        let is_at_rest = self.parting.is_some() && self.inbox.is_empty();
+        if self.is_congested() && (is_at_rest || !self.must_finish_inbox()) {
+            // Commands are still handled. Stanzas stay in the mailbox, which is bounded.
+            return self.poll_controls(cx, held);
+        }
+        let Poll::Ready(mail) = self.handle.mailbox.poll_take(cx, held) else {
+            return Move::None;
+        };
+        let (owed, controls): (Vec<_>, Vec<_>) = mail
+            .controls
+            .into_iter()
+            .partition(|control| matches!(control, Control::CatchUp));
+        // Start the catch-up first, so that live stanzas queued after the command follow the owed messages.
+        self.obey_all(owed);
+        for queued in mail.stanzas {
+            match queued {
+                Queued::Stanza(delivery) => self.deliver(delivery),
+                Queued::Owed(position) => self.left_owed(position),
+            }
+        }
+        let metrics = &self.parts.metrics;
+        metrics.refused_times("session_queue_bytes", mail.refused);
+        self.request_acknowledgement();
+        if mail.missed.any() {
+            self.parts.presence.make_good(&self.handle, mail.missed);
+            self.handle.changed();
+        }
+        self.obey_all(controls)
+    }
+
+    fn poll_controls(&mut self, cx: &mut Context<'_>, held_bytes: usize) -> Move {
+        match self.handle.mailbox.poll_controls(cx, held_bytes) {
+            Poll::Ready(controls) => self.obey_all(controls),
+            Poll::Pending => Move::None,
+        }
+    }
+
+    /// Handles all commands, even after one that ends the session, so that a stream waiting to resume gets its answer.
+    fn obey_all(&mut self, controls: Vec<Control>) -> Move {
+        let obeyed = controls.into_iter().map(|control| self.obey(control));
+        obeyed.fold(Move::Some, |first, next| match first {
+            Move::End(_) => first,
+            _ => next,
+        })
+    }
+
+    fn obey(&mut self, control: Control) -> Move {
+        match control {
+            Control::Replaced => return Move::End(SessionEnd::Replaced),
+            Control::GiveWay if self.wire.is_none() && self.pending_resume.is_none() => {
+                return Move::End(SessionEnd::GaveWay);
+            }
+            Control::GiveWay => {}
+            Control::Kick(kick) => return Move::End(SessionEnd::Kicked(kick)),
+            Control::Overflow => return Move::End(SessionEnd::Overflow),
+            Control::Resume(resume) => {
+                if let Some(earlier) = self.pending_resume.replace(resume) {
+                    tasks::spawn(bind::superseded(earlier.0));
+                }
+            }
+            Control::Reconfigured if !self.is_served() => return Move::End(SessionEnd::HostGone),
+            Control::Reconfigured => self.follow_config(),
+            Control::CatchUp => self.restart_catch_up(),
+            Control::Drain => self.draining = true,
+            Control::Part(parting) => self.parting = Some(parting),
+            Control::Stay => self.parting = None,
+        }
+        Move::Some
+    }
+
+    /// Ends the session with a stream error that the client caused.
+    fn violated(&self, error: StreamError) -> Move {
+        Move::End(SessionEnd::Violated(error))
+    }
+}
+
+/// The result of one step of [`Session::poll`].
+enum Move {
+    /// Nothing to do until woken.
+    None,
+    /// The step made progress, so all steps must run again.
+    Some,
+    /// The session is over.
+    End(SessionEnd),
+}

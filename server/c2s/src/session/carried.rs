@@ -1,0 +1,144 @@
+//! Moves a session's stream with it when its slot moves to another home, so that the client notices only a pause.
+//!
+//! The session is saved and restored like a disconnected one, and its stream is then attached without any exchange with the
+//! client. A session without stream management gets it for the duration of the move, to queue the stanzas that arrive meanwhile.
+
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use eider_core::sessions::control::Onward;
+use eider_net::stream::GoesOn;
+use eider_net::stream::wire::Wire;
+use tokio::time::{Instant, timeout};
+
+use super::Session;
+use super::resume::{refuse, resend};
+use crate::stream_management::{Sent, StreamManagement};
+
+/// How long a stream may take to reach the next home.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a move waits for a client without stream management to read its pending output. All sessions in the move wait with
+/// it. Messages that the client reads later stay owed, and are delivered twice.
+const FLUSH_TIMEOUT: Duration = Duration::from_millis(250);
+/// The same for a stream that another member forwards. That member's confirmation takes a round trip.
+const FORWARDED_FLUSH_TIMEOUT: Duration = Duration::from_millis(1_500);
+
+/// A stream that is detached while its session is being saved.
+pub(super) struct DetachedStream {
+    pub wire: Box<Wire>,
+    goes_on: GoesOn,
+    onward: Arc<dyn Onward>,
+}
+
+impl Session {
+    /// Whether the client can resume the session on another stream.
+    pub(super) fn is_resumable(&self) -> bool {
+        self.sm.as_ref().is_some_and(|sm| sm.id.is_some())
+    }
+
+    /// Whether it can also resume on another home or after a restart. An anonymous user cannot log in again as the same user.
+    pub(super) fn outlasts_stream(&self) -> bool {
+        self.account().is_some() && self.is_resumable()
+    }
+
+    /// Whether the session can continue on another home, with or without its stream.
+    pub(super) fn can_move(&self) -> bool {
+        self.outlasts_stream() || self.onward().is_some()
+    }
+
+    /// Returns the carrier for the stream, if the slot is moving and the stream can be carried.
+    fn onward(&self) -> Option<Arc<dyn Onward>> {
+        let (onward, wire) = (&self.parting.as_ref()?.onward, self.wire.as_ref()?);
+        onward.can_carry(wire).then(|| onward.clone())
+    }
+
+    /// Detaches a stream that can be carried, and prepares the session for saving.
+    pub(super) async fn detach_for_move(&mut self) -> Option<DetachedStream> {
+        let onward = self.onward()?;
+        let time_limit = match self.wire.as_ref()?.goes_back() {
+            true => FORWARDED_FLUSH_TIMEOUT,
+            false => FLUSH_TIMEOUT,
+        };
+        self.flush_and_pay(time_limit).await;
+        let mut wire = self.wire.take()?;
+        self.meter = Some(Box::new(wire.meter().clone()));
+        let (is_managed, is_resumable) = (self.sm.is_some(), self.is_resumable());
+        let sm = (self.sm)
+            .get_or_insert_with(|| Box::new(StreamManagement::new(None, TRANSFER_TIMEOUT)));
+        let session = sm.id.get_or_insert_with(|| {
+            sm.resume = TRANSFER_TIMEOUT;
+            let (now, watch) = (eider_base::clock::timestamp(), self.handle.resends.lock());
+            (self.parts.resumables).register(&self.handle, now, watch.failed())
+        });
+        let goes_on = GoesOn {
+            session: session.clone(),
+            sent: sm.sent,
+            is_managed,
+            is_resumable,
+            is_inactive: self.client_state.is_inactive(),
+        };
+        Some(DetachedStream {
+            wire,
+            goes_on,
+            onward,
+        })
+    }
+
+    /// Sends the stream after its saved session, once all pending output has been written.
+    pub(super) fn send_after(&self, aside: DetachedStream) {
+        let DetachedStream {
+            mut wire,
+            goes_on,
+            onward,
+        } = aside;
+        let (identity, tls) = (self.identity.clone(), *self.handle.about.tls.lock());
+        onward.carry(Box::pin(async move {
+            let written = timeout(TRANSFER_TIMEOUT, poll_fn(|cx| wire.poll_write(cx)));
+            written.await.ok()?.ok()?;
+            Some(wire.going_on(identity, tls, goes_on, Instant::now() + TRANSFER_TIMEOUT))
+        }));
+    }
+
+    /// Attaches the carried stream, sends it the stanzas that arrived during the move, and restores the session's settings.
+    pub(super) fn take_carried(&mut self, mut wire: Wire, how: GoesOn) {
+        let Some(sm) = self.sm.as_mut().filter(|_| self.wire.is_none()) else {
+            return refuse(wire, None);
+        };
+        let had = how.sent.wrapping_sub(sm.acknowledged) as usize;
+        if had > sm.unacknowledged().len() {
+            return refuse(wire, None);
+        }
+        let mut unmanaged = Vec::new();
+        if how.is_managed {
+            resend(&mut wire, &self.handle, sm.unacknowledged().range(had..));
+            sm.new_stream();
+        } else {
+            unmanaged.extend(sm.take_queue().into_iter().filter_map(Sent::into_delivery));
+        }
+        if !how.is_resumable {
+            self.parts.resumables.remove(&how.session);
+            sm.id = None;
+            self.end_mirror();
+        }
+        self.sm = self.sm.take().filter(|_| how.is_managed);
+        let about = &self.handle.about;
+        about
+            .stream_management
+            .store(how.is_managed, Ordering::Relaxed);
+        about.resumable.store(how.is_resumable, Ordering::Relaxed);
+        about.inactive.store(how.is_inactive, Ordering::Relaxed);
+        self.reattach(wire, &how.session);
+        unmanaged
+            .into_iter()
+            .for_each(|delivery| self.put(delivery));
+        self.request_acknowledgement();
+        if how.is_inactive {
+            self.client_state.deactivate();
+            self.parts.presence.asleep(&self.handle);
+        } else {
+            self.parts.presence.awake(&self.handle);
+        }
+    }
+}

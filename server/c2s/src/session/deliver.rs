@@ -1,0 +1,319 @@
+//! Output to the client: applies client state indication and stream management, and writes all pending stanzas at once.
+
+use std::future::poll_fn;
+use std::sync::atomic::Ordering;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use eider_base::fault;
+use eider_base::fault::Point;
+use eider_base::trace::Direction;
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::ledger::Acknowledged;
+use eider_core::sessions::mailbox::{Delivery, Origin, Queued};
+use eider_net::stream::wire::{WRITE_HIGH_BYTES, Wire};
+use eider_storage::Timestamp;
+use eider_xep::error_codes;
+use eider_xmpp::ns;
+use eider_xmpp::stanza::{Kind, Stanza};
+use tokio::time::{Instant, timeout};
+
+use super::{Move, Session};
+use crate::stream_management::with_delay;
+
+/// The delay before an acknowledgement is requested, if too few stanzas were sent to request one at once.
+const REQUEST_AFTER: Duration = Duration::from_secs(2);
+/// A stanza that was held back for this long gets its original time, even if its client stayed connected.
+const LATE_SECONDS: u64 = 10;
+
+impl Session {
+    /// Whether so much output is pending that new stanzas must stay in their queues.
+    pub(super) fn is_congested(&self) -> bool {
+        self.unwritten() >= WRITE_HIGH_BYTES
+    }
+
+    /// Sends a stanza from the mailbox to the client, or queues it behind the owed messages.
+    pub(super) fn deliver(&mut self, delivery: Delivery) {
+        if self.handle.drops(&delivery) {
+            return;
+        }
+        if delivery.origin == Origin::Answer {
+            if delivery.debt.is_some() {
+                self.note_fetch();
+            }
+        } else if delivery.origin == Origin::Direct || delivery.debt.is_some() {
+            // It may result from a presence that is still being broadcast. Owed messages must go first.
+            self.after_presence();
+        }
+        if self.catch_up.is_some() && self.comes_after_owed(&delivery) {
+            self.put_behind_owed(delivery);
+        } else {
+            self.pass(delivery);
+        }
+    }
+
+    /// RFC 6120 §10.1: a direct stanza or a copy of an owed message must wait, because its sender may also have sent owed
+    /// messages. Other stanzas that the server generates wait only if one from the same sender is waiting.
+    fn comes_after_owed(&self, delivery: &Delivery) -> bool {
+        let Some(sender) = delivery.stanza.from() else {
+            return false;
+        };
+        let same = |ahead: &Queued| match ahead {
+            Queued::Stanza(ahead) => {
+                let from = ahead.stanza.from();
+                from.is_some_and(|from| from.bare_str() == sender.bare_str())
+            }
+            Queued::Owed(_) => false,
+        };
+        match delivery.origin {
+            Origin::Direct => true,
+            // The catch-up may be waiting for the client's archive query.
+            Origin::Answer if self.waits_for_fetch() => false,
+            Origin::Answer => self.behind_owed.iter().any(same),
+            _ => delivery.debt.is_some() || self.behind_owed.iter().any(same),
+        }
+    }
+
+    /// Sends a stanza, unless client state indication holds it back.
+    pub(super) fn pass(&mut self, delivery: Delivery) {
+        if self.client_state.is_urgent(&delivery.stanza, &self.handle) {
+            for held in self.client_state.release() {
+                self.put(held);
+            }
+            return self.put(delivery);
+        }
+        if !self.client_state.is_inactive() {
+            return self.put(delivery);
+        }
+        for delivery in self.hold_or_release(delivery) {
+            self.put(delivery);
+        }
+    }
+
+    /// Adds a stanza to the write buffer and to the queue of unacknowledged stanzas.
+    pub(super) fn put(&mut self, mut delivery: Delivery) {
+        if let Some(room) = delivery.stanza.from().filter(|_| delivery.position > 0)
+            && !(self.handle).with_seats(|seats| seats.hear(room.bare_str(), delivery.position))
+        {
+            return;
+        }
+        if let Some(since) = delivery.held_since.filter(|since| self.is_late(*since)) {
+            delivery.stanza = with_delay(delivery.stanza, since, self.handle.bare.domain());
+        }
+        if delivery.stanza.is_error()
+            && self.parts.config.borrow().compatibility.legacy_error_codes
+            && let Some(with_code) = error_codes::with_code(&delivery.stanza)
+        {
+            delivery.stanza = with_code;
+        }
+        self.handle
+            .about
+            .stanzas_out
+            .fetch_add(1, Ordering::Relaxed);
+        self.trace(Direction::Out, &delivery.stanza);
+        if delivery.stanza.kind() == Kind::Presence && self.handle.push.resume_seconds() > 0 {
+            let push = &self.parts.presence.push;
+            push.note_presence(&self.handle, &delivery.stanza);
+        }
+        let counters = &self.parts.metrics.stanzas_out;
+        match delivery.stanza.kind() {
+            Kind::Message => counters.message.inc(),
+            Kind::Presence => counters.presence.inc(),
+            Kind::Iq => counters.iq.inc(),
+        };
+        if let Some(wire) = self.wire.as_mut() {
+            write(wire, &self.handle, &delivery.stanza);
+        }
+        match (self.sm.as_mut(), delivery.debt) {
+            (Some(sm), _) => sm.push(delivery),
+            (None, Some(debt)) => self.pay_when_written(debt),
+            (None, None) => {}
+        }
+        self.note_progress();
+    }
+
+    /// Whether a stanza that has been held back since this time needs a `<delay/>`.
+    fn is_late(&self, since: Timestamp) -> bool {
+        // The stream of a session that is moving to another member is only set aside.
+        let is_away = self.wire.is_none() && self.parting.is_none();
+        let seconds = if is_away { 1 } else { LATE_SECONDS };
+        self.sm.as_ref().is_some_and(|sm| since < sm.resumed_at)
+            || since <= eider_base::clock::timestamp().minus_seconds(seconds)
+    }
+
+    /// Pays a debt as soon as the output that is queued now has reached the client's socket.
+    fn pay_when_written(&mut self, debt: i64) {
+        let mut end = u64::MAX;
+        if let Some(wire) = &self.wire {
+            wire.confirm_writes(true);
+            end = wire.sent();
+        }
+        self.paid_when_written.push_back((end, debt));
+    }
+
+    /// Requests an acknowledgement if one is due, or schedules the request.
+    pub(super) fn request_acknowledgement(&mut self) {
+        let Some(sm) = self.sm.as_ref().filter(|_| self.wire.is_some()) else {
+            return;
+        };
+        if sm.request_due(self.limits.request_stanzas, self.limits.request_bytes) {
+            self.request_now();
+        } else if sm.unrequested() {
+            let at = *self
+                .request_at
+                .get_or_insert_with(|| Instant::now() + REQUEST_AFTER);
+            self.wake_at(at);
+        }
+    }
+
+    /// Sends `<r/>` now, if there are stanzas that no request covers yet.
+    pub(super) fn request_now(&mut self) {
+        self.request_at = None;
+        let (Some(sm), Some(wire)) = (self.sm.as_mut(), self.wire.as_mut()) else {
+            return;
+        };
+        if sm.unrequested() {
+            wire.send(format!("<r xmlns='{}'/>", ns::SM).as_bytes());
+            sm.note_request();
+            let now = Instant::now();
+            self.requested_at = Some(now);
+            self.wake_at(now + self.write_timeout());
+        }
+    }
+
+    /// How long a client may go without reading or acknowledging anything.
+    pub(super) fn write_timeout(&self) -> Duration {
+        let seconds = self.parts.config.borrow().limits.write_timeout_seconds;
+        Duration::from_secs(seconds.into())
+    }
+
+    /// Marks these debts as paid in the account's ledger.
+    pub(super) fn pay(&self, debts: impl Iterator<Item = i64>) {
+        let mut debts = debts.peekable();
+        if debts.peek().is_none() {
+            return;
+        }
+        let paid = self
+            .parts
+            .sessions
+            .with(self.handle.bare.as_str(), |entry| {
+                let entry = entry?;
+                let cleared = debts
+                    .inspect(|position| entry.ledger.pay(*position))
+                    .count();
+                self.parts.metrics.debts_cleared.inc_by(cleared as u64);
+                fault::reached(Point::DebtCleared);
+                entry.ledger.take_paid_backlog()
+            });
+        self.write_paid(paid);
+    }
+
+    /// Sends paid debts to the archive writer now, if there are any to store.
+    pub(super) fn write_paid(&self, paid: Option<Acknowledged>) {
+        if let (Some(account), Some(paid)) = (self.account(), paid) {
+            self.parts.writer.paid(account, paid);
+        }
+    }
+
+    pub(super) fn poll_write(&mut self, cx: &mut Context<'_>) -> Move {
+        match self.tell_mirror() {
+            true => Move::Some,
+            false => self.write(cx),
+        }
+    }
+
+    /// Writes the pending output. The session's mirror must already have been updated with it.
+    pub(super) fn write(&mut self, cx: &mut Context<'_>) -> Move {
+        let Some(wire) = self.wire.as_mut() else {
+            return Move::None;
+        };
+        if wire.is_flushed() {
+            return Move::None;
+        }
+        if self.paid_when_written.is_empty() {
+            wire.confirm_writes(false);
+        }
+        let before = wire.taken();
+        let outcome = wire.poll_write(cx);
+        self.parts.metrics.bytes_out.inc_by(wire.taken() - before);
+        match outcome {
+            Poll::Pending => {
+                self.pay_confirmed();
+                self.wake_at(Instant::now() + self.write_timeout());
+                Move::None
+            }
+            Poll::Ready(Ok(())) => {
+                fault::reached(Point::Written);
+                if std::mem::take(&mut self.acknowledging) {
+                    fault::reached(Point::AcknowledgementSent);
+                }
+                self.pay_all_written();
+                Move::Some
+            }
+            Poll::Ready(Err(_)) => self.lost("connection broken"),
+        }
+    }
+
+    /// If debts wait for the pending output, writes it and pays them. After `time_limit` they stay owed.
+    pub(super) async fn flush_and_pay(&mut self, time_limit: Duration) {
+        if !self.paid_when_written.is_empty()
+            && let Some(wire) = self.wire.as_mut()
+            && let Ok(Ok(())) = timeout(time_limit, poll_fn(|cx| wire.poll_write(cx))).await
+        {
+            self.pay_all_written();
+        }
+    }
+
+    /// Pays all debts that waited for the pending output to be written.
+    fn pay_all_written(&mut self) {
+        let paid = std::mem::take(&mut self.paid_when_written);
+        self.pay(paid.into_iter().map(|(_, debt)| debt));
+    }
+
+    /// Pays the debts whose messages are known to have reached the client's socket.
+    pub(super) fn pay_confirmed(&mut self) {
+        let Some(byte) = self.wire.as_ref().map(|wire| wire.confirmed()) else {
+            return;
+        };
+        let owed = &mut self.paid_when_written;
+        let paid = owed.partition_point(|(end, _)| *end <= byte);
+        let paid: Vec<i64> = owed.drain(..paid).map(|(_, debt)| debt).collect();
+        self.pay(paid.into_iter());
+    }
+
+    /// All bytes that the session holds for its client. They count against the mailbox's limit too.
+    pub(super) fn all_held_bytes(&self) -> usize {
+        let behind: usize = self.behind_owed.iter().map(Queued::cost_bytes).sum();
+        self.held_bytes() + behind + self.client_state.held_bytes()
+    }
+
+    /// The bytes that the client has not read or not acknowledged. With stream management, answers to its own requests are
+    /// excluded.
+    pub(super) fn held_bytes(&self) -> usize {
+        match &self.sm {
+            Some(sm) => sm.queue_bytes(),
+            None => self.unwritten(),
+        }
+    }
+
+    /// The bytes of answers to the client's own requests that it has not read or not acknowledged.
+    pub(super) fn answer_bytes(&self) -> usize {
+        match &self.sm {
+            Some(sm) => sm.answer_bytes(),
+            None => self.unwritten(),
+        }
+    }
+
+    fn unwritten(&self) -> usize {
+        self.wire.as_ref().map_or(0, |wire| wire.unwritten())
+    }
+}
+
+/// Writes a stanza to a client. A stanza that is shared by many recipients has no `to`, which is added here.
+pub(super) fn write(wire: &mut Wire, to: &SessionHandle, stanza: &Stanza) {
+    if stanza.lacks_to() {
+        wire.send_with(stanza.as_bytes(), to.to());
+    } else {
+        wire.send(stanza.as_bytes());
+    }
+}

@@ -1,0 +1,350 @@
+//! Ends a session: notifies its contacts, passes on undelivered stanzas, and closes the stream. In a shutdown or a slot move, the
+//! session is saved instead. See docs/develop/invariants.md, "When a session ends".
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use eider_base::tasks;
+use eider_core::messages::delivery::is_groupchat;
+use eider_core::peers::messages;
+use eider_core::peers::messages::Moving;
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::control::Control;
+use eider_core::sessions::ledger::Acknowledged;
+use eider_core::sessions::mailbox::{Delivery, Gap, Mail, Queued};
+use eider_net::stream::Kick;
+use eider_xmpp::error::{StreamCondition, StreamError};
+use tokio::time::Instant;
+
+use super::{Session, SessionParts};
+use crate::bind;
+use crate::saved::Saved;
+use crate::stream_management::Sent;
+
+/// The longest time that a moving session keeps its client waiting for the slot to reach its next home.
+const MOVE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long a moving session retries saving while the database is unavailable. Its slot cannot move meanwhile.
+const SAVE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Why a session ended.
+#[derive(Debug, Clone)]
+pub enum SessionEnd {
+    /// The client closed its stream.
+    Closed,
+    /// The connection was lost and the session was not resumable.
+    Lost(&'static str),
+    /// The client did not resume in time.
+    ResumeTimeout,
+    /// The client violated the protocol.
+    Violated(StreamError),
+    /// The resource was bound again.
+    Replaced,
+    /// The session was disconnected, and its account needed room for a new session.
+    GaveWay,
+    /// An administrator or a change to the account closed the session.
+    Kicked(Kick),
+    /// The client did not keep up with the answers to its requests, or with its account's pushes.
+    Overflow,
+    /// Its host was removed from the configuration.
+    HostGone,
+    /// The server is shutting down, or the session's slot is moving to another member.
+    Drained,
+}
+
+impl SessionEnd {
+    /// The reason as it appears in the log and in metric labels.
+    pub fn reason(&self) -> &'static str {
+        match self {
+            SessionEnd::Closed => "closed",
+            SessionEnd::Lost(why) => why,
+            SessionEnd::ResumeTimeout => "not resumed in time",
+            SessionEnd::Violated(error) => error.condition.as_str(),
+            SessionEnd::Replaced => "replaced",
+            SessionEnd::GaveWay => "gave way to a new session",
+            SessionEnd::Kicked(Kick::Administrator) => "kicked",
+            SessionEnd::Kicked(Kick::AccountGone) => "account gone",
+            SessionEnd::Kicked(Kick::CredentialsChanged) => "password changed",
+            SessionEnd::Kicked(Kick::ClientRevoked) => "client revoked",
+            SessionEnd::Overflow => "over its bound",
+            SessionEnd::HostGone => "host gone",
+            SessionEnd::Drained => "server stops",
+        }
+    }
+
+    /// The stream error to send to the client, if any.
+    fn stream_error(&self) -> Option<StreamError> {
+        let condition = match self {
+            SessionEnd::Closed
+            | SessionEnd::Lost(_)
+            | SessionEnd::ResumeTimeout
+            | SessionEnd::GaveWay => return None,
+            SessionEnd::Violated(error) => return Some(error.clone()),
+            SessionEnd::Replaced => StreamCondition::Conflict,
+            SessionEnd::Kicked(Kick::Administrator) => StreamCondition::PolicyViolation,
+            SessionEnd::Kicked(Kick::AccountGone | Kick::ClientRevoked) => {
+                StreamCondition::NotAuthorized
+            }
+            SessionEnd::Kicked(Kick::CredentialsChanged) => StreamCondition::Reset,
+            SessionEnd::Overflow => StreamCondition::ResourceConstraint,
+            SessionEnd::HostGone => StreamCondition::HostGone,
+            SessionEnd::Drained => StreamCondition::SystemShutdown,
+        };
+        Some(StreamError::new(condition))
+    }
+}
+
+impl Session {
+    /// Ends the session. In a drain it is saved if possible; otherwise it ends permanently.
+    pub(super) async fn finish(mut self: Box<Self>, end: SessionEnd) {
+        let is_drained = matches!(end, SessionEnd::Drained);
+        let moves = is_drained && self.parting.is_some() && self.can_move();
+        note_end(
+            &self.parts,
+            &self.handle,
+            if moves { "moved" } else { end.reason() },
+        );
+        if is_drained && self.suspend().await {
+            return;
+        }
+        (self.parts.sessions.hooks).logout(&self.handle.full, end.reason());
+        self.end_mirror();
+        if let Some(account) = self.account() {
+            let id = self.sm.as_ref().and_then(|sm| sm.id.as_deref());
+            let session = id.and_then(|id| self.parts.resumables.read(id).first().copied());
+            let resends = &self.parts.resends;
+            match (&end, session) {
+                (SessionEnd::Closed, Some(session)) => resends.closed(account, session),
+                (SessionEnd::Closed, None) => {}
+                _ => resends.lost(account, session, Instant::now()),
+            }
+        }
+        if let Some(resume) = self.pending_resume.take() {
+            tasks::spawn(bind::resume_failed(*resume));
+        }
+        let error = end.stream_error();
+        if let Some(error) = &error {
+            self.parts.metrics.stream_error(error);
+        }
+        // A forwarded client's closing tag can arrive together with the confirmation of the last output.
+        self.pay_confirmed();
+        let wire = self.wire.take();
+        self.leave().await;
+        self.handle.ended().cancel();
+        if let Some(mut wire) = wire {
+            wire.end(error.as_ref());
+            match end {
+                SessionEnd::Violated(_) => bind::close_and_drain(*wire).await,
+                SessionEnd::Closed => bind::close_in_turn(*wire).await,
+                _ => bind::flush_and_close(*wire).await,
+            }
+        }
+    }
+
+    /// Saves the session for the next start, or for the next home of its slot. Returns false if it cannot continue.
+    async fn suspend(&mut self) -> bool {
+        let aside = self.detach_for_move().await;
+        let goes_on = aside.is_some() || self.outlasts_stream();
+        if !(goes_on && self.save().await) {
+            self.wire = self.wire.take().or(aside.map(|aside| aside.wire));
+            return false;
+        }
+        self.end_mirror();
+        if let Some(aside) = aside {
+            self.send_after(aside);
+        }
+        if !self.parts.draining.is_cancelled() {
+            self.move_away().await;
+        }
+        self.close_unfinished().await;
+        self.handle.ended().cancel();
+        true
+    }
+
+    /// Removes the session from its account, and passes on the stanzas that its client never acknowledged.
+    async fn leave(&mut self) {
+        if let Some(id) = self.sm.as_ref().and_then(|sm| sm.id.as_deref()) {
+            self.parts.resumables.remove(id);
+        }
+        let mut untaken: Vec<Delivery> = Vec::new();
+        if let Some(sm) = self.sm.as_mut() {
+            let queue = sm.take_queue().into_iter();
+            untaken.extend(queue.filter_map(Sent::into_delivery));
+        }
+        untaken.extend(self.client_state.release());
+        let behind_owed = std::mem::take(&mut self.behind_owed);
+        untaken.extend(behind_owed.into_iter().filter_map(Queued::into_stanza));
+        leave(&self.parts, &self.handle, untaken).await;
+    }
+
+    /// Saves the session with all its queued stanzas. Returns false if that failed.
+    async fn save(&mut self) -> bool {
+        for delivery in self.client_state.release() {
+            self.put(delivery);
+        }
+        let behind_owed = std::mem::take(&mut self.behind_owed);
+        if self.gaps.check.is_some() {
+            self.handle.mailbox.add_gap(Gap::State);
+        }
+        let mail = if self.parts.draining.is_cancelled() {
+            self.handle.mailbox.close_for_restart()
+        } else {
+            self.handle.mailbox.close()
+        };
+        self.obey_all(mail.controls);
+        // A debt that follows unread owed messages stays in storage, so that the restored session reads all in order.
+        let mut catching_up = self.catch_up.is_some();
+        for queued in behind_owed.into_iter().chain(mail.stanzas) {
+            match queued {
+                Queued::Owed(_) => catching_up = true,
+                Queued::Stanza(delivery) if catching_up && self.leave_owed(&delivery) => {}
+                Queued::Stanza(delivery) => self.put(delivery),
+            }
+        }
+        let Some(sm) = &self.sm else { return false };
+        let on_stream = self.wire.as_mut().map(|wire| wire.meter().totals());
+        let sent = on_stream.or(self.meter.as_ref().map(|meter| meter.totals()));
+        let mechanism = self.identity.mechanism.as_str();
+        let left = self
+            .parts
+            .sessions
+            .with(self.handle.bare.as_str(), |entry| {
+                entry.map(|entry| entry.ledger.left_by(self.handle.key))
+            });
+        let (sent, left) = (sent.unwrap_or_default(), left.unwrap_or_default());
+        let orphaned = self.orphaned_lately();
+        let saved = Saved::whole(&self.handle, sm, mechanism, sent, left, orphaned);
+        let id = sm.id.clone().unwrap_or_default();
+        self.store(id, &saved).await
+    }
+
+    /// Stores the session in the database. An anonymous session has no account row, so it is sent to all members instead.
+    async fn store(&mut self, id: String, saved: &Saved) -> bool {
+        let (parts, peers) = (&self.parts, &self.parts.sessions.peers);
+        let Some(account) = self.account() else {
+            let Ok(state) = serde_json::to_string(saved) else {
+                return false;
+            };
+            let name = self.handle.bare.as_str();
+            let (slot, epoch) = (peers.slot(name), peers.epoch(name));
+            let moving = Moving {
+                slot,
+                epoch,
+                id,
+                state,
+            };
+            return peers
+                .give_all(&messages::Anonymous { session: moving })
+                .await;
+        };
+        let (moves, until) = (self.parting.is_some(), Instant::now() + SAVE_TIMEOUT);
+        while let Some(stored) = saved.stored(id.clone(), account) {
+            if parts.saver.save(stored).await {
+                return true;
+            }
+            if !moves || parts.draining.is_cancelled() || until < Instant::now() {
+                break;
+            }
+        }
+        false
+    }
+
+    /// Unregisters a session that was saved for its next home, and waits until that home is known. A client whose stream is not
+    /// carried is disconnected only then, so that it reconnects to the new home.
+    async fn move_away(&mut self) {
+        let (parts, handle) = (&self.parts, &self.handle);
+        if let Some(id) = self.sm.as_ref().and_then(|sm| sm.id.as_deref()) {
+            parts.resumables.remove(id);
+        }
+        if !handle.has_stream() {
+            parts.metrics.sessions_waiting.dec();
+        }
+        (parts.sessions).remove_moved(handle, write_paid(parts, handle));
+        handle.ended().cancel();
+        let peers = &parts.sessions.peers;
+        let slot = peers.slot(handle.bare.as_str());
+        let moved = peers.until(|view| peers.admits(slot) || !peers.is_own(view.home(slot)));
+        let _ = tokio::time::timeout(MOVE_TIMEOUT, moved).await;
+    }
+
+    /// Sends a last `<a/>`, then close_notify and FIN. There is no closing tag, so that the client keeps its session.
+    async fn close_unfinished(&mut self) {
+        self.send_acknowledgement();
+        let late = self.pending_resume.take().map(|resume| resume.0);
+        for wire in self.wire.take().map(|wire| *wire).into_iter().chain(late) {
+            bind::flush_and_close(wire).await;
+        }
+    }
+}
+
+/// Logs the end of a session and updates the metrics.
+fn note_end(parts: &SessionParts, handle: &SessionHandle, reason: &'static str) {
+    parts.metrics.session_ended(reason);
+    parts.metrics.sessions.dec();
+    parts.metrics.host(handle.bare.domain()).sessions.dec();
+    let seconds = handle.since.elapsed().unwrap_or_default().as_secs();
+    tracing::info!(
+        jid = %handle.full,
+        reason,
+        seconds,
+        stanzas_in = handle.about.stanzas_in.load(Ordering::Relaxed),
+        stanzas_out = handle.about.stanzas_out.load(Ordering::Relaxed),
+        "session ended"
+    );
+}
+
+/// Cleans up after a session whose task panicked. Other sessions are not affected.
+pub async fn after_panic(parts: &SessionParts, handle: &Arc<SessionHandle>) {
+    parts.metrics.panics.inc();
+    note_end(parts, handle, "panic");
+    parts.sessions.hooks.logout(&handle.full, "panic");
+    let session = parts.resumables.remove_session(handle.key);
+    if let Some(account) = handle.account {
+        parts.resends.lost(account, session, Instant::now());
+    }
+    leave(parts, handle, Vec::new()).await;
+    handle.ended().cancel();
+}
+
+/// Returns the callback that stores the account's paid debts when the session is removed.
+fn write_paid(parts: &SessionParts, handle: &SessionHandle) -> impl FnOnce(Acknowledged) {
+    move |acknowledged| {
+        if let Some(account) = handle.account {
+            parts.writer.paid(account, acknowledged);
+        }
+    }
+}
+
+/// Sends unavailable presence, removes the session from its account, and then handles each undelivered stanza.
+async fn leave(parts: &SessionParts, handle: &Arc<SessionHandle>, mut untaken: Vec<Delivery>) {
+    if !handle.has_stream() {
+        parts.metrics.sessions_waiting.dec();
+    }
+    parts.presence.ended(handle).await;
+    let Mail {
+        stanzas,
+        controls,
+        refused,
+        ..
+    } = handle.mailbox.close();
+    let metrics = &parts.metrics;
+    metrics.refused_times("session_queue_bytes", refused);
+    untaken.extend(stanzas.into_iter().filter_map(Queued::into_stanza));
+    // Unpaid debts are owed again. Without stream management, these are the messages that were not written.
+    if parts.sessions.remove(handle, write_paid(parts, handle)) {
+        parts.catch_up.settled(handle.bare.as_str());
+    }
+    if handle.mailbox.gap().is_some() {
+        // The client is about to join its rooms again, and an error from its address could make a room remove it.
+        untaken.retain(|delivery| !is_groupchat(&delivery.stanza));
+    }
+    for delivery in &untaken {
+        parts.router.undelivered(delivery);
+    }
+    for control in controls {
+        if let Control::Resume(resume) = control {
+            tasks::spawn(bind::resume_failed(*resume));
+        }
+    }
+}

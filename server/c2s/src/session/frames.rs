@@ -1,0 +1,428 @@
+//! Input from the client: stanzas go into the inbox, and other elements (nonzas) are handled at once.
+
+use std::sync::atomic::Ordering;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use bytes::Bytes;
+use eider_base::fault;
+use eider_base::fault::Point;
+use eider_base::trace::{Direction, TraceEvent};
+use eider_config::Feature;
+use eider_net::access::Verdict;
+use eider_net::stream::wire::Read;
+use eider_net::stream::{Inline, SmRequest};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StreamCondition, StreamError};
+use eider_xmpp::framing::Frame;
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::stanza::Stanza;
+use tokio::time::Instant;
+
+use super::{Move, Session, SessionEnd};
+use crate::bind::failed;
+use crate::stream_management::{HandledTooHigh, StreamManagement};
+
+/// One in so many stanzas of each kind is timed. Timing all of them would make each one more expensive.
+const TIMED_EVERY: u64 = 16;
+/// How long the answer to `<r/>` waits for the stanzas before it to be handled.
+const ACKNOWLEDGE_WITHIN: Duration = Duration::from_millis(250);
+
+impl Session {
+    /// Handles frames already read, then reads once more.
+    pub(super) fn poll_read(&mut self, cx: &mut Context<'_>) -> Move {
+        let mut moved = false;
+        loop {
+            // Do not read from a client that does not read, because each frame may need an answer.
+            if self.is_congested() || self.is_paused() || self.holds_back_input() {
+                break;
+            }
+            let Some(wire) = self.wire.as_mut() else {
+                break;
+            };
+            match wire.next_frame() {
+                Err(error) => return self.violated(error),
+                Ok(Some(frame)) => match self.on_frame(frame) {
+                    Move::End(end) => return Move::End(end),
+                    _ => moved = true,
+                },
+                Ok(None) => match self.poll_wire(cx) {
+                    Move::None => break,
+                    Move::Some => moved = true,
+                    Move::End(end) => return Move::End(end),
+                },
+            }
+        }
+        if moved { Move::Some } else { Move::None }
+    }
+
+    pub(super) fn is_inbox_full(&self) -> bool {
+        self.inbox
+            .is_full(self.limits.inbox_stanzas, self.limits.inbox_bytes)
+    }
+
+    fn poll_wire(&mut self, cx: &mut Context<'_>) -> Move {
+        let Some(wire) = self.wire.as_mut().filter(|wire| !wire.read_later) else {
+            return Move::None;
+        };
+        match wire.poll_read(cx) {
+            Poll::Pending => {
+                wire.read_later = true;
+                Move::None
+            }
+            Poll::Ready(Read::Some(bytes)) => self.on_read(bytes as u64),
+            Poll::Ready(Read::End) => self.lost("connection closed"),
+            Poll::Ready(Read::Broken(_)) => self.lost("connection broken"),
+        }
+    }
+
+    /// Records that the client is alive, and counts the bytes against its traffic class.
+    fn on_read(&mut self, bytes: u64) -> Move {
+        let Some(wire) = self.wire.as_mut() else {
+            return Move::None;
+        };
+        let now = Instant::now();
+        wire.last_read = now;
+        let was_probed = self.probed_at.take().is_some();
+        self.parts.metrics.bytes_in.inc_by(bytes);
+        let seconds = now.duration_since(self.bound_at).as_secs();
+        self.handle
+            .about
+            .read_at_seconds
+            .store(seconds, Ordering::Relaxed);
+        let verdict = wire.charge(bytes, now);
+        if was_probed {
+            // The timer is set to the probe's timeout, which may be later than the next probe.
+            self.wake_at(now);
+        }
+        match verdict {
+            Verdict::Go => {}
+            Verdict::Wait(time) => {
+                self.parts.metrics.refused("traffic");
+                self.paused_until = Some(now + time);
+                self.wake_at(now + time);
+            }
+            Verdict::Disconnect => {
+                let over = StreamError::new(StreamCondition::PolicyViolation);
+                return self.violated(over.limit("traffic"));
+            }
+        }
+        Move::Some
+    }
+
+    /// Whether the server itself has stopped reading: for a rate limit, a drain, a slot move or a full inbox.
+    pub(super) fn holds_back_input(&self) -> bool {
+        let is_paused = self
+            .paused_until
+            .is_some_and(|until| Instant::now() < until);
+        is_paused || self.draining || self.parting.is_some() || self.is_inbox_full()
+    }
+
+    fn is_paused(&mut self) -> bool {
+        let paused = self
+            .paused_until
+            .is_some_and(|until| Instant::now() < until);
+        if !paused {
+            self.paused_until = None;
+        }
+        paused
+    }
+
+    /// Records a stanza's header if `eider trace` is following the account.
+    pub(super) fn trace(&self, direction: Direction, stanza: &Stanza) {
+        if self.parts.tracer.is_active() {
+            let account = self.handle.bare.as_str();
+            self.parts.tracer.record(account, || {
+                trace_event(&self.handle.full, direction, stanza)
+            });
+        }
+    }
+
+    fn on_frame(&mut self, frame: Frame) -> Move {
+        match frame {
+            Frame::Stanza(bytes) => self.on_element(bytes),
+            Frame::Close => {
+                self.inbox.push_end(SessionEnd::Closed);
+                Move::Some
+            }
+            Frame::Open(_) => self.violated(StreamError::new(StreamCondition::BadFormat)),
+        }
+    }
+
+    fn on_element(&mut self, bytes: Bytes) -> Move {
+        if !looks_like_stanza(&bytes) {
+            return self.on_nonza(bytes);
+        }
+        let Some(wire) = self.wire.as_ref() else {
+            return Move::None;
+        };
+        match Stanza::parse(bytes, &wire.context, wire.limits()) {
+            Ok(stanza) => self.on_stanza(stanza),
+            Err(error) => self.violated(error.into()),
+        }
+    }
+
+    fn on_stanza(&mut self, stanza: Stanza) -> Move {
+        self.handle.about.stanzas_in.fetch_add(1, Ordering::Relaxed);
+        self.trace(Direction::In, &stanza);
+        self.host_counters.stanzas_in.of(stanza.kind()).inc();
+        let earlier = self.parts.metrics.stanzas_in.of(stanza.kind()).inc();
+        let read_at = earlier
+            .is_multiple_of(TIMED_EVERY)
+            .then(std::time::Instant::now);
+        self.inbox.push(stanza, self.sm.is_some(), read_at);
+        Move::Some
+    }
+
+    fn on_nonza(&mut self, bytes: Bytes) -> Move {
+        // Fast path for the most frequent nonza, in the forms that nearly all clients use.
+        if matches!(
+            &bytes[..],
+            b"<r xmlns='urn:xmpp:sm:3'/>" | b"<r xmlns=\"urn:xmpp:sm:3\"/>"
+        ) {
+            return self.on_request();
+        }
+        let Some(wire) = self.wire.as_ref() else {
+            return Move::None;
+        };
+        let element = match Element::parse(&bytes) {
+            Ok(element) => element,
+            // It may use a prefix from the stream header, which only the stanza parser knows.
+            Err(_) => {
+                return match Stanza::parse(bytes, &wire.context, wire.limits()) {
+                    Ok(stanza) => self.on_stanza(stanza),
+                    Err(error) => self.violated(error.into()),
+                };
+            }
+        };
+        match (element.ns(), element.name()) {
+            (ns::SM, "r") => self.on_request(),
+            (ns::SM, "a") => self.on_acknowledgement(&element),
+            (ns::SM, "enable") => {
+                let answer = self.enable(SmRequest::of(&element));
+                self.send(&answer.to_xml());
+                Move::Some
+            }
+            (ns::SM, "resume") => {
+                self.send(&failed(StanzaCondition::UnexpectedRequest).to_xml());
+                Move::Some
+            }
+            (ns::CSI, "inactive") => {
+                self.deactivate();
+                Move::Some
+            }
+            (ns::CSI, "active") => {
+                self.activate();
+                Move::Some
+            }
+            // Not a known nonza. The stanza parser either accepts it or chooses the stream error.
+            _ => match Stanza::parse(bytes, &wire.context, wire.limits()) {
+                Ok(stanza) => self.on_stanza(stanza),
+                Err(error) => self.violated(error.into()),
+            },
+        }
+    }
+
+    pub(super) fn host_has(&self, feature: Feature) -> bool {
+        let config = self.parts.config.borrow();
+        let host = config.host(self.handle.bare.domain());
+        host.is_some_and(|host| host.has(feature))
+    }
+
+    /// XEP-0352 §4: marks the client as inactive. Does nothing if the feature was disabled after it was offered.
+    fn deactivate(&mut self) {
+        if self.host_has(Feature::ClientState) {
+            self.client_state.deactivate();
+            self.handle.about.inactive.store(true, Ordering::Relaxed);
+            self.parts.presence.asleep(&self.handle);
+        }
+    }
+
+    /// XEP-0352 §4: marks the client as active, and sends the stanzas that were held back.
+    pub(super) fn activate(&mut self) {
+        if self.handle.about.inactive.swap(false, Ordering::Relaxed) {
+            self.parts.presence.awake(&self.handle);
+        }
+        for delivery in self.client_state.activate() {
+            self.put(delivery);
+        }
+    }
+
+    /// XEP-0198 §4: answers `<r/>`. Clients send it right behind a message, so the answer waits for the pending stanzas, until a
+    /// timeout or the next request. After a timeout, another `<a/>` follows for them.
+    fn on_request(&mut self) -> Move {
+        let Some(sm) = &self.sm else {
+            return self.unsupported();
+        };
+        let pending = self.inbox.counted();
+        self.acknowledge_at = (pending > 0).then(|| sm.handled.wrapping_add(pending));
+        if self.acknowledge_by.is_some() {
+            self.send_acknowledgement();
+        }
+        if pending == 0 {
+            self.send_acknowledgement();
+        } else {
+            let deadline = Instant::now() + ACKNOWLEDGE_WITHIN;
+            self.acknowledge_by = Some(deadline);
+            self.wake_at(deadline);
+        }
+        Move::Some
+    }
+
+    fn unsupported(&self) -> Move {
+        self.violated(StreamError::new(StreamCondition::UnsupportedStanzaType))
+    }
+
+    pub(super) fn send_acknowledgement(&mut self) {
+        self.acknowledge_by = None;
+        if let (Some(sm), Some(wire)) = (&self.sm, self.wire.as_mut()) {
+            wire.send(format!("<a xmlns='{}' h='{}'/>", ns::SM, sm.handled).as_bytes());
+            self.acknowledging = true;
+        }
+    }
+
+    fn on_acknowledgement(&mut self, element: &Element) -> Move {
+        let Some(sm) = self.sm.as_mut() else {
+            return self.unsupported();
+        };
+        let Some(h) = element.attr("h").and_then(|h| h.parse().ok()) else {
+            return self.violated(StreamError::new(StreamCondition::BadFormat));
+        };
+        fault::reached(Point::AcknowledgementRead);
+        sm.requested = false;
+        self.requested_at = None;
+        match sm.acknowledge(h) {
+            Ok(paid) => {
+                self.begun_over_bound = 0;
+                self.note_progress();
+                self.pay(paid.into_iter());
+                self.request_acknowledgement();
+                Move::Some
+            }
+            Err(HandledTooHigh { h, send_count }) => self.violated(handled_too_high(h, send_count)),
+        }
+    }
+
+    /// Enables stream management (XEP-0198 §3), and returns `<enabled/>` or `<failed/>`.
+    fn enable(&mut self, request: SmRequest) -> Element {
+        let config = self.parts.config.borrow().clone();
+        if !self.host_has(Feature::StreamManagement) {
+            return failed(StanzaCondition::ServiceUnavailable);
+        }
+        if self.sm.is_some() {
+            return failed(StanzaCondition::UnexpectedRequest);
+        }
+        let resume = config.stream_management.resume(request.max);
+        let id = request.resume.then(|| {
+            let now = eider_base::clock::timestamp();
+            let watch = self.handle.resends.lock();
+            let resumables = &self.parts.resumables;
+            resumables.register(&self.handle, now, watch.failed())
+        });
+        if id.is_some() {
+            (self.parts.presence.push).extend_resumption_soon(&self.handle);
+        }
+        self.handle
+            .about
+            .stream_management
+            .store(true, Ordering::Relaxed);
+        self.handle
+            .about
+            .resumable
+            .store(id.is_some(), Ordering::Relaxed);
+        self.sm = Some(Box::new(StreamManagement::new(id.clone(), resume)));
+        self.begin_mirror();
+        self.enabled(id.as_deref(), self.resume_time())
+    }
+
+    fn enabled(&self, id: Option<&str>, resume: Duration) -> Element {
+        let mut enabled = Element::new("enabled", ns::SM);
+        if let Some(id) = id {
+            enabled = enabled.with_attr("id", id).with_attr("resume", "true");
+            enabled = enabled.with_attr("max", resume.as_secs().to_string());
+            // XEP-0198 §5: a client that reconnects to this address reaches its home directly.
+            let location = self.parts.config.borrow().cluster.client_address.clone();
+            enabled = enabled.with_attr_opt("location", location);
+        }
+        enabled
+    }
+
+    /// XEP-0386 §3.2: enables what the client requested with Bind 2, and sends `<success/>` and the stream features.
+    pub fn complete_login(&mut self, inline: &Inline, mut bound: Element) {
+        let request = inline.bind.as_ref();
+        if let Some(sm) = request.and_then(|request| request.sm) {
+            bound.push(self.enable(sm));
+        }
+        if request.is_some_and(|request| request.inactive) {
+            self.deactivate();
+        }
+        self.send(&inline.success(self.handle.full.as_str(), Some(&bound)));
+        let config = self.parts.config.borrow().clone();
+        if let Some(host) = config.host(self.handle.bare.domain()) {
+            self.send(&inline.features_bound(&config, host, self.sm.is_some()));
+        }
+    }
+
+    /// Sends an element that is not a stanza.
+    fn send(&mut self, xml: &str) {
+        if let Some(wire) = self.wire.as_mut() {
+            wire.send(xml.as_bytes());
+        }
+    }
+
+    /// Handles a lost connection. Stanzas that were already read are still processed.
+    pub(super) fn lost(&mut self, why: &'static str) -> Move {
+        if self.is_resumable() {
+            tracing::debug!(jid = %self.handle.full, why, "waiting for the client to return");
+            self.detach();
+            self.wait();
+            self.parts.presence.asleep(&self.handle);
+            return Move::Some;
+        }
+        // A forwarded stream can end before the session has seen the confirmation of its last output.
+        self.pay_confirmed();
+        self.wire = None;
+        if self.inbox.is_empty() {
+            return Move::End(SessionEnd::Lost(why));
+        }
+        self.inbox.push_end(SessionEnd::Lost(why));
+        Move::Some
+    }
+}
+
+/// A cheap check of the first bytes. Only the parser decides whether it is a stanza.
+fn looks_like_stanza(bytes: &[u8]) -> bool {
+    [&b"<message"[..], b"<presence", b"<iq"]
+        .iter()
+        .any(|name| bytes.starts_with(name))
+}
+
+/// The `handled-count-too-high` stream error, as in the example in XEP-0198 §4.
+pub(super) fn handled_too_high(h: u32, send_count: u32) -> StreamError {
+    let detail = Element::new("handled-count-too-high", ns::SM)
+        .with_attr("h", h.to_string())
+        .with_attr("send-count", send_count.to_string());
+    StreamError {
+        application: Some(Box::new(detail)),
+        ..StreamError::new(StreamCondition::UndefinedCondition)
+    }
+}
+
+fn trace_event(session: &Jid, direction: Direction, stanza: &Stanza) -> TraceEvent {
+    let payloads = stanza
+        .children()
+        .map(|child| format!("{} {}", child.name, child.ns));
+    TraceEvent {
+        at_us: eider_base::clock::timestamp().0,
+        direction,
+        session: session.as_str().to_owned(),
+        kind: stanza.kind().as_str().to_owned(),
+        stanza_type: stanza.type_attr().map(|kind| kind.into_owned()),
+        id: stanza.id().map(|id| id.into_owned()),
+        from: stanza.from().map(|jid| jid.as_str().to_owned()),
+        to: stanza.to().map(|jid| jid.as_str().to_owned()),
+        payloads: payloads.collect(),
+        bytes: stanza.as_bytes().len(),
+    }
+}

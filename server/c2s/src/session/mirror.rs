@@ -1,0 +1,247 @@
+//! Keeps a resumable session's mirror up to date on its successor, the member that would take over its slot.
+//!
+//! The session updates the mirror before it writes to its client. The mirror has therefore counted every stanza that the client
+//! has counted, and the client can resume after a failover.
+
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use eider_base::slots::{NOBODY, Run, Slot};
+use eider_core::peers::messages::MirrorNews;
+use eider_core::peers::{Haste, Heir, messages};
+use eider_core::sessions::mailbox::{Gap, Missed};
+use futures_util::future::BoxFuture;
+use tokio::time::Instant;
+
+use super::Session;
+use crate::saved;
+use crate::saved::{Orphaned, Saved};
+
+/// How often to check whether an unreachable successor is reachable again.
+const RETRY: Duration = Duration::from_secs(1);
+
+/// The state that was last sent to a session's mirror.
+pub(super) struct Mirrored {
+    slot: Slot,
+    /// The run that holds the mirror; [`NOBODY`] while there is no mirror.
+    run: Run,
+    /// The version of the session's handle.
+    version: u32,
+    sent: u32,
+    acknowledged: u32,
+    handled: u32,
+    is_inactive: bool,
+    /// Whether the successor has confirmed this state.
+    is_confirmed: bool,
+    /// The pending confirmation, if the session is waiting for it.
+    awaited: Option<BoxFuture<'static, bool>>,
+}
+
+impl Session {
+    /// Starts mirroring if the session is resumable and mirrors are enabled.
+    pub(super) fn begin_mirror(&mut self) {
+        let peers = &self.parts.sessions.peers;
+        let is_resumable = self.is_resumable();
+        let is_wanted = peers.is_member() && self.parts.config.borrow().cluster.mirrors;
+        self.mirrored = (is_wanted && is_resumable && self.account().is_some()).then(|| {
+            Box::new(Mirrored {
+                slot: peers.slot(self.handle.bare.as_str()),
+                run: NOBODY,
+                version: 0,
+                sent: 0,
+                acknowledged: 0,
+                handled: 0,
+                is_inactive: false,
+                is_confirmed: false,
+                awaited: None,
+            })
+        });
+    }
+
+    /// Stops mirroring, and tells the successor to drop the mirror.
+    pub(super) fn end_mirror(&mut self) {
+        if let Some(mirrored) = self.mirrored.take() {
+            let end = messages::Unmirror {
+                key: self.handle.key,
+            };
+            self.parts.sessions.peers.tell_run(mirrored.run, &end);
+        }
+    }
+
+    /// Whether a client that has handled `h` stanzas has received some that the mirror did not have.
+    pub(super) fn has_passed_mirror(&self, h: u32) -> bool {
+        self.orphaned
+            .is_some_and(|orphaned| h.wrapping_sub(orphaned.sent).cast_signed() > 0)
+    }
+
+    /// Called when the client resumes. After a failover, it starts duplicate detection, because the client resends messages that
+    /// were stored but not counted. It also sends the presence that the failed home held back.
+    pub(super) fn adopt(&mut self, id: &str) {
+        let Some((orphaned, account)) = self.orphaned.take().zip(self.account()) else {
+            return;
+        };
+        let (parts, now) = (&self.parts, eider_base::clock::timestamp());
+        let lineage = parts.resumables.read(id);
+        let mut watch = parts.resends.watch(account, lineage, Instant::now(), now);
+        let uncounted = parts.config.borrow().limits.uncounted();
+        if (self.sm.as_ref()).is_some_and(|sm| sm.handled as usize >= uncounted) {
+            watch.narrow(uncounted);
+        }
+        *self.handle.resends.lock() = watch;
+        let (presence, events) = (orphaned.has_missed, false);
+        parts
+            .presence
+            .make_good(&self.handle, Missed { presence, events });
+    }
+
+    /// The failover state that the next home needs. It also applies after the client has resumed, because the client may not have
+    /// resent everything yet.
+    pub(super) fn orphaned_lately(&self) -> Option<Orphaned> {
+        let sm = self.sm.as_ref()?;
+        let own = self.parts.resumables.read(sm.id.as_ref()?).first().copied();
+        let mut watch = self.handle.resends.lock();
+        watch.forget_if_over(Instant::now());
+        let is_watched = own.is_some_and(|own| watch.failed().contains(&own));
+        let (sent, has_missed) = (sm.sent, false);
+        self.orphaned
+            .or(is_watched.then_some(Orphaned { sent, has_missed }))
+    }
+
+    /// Waits for a pending confirmation from the mirror. Returns true if it has just arrived.
+    pub(super) fn poll_mirror(&mut self, cx: &mut Context<'_>) -> Poll<bool> {
+        let Some(mirrored) = self.mirrored.as_mut() else {
+            return Poll::Ready(false);
+        };
+        let Some(awaited) = mirrored.awaited.as_mut() else {
+            return Poll::Ready(false);
+        };
+        let is_confirmed = std::task::ready!(awaited.as_mut().poll(cx));
+        (mirrored.awaited, mirrored.is_confirmed) = (None, true);
+        if !is_confirmed {
+            // The successor does not have this mirror, so start again with a full copy.
+            self.end_mirror();
+            self.begin_mirror();
+        }
+        Poll::Ready(true)
+    }
+
+    /// Sends changes to the mirror. Returns whether the session must wait for the confirmation before it writes.
+    pub(super) fn tell_mirror(&mut self) -> bool {
+        let (Some(mirrored), Some(sm)) = (self.mirrored.as_mut(), self.sm.as_ref()) else {
+            return false;
+        };
+        let peers = &self.parts.sessions.peers;
+        let named = peers.heir(mirrored.slot);
+        let heir = match named {
+            Heir::Prompt(run) | Heir::Slow(run) => run,
+            Heir::Nobody | Heir::Unreached => NOBODY,
+        };
+        let is_whole = heir != mirrored.run;
+        if is_whole {
+            let before = std::mem::replace(&mut mirrored.run, heir);
+            let key = self.handle.key;
+            peers.tell_run(before, &messages::Unmirror { key });
+        }
+        let writes = self.wire.as_ref().is_some_and(|wire| wire.unwritten() > 0);
+        let is_news = is_whole
+            || mirrored.is_inactive != self.client_state.is_inactive()
+            || mirrored.sent != sm.sent
+            || sm.handled.wrapping_sub(mirrored.handled) as usize >= self.limits.inbox_stanzas
+            || mirrored.version != self.handle.version();
+        // Do not keep the client waiting for a slow successor. The mirror catches up, unless this home fails first.
+        let waits = writes && named == Heir::Prompt(heir);
+        let is_due =
+            writes && ((waits && !mirrored.is_confirmed) || mirrored.handled != sm.handled);
+        let has_acknowledged = mirrored.acknowledged != sm.acknowledged;
+        if named == Heir::Unreached {
+            self.wake_at(Instant::now() + RETRY);
+        }
+        if heir == NOBODY {
+            return false;
+        }
+        if !(is_news || is_due) {
+            if has_acknowledged {
+                self.mirror_acknowledgement(heir);
+            }
+            return false;
+        }
+        let Some(news) = self.mirror_news(is_whole) else {
+            return false;
+        };
+        let haste = if waits { Haste::Awaited } else { Haste::Now };
+        let awaited = self.parts.sessions.peers.update_mirror(heir, news, haste);
+        if let Some(mirrored) = self.mirrored.as_mut() {
+            mirrored.awaited = awaited;
+        }
+        waits
+    }
+
+    /// Lets the mirror drop the stanzas that the client has acknowledged. Nothing waits for that, because a client that resumes
+    /// repeats its count.
+    fn mirror_acknowledgement(&mut self, heir: Run) -> Option<()> {
+        let (mirrored, sm) = (self.mirrored.as_ref()?, self.sm.as_ref()?);
+        let (was_confirmed, version) = (mirrored.is_confirmed, mirrored.version);
+        let is_counted = mirrored.handled == sm.handled;
+        let news = self.mirror_news(false)?;
+        let mirrored = self.mirrored.as_mut()?;
+        mirrored.is_confirmed = was_confirmed && is_counted && mirrored.version == version;
+        let peers = &self.parts.sessions.peers;
+        peers.update_mirror(heir, news, Haste::Soon);
+        Some(())
+    }
+
+    fn mirror_news(&mut self, is_whole: bool) -> Option<MirrorNews> {
+        let (mirrored, sm, handle) = (self.mirrored.as_mut()?, self.sm.as_ref()?, &self.handle);
+        let queue = sm.unacknowledged();
+        let new = match is_whole {
+            true => queue.len(),
+            false => queue
+                .len()
+                .min(sm.sent.wrapping_sub(mirrored.sent) as usize),
+        };
+        // The mirror notes when each stanza reaches it, which is too late for those in a full copy.
+        let sent = queue
+            .iter()
+            .skip(queue.len() - new)
+            .map(|one| match is_whole {
+                true => saved::delayed_delivery(one, handle.bare.domain()),
+                false => saved::delivery(one),
+            });
+        let mut heard = Vec::new();
+        // Read the version under the rooms' lock, because updates name each room by its index in the state.
+        let version = handle.with_seats(|seats| {
+            for (seat, place) in seats.0.iter_mut().zip(0..) {
+                if !std::mem::replace(&mut seat.is_mirrored, true) {
+                    heard.push((place, seat.heard));
+                }
+            }
+            handle.version()
+        });
+        let mut state = None;
+        if is_whole || version != mirrored.version {
+            let mut saved = Saved::of(handle, sm, self.identity.mechanism.as_str());
+            saved.has_missed = self.orphaned.is_some_and(|orphaned| orphaned.has_missed);
+            saved.add_gap(self.gaps.is_mirror_incomplete.then_some(Gap::State));
+            let json = serde_json::to_string(&saved).ok()?;
+            state = Some((mirrored.slot, sm.id.clone()?, handle.account?.0, json));
+            heard.clear();
+        }
+        let sessions = &self.parts.sessions;
+        let paid = sessions.with(handle.bare.as_str(), |entry| Some(entry?.ledger.paid()));
+        let paid = paid.unwrap_or_default();
+        (mirrored.sent, mirrored.acknowledged) = (sm.sent, sm.acknowledged);
+        (mirrored.handled, mirrored.version) = (sm.handled, version);
+        (mirrored.is_confirmed, mirrored.is_inactive) = (false, self.client_state.is_inactive());
+        Some(MirrorNews {
+            key: handle.key,
+            state,
+            is_whole,
+            is_inactive: mirrored.is_inactive,
+            handled: sm.handled,
+            acknowledged: sm.acknowledged,
+            sent: sent.map(|one| (one.stanza, one.debt, one.copy)).collect(),
+            heard,
+            paid: (paid.up_to, paid.above),
+        })
+    }
+}

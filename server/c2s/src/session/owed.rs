@@ -1,0 +1,305 @@
+//! Delivers owed messages before any live ones. They are read from storage in pages, as fast as the client takes them.
+
+use std::sync::atomic::Ordering;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use eider_core::sessions::control::Control;
+use eider_core::sessions::ledger::Holders;
+use eider_core::sessions::mailbox::{Delivery, Origin, Queued};
+use eider_core::sessions::{Entry, SessionHandle};
+use tokio::time::Instant;
+
+use super::{Move, Session};
+use crate::catch_up::{CatchUp, Owed, Page};
+
+/// The delay before owed messages are read again after a storage error.
+const RETRY_AFTER: Duration = Duration::from_secs(2);
+
+impl Session {
+    /// Starts a catch-up if the resource has just begun to take messages. Called after each of its own presences, and before each
+    /// message.
+    pub(super) fn after_presence(&mut self) {
+        if self.handle.takes_messages() {
+            if !self.took_messages {
+                self.took_messages = true;
+                self.start_catch_up();
+                self.await_fetch();
+            }
+        } else {
+            self.took_messages = false;
+        }
+    }
+
+    /// Starts to read owed messages from the beginning, unless that is in progress. Returns whether a catch-up is running.
+    pub(super) fn start_catch_up(&mut self) -> bool {
+        if self.catch_up.is_none() && self.account().is_some() && self.handle.takes_messages() {
+            let drops = |entry: Option<&mut Entry>| entry.map_or(0, |entry| entry.ledger.drops());
+            self.catch_up = Some(Box::new(CatchUp {
+                drops: self.parts.sessions.with(self.handle.bare.as_str(), drops),
+                ..CatchUp::default()
+            }));
+        }
+        self.catch_up.is_some()
+    }
+
+    /// Reads owed messages again, because another session has released debts that may precede the current cursor.
+    pub(super) fn restart_catch_up(&mut self) {
+        match self.catch_up.as_mut() {
+            Some(catch_up) => catch_up.again = true,
+            None => drop(self.start_catch_up()),
+        }
+    }
+
+    /// Queues a live stanza that must not overtake the owed messages.
+    pub(super) fn put_behind_owed(&mut self, mut delivery: Delivery) {
+        delivery.held_since = Some(eider_base::clock::timestamp());
+        let has_begun =
+            |all: &CatchUp| all.cursor > 0 || all.reading.is_some() || all.page.is_some();
+        if self.wire.is_some() || self.catch_up.as_deref().is_none_or(has_begun) {
+            return self.behind_owed.push_back(Queued::Stanza(delivery));
+        }
+        // A disconnected session reads no owed messages, perhaps for a long time, and this queue is not mirrored.
+        let look = |entry: Option<&mut Entry>| {
+            let ledger = &entry?.ledger;
+            Some((
+                ledger.has_left(self.handle.key),
+                ledger.has_unserved(|_| true),
+            ))
+        };
+        let found = self.parts.sessions.with(self.handle.bare.as_str(), look);
+        let is_left = |queued: &Queued| matches!(queued, Queued::Owed(_));
+        match (found, delivery.debt) {
+            (Some((true, _)), Some(debt)) if self.leave_owed(&delivery) => self.left_owed(debt),
+            // Another session of the account has read all owed messages.
+            (Some((false, false)), _) if !self.behind_owed.iter().any(is_left) => {
+                (self.catch_up, self.owed_retry_at) = (None, None);
+                self.pass_all_behind_owed();
+                self.pass(delivery);
+            }
+            _ => self.behind_owed.push_back(Queued::Stanza(delivery)),
+        }
+    }
+
+    fn pass_all_behind_owed(&mut self) {
+        let behind = std::mem::take(&mut self.behind_owed);
+        for delivery in behind.into_iter().filter_map(Queued::into_stanza) {
+            self.pass(delivery);
+        }
+    }
+
+    /// Leaves a message in storage, to be read in order later. Returns false if a catch-up would not find it there.
+    pub(super) fn leave_owed(&self, delivery: &Delivery) -> bool {
+        let debt = delivery.debt.filter(|_| delivery.origin == Origin::Direct);
+        let leave = |entry: Option<&mut Entry>| Some(entry?.ledger.leave(debt?, self.handle.key));
+        self.parts.sessions.with(self.handle.bare.as_str(), leave) == Some(true)
+    }
+
+    /// Records since and until when the session waits for its client; both are 0 when it is connected. A connected session then
+    /// reads the debts that only disconnected ones hold. It is notified under the same lock, so later messages follow them.
+    pub(super) fn set_waiting(&self, since: u64, until: u64) {
+        let about = &self.handle.about;
+        self.parts
+            .sessions
+            .with(self.handle.bare.as_str(), |entry| {
+                about.waits_since.store(since, Ordering::Relaxed);
+                about.waits_until.store(until, Ordering::Relaxed);
+                let reader = entry.and_then(|entry| entry.reader());
+                // Restart the catch-up: debts that it skipped because others held them may now have only disconnected holders.
+                let reads_already = |reader: &SessionHandle| {
+                    let catch_up = self.catch_up.as_ref();
+                    reader.key == self.handle.key && catch_up.is_some_and(|all| all.cursor == 0)
+                };
+                if let Some(reader) = reader
+                    && reader.has_stream()
+                    && !reads_already(&reader)
+                {
+                    let _ = reader.mailbox.control(Control::CatchUp);
+                }
+            });
+    }
+
+    /// The mailbox had no room for the message at `position`. It is read from storage, in order with the live stanzas.
+    pub(super) fn left_owed(&mut self, position: i64) {
+        if !self.start_catch_up() {
+            // This resource does not take its account's messages, so the message stays owed to the account.
+            self.handle.mailbox.reads_owed();
+            self.handle.mailbox.has_read_owed();
+        } else if !matches!(self.behind_owed.back(), Some(Queued::Owed(_))) {
+            self.behind_owed.push_back(Queued::Owed(position));
+        }
+    }
+
+    pub(super) fn poll_owed(&mut self, cx: &mut Context<'_>) -> Move {
+        if self.catch_up.is_none() {
+            return Move::None;
+        }
+        let Some(owner) = self.account() else {
+            return Move::None;
+        };
+        let has_room = self.has_room_for_owed();
+        let waits = self.owed_retry_at.is_some_and(|at| Instant::now() < at);
+        let Some(catch_up) = self.catch_up.as_mut() else {
+            return Move::None;
+        };
+        // Always poll a read in progress, even if the client is stalled, because it holds one of the few database connections.
+        if let Some(reading) = catch_up.reading.as_mut() {
+            let Poll::Ready(page) = reading.as_mut().poll(cx) else {
+                return Move::None;
+            };
+            catch_up.reading = None;
+            // Keep the page for the next round, so that stanzas queued before its last commit are taken first.
+            catch_up.page = Some(page);
+            return Move::Some;
+        }
+        if waits || !has_room {
+            return Move::None;
+        }
+        if let Some(page) = catch_up.page.take() {
+            return match self.hold_for_fetch(page) {
+                Some(page) => self.on_page(page),
+                None => Move::None,
+            };
+        }
+        let bare = self.handle.bare.as_str().to_owned();
+        self.handle.mailbox.reads_owed();
+        catch_up.reading = Some(self.parts.catch_up.page(owner, bare, catch_up.cursor));
+        Move::Some
+    }
+
+    /// A page is read only while less than half of the session's queue limit is in use.
+    fn has_room_for_owed(&self) -> bool {
+        self.wire.is_some()
+            && !self.is_congested()
+            && self.held_bytes() < self.limits.queue_bytes / 2
+    }
+
+    fn on_page(&mut self, page: Page) -> Move {
+        match page {
+            Ok(page) => {
+                // The cursor also passes messages that the account sent, so that they are not examined again.
+                if let Some(catch_up) = self.catch_up.as_mut() {
+                    catch_up.cursor = page.up_to;
+                }
+                if page.ends {
+                    self.read_all();
+                } else {
+                    self.deliver_owed(page.messages);
+                }
+            }
+            Err(error) => {
+                tracing::warn!(jid = %self.handle.full, %error, "cannot read offline messages, retrying");
+                let at = Instant::now() + RETRY_AFTER;
+                self.owed_retry_at = Some(at);
+                self.wake_at(at);
+            }
+        }
+        Move::Some
+    }
+
+    fn deliver_owed(&mut self, mut owed: Vec<Owed>) {
+        let (has_active_list, mut has_denied) = (self.handle.active_list().is_some(), false);
+        let claimed: Vec<Owed> = self
+            .parts
+            .sessions
+            .with(self.handle.bare.as_str(), |entry| {
+                let Some(entry) = entry else {
+                    return Vec::new();
+                };
+                // A message that the session's active list denies stays owed to the account.
+                let is_left =
+                    |one: &mut Owed| has_active_list && self.handle.denies_message(&one.stanza);
+                for left in owed.extract_if(.., is_left) {
+                    entry.ledger.add(left.position, Holders::new());
+                    has_denied = true;
+                }
+                owed.into_iter()
+                    .filter(|owed| entry.claim(owed.position, self.handle.key))
+                    .collect()
+            });
+        if let Some(catch_up) = self.catch_up.as_mut() {
+            catch_up.has_denied |= has_denied;
+        }
+        let (expired, claimed): (Vec<Owed>, Vec<Owed>) = claimed.into_iter().partition(|owed| {
+            self.parts.catch_up.has_expired(&owed.stanza, &self.handle)
+                || (!has_active_list && self.handle.denies_message(&owed.stanza))
+        });
+        // Expired messages, and those that the default list now denies, are paid without being delivered.
+        self.pay(expired.iter().map(|owed| owed.position));
+        self.take_mail();
+        let fetched = self.fetched();
+        for owed in claimed {
+            self.pass_before(owed.position);
+            if fetched.contains(&owed.position) {
+                continue;
+            }
+            let debt = Some(owed.position);
+            self.pass(Delivery {
+                debt,
+                ..Delivery::direct(owed.stanza)
+            });
+        }
+        self.request_acknowledgement();
+    }
+
+    /// Moves stanzas that arrived before the page was claimed from the mailbox to `behind_owed`. In the mailbox, they could not
+    /// be ordered against the owed messages.
+    fn take_mail(&mut self) {
+        for queued in self.handle.mailbox.take_stanzas() {
+            match queued {
+                Queued::Stanza(delivery) => self.deliver(delivery),
+                Queued::Owed(position) => self.left_owed(position),
+            }
+        }
+    }
+
+    /// Sends the live stanzas that arrived before the message at `position`, or before it was left in storage. A page can contain
+    /// messages that were committed after them.
+    fn pass_before(&mut self, position: i64) {
+        let is_before = |queued: &Queued| match queued {
+            Queued::Owed(left) => *left <= position,
+            Queued::Stanza(delivery) => delivery.debt.is_some_and(|debt| debt < position),
+        };
+        let Some(last) = self.behind_owed.iter().rposition(is_before) else {
+            return;
+        };
+        let before: Vec<Queued> = self.behind_owed.drain(..=last).collect();
+        for delivery in before.into_iter().filter_map(Queued::into_stanza) {
+            self.pass(delivery);
+        }
+    }
+
+    /// Called after the last page. Ends the catch-up, unless more messages were left in storage meanwhile.
+    fn read_all(&mut self) {
+        self.take_mail();
+        if self.handle.mailbox.has_read_owed() {
+            self.caught_up();
+        }
+    }
+
+    /// Ends the catch-up and sends the live stanzas that waited for it. If more debts may have appeared, those are read first.
+    fn caught_up(&mut self) {
+        let Some(catch_up) = self.catch_up.take() else {
+            return;
+        };
+        self.owed_retry_at = None;
+        let note = |entry: Option<&mut Entry>| match entry.map(|entry| &mut entry.ledger) {
+            Some(ledger) => {
+                let is_complete = ledger.caught_up(catch_up.cursor, catch_up.drops);
+                (is_complete, ledger.take_paid_backlog())
+            }
+            None => (true, None),
+        };
+        let (is_complete, paid) = self.parts.sessions.with(self.handle.bare.as_str(), note);
+        self.write_paid(paid);
+        if catch_up.again && self.start_catch_up() {
+            return;
+        }
+        self.pass_all_behind_owed();
+        self.request_acknowledgement();
+        // The ledger keeps dropping debts while there are too many, so live stanzas do not wait for this repeat.
+        if !is_complete && !catch_up.has_denied {
+            self.start_catch_up();
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! XEP-0198 §5: a disconnected session waits for its client, and is resumed on a new stream.
+
+use std::sync::atomic::Ordering;
+use std::time::{Duration, UNIX_EPOCH};
+
+use eider_base::tasks;
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::control::Resume;
+use eider_net::stream::Inline;
+use eider_net::stream::wire::Wire;
+use eider_xmpp::element::Element;
+use eider_xmpp::error::StreamError;
+use eider_xmpp::ns;
+use eider_xmpp::stanza::Stanza;
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use super::{Move, Session, SessionEnd, deliver, frames};
+use crate::bind;
+use crate::stream_management::Sent;
+
+impl Session {
+    /// Detaches and returns the stream, while the session continues. Returns `None` if there is no stream.
+    pub(super) fn detach(&mut self) -> Option<Box<Wire>> {
+        let mut wire = self.wire.take()?;
+        self.meter = Some(Box::new(wire.meter().clone()));
+        self.parts.metrics.sessions_waiting.inc();
+        // XEP-0352 §5: a resumed client is active until it reports otherwise.
+        self.handle.about.inactive.store(false, Ordering::Relaxed);
+        self.probed_at = None;
+        self.request_at = None;
+        self.requested_at = None;
+        // Stanzas held back by client state indication are resent with the unacknowledged ones.
+        for delivery in self.client_state.activate() {
+            self.put(delivery);
+        }
+        Some(wire)
+    }
+
+    /// Starts the resumption timeout, and records it in the handle for administrators.
+    pub(super) fn wait(&mut self) {
+        let now = Instant::now();
+        self.detached_at = Some(now);
+        if self.sm.is_none() {
+            return;
+        }
+        let since = eider_base::clock::now().duration_since(UNIX_EPOCH);
+        let since = since.unwrap_or_default().saturating_sub(self.waited);
+        self.set_waiting(since.as_secs(), (since + self.resume_time()).as_secs());
+        self.note_waiting_changed();
+        self.wake_at(self.waiting_deadline(now));
+    }
+
+    /// Attaches the stream that is waiting to resume. Called when the inbox is empty, so that `h` is exact.
+    pub(super) fn take_over(&mut self) -> Move {
+        let Some(resume) = self.pending_resume.take() else {
+            return Move::None;
+        };
+        self.end_hibernation();
+        match *resume {
+            (_, Resume::Asked { h, .. }) if self.has_passed_mirror(h) => {
+                self.pending_resume = Some(resume);
+                return Move::End(SessionEnd::Lost("mirror behind its client"));
+            }
+            (_, Resume::Asked { .. }) if self.handle.mailbox.gap().is_some() => {
+                self.pending_resume = Some(resume);
+                return Move::End(SessionEnd::Lost("missed stanzas"));
+            }
+            (
+                wire,
+                Resume::Asked {
+                    previd,
+                    h,
+                    inline,
+                    failed,
+                },
+            ) => self.resume(wire, previd, h, inline, failed),
+            (wire, Resume::Carried(how)) => self.take_carried(wire, how),
+        }
+        Move::Some
+    }
+
+    fn resume(
+        &mut self,
+        mut wire: Wire,
+        previd: String,
+        h: u32,
+        inline: Option<Box<Inline>>,
+        failed: oneshot::Sender<Wire>,
+    ) {
+        if let Some(earlier) = self.detach() {
+            tasks::spawn(bind::superseded(*earlier));
+        }
+        let Some(sm) = self.sm.as_mut() else {
+            return drop(failed.send(wire));
+        };
+        let paid = match sm.acknowledge(h) {
+            Ok(paid) => paid,
+            Err(error) => {
+                if self.detached_at.is_none() {
+                    self.wait();
+                }
+                // A SASL2 login goes on to bind a resource.
+                if inline.is_some() {
+                    return drop(failed.send(wire));
+                }
+                self.parts.metrics.resumption_failures.inc();
+                let error = frames::handled_too_high(error.h, error.send_count);
+                return refuse(wire, Some(error));
+            }
+        };
+        sm.new_stream();
+        sm.resumed_at = eider_base::clock::timestamp();
+        let resumed = Element::new("resumed", ns::SM)
+            .with_attr("previd", previd.as_str())
+            .with_attr("h", sm.handled.to_string());
+        let answer = match inline {
+            Some(inline) => inline.success(self.handle.full.as_str(), Some(&resumed)),
+            None => resumed.to_xml(),
+        };
+        wire.send(answer.as_bytes());
+        for sent in sm.unacknowledged() {
+            match sent.delayed(self.handle.bare.domain()) {
+                Some(stanza) => deliver::write(&mut wire, &self.handle, &stanza),
+                None => wire.send(&sent.bytes),
+            }
+        }
+        self.parts.metrics.resumptions.inc();
+        self.pay(paid.into_iter());
+        self.reattach(wire, &previd);
+        self.request_now();
+        self.parts.presence.awake(&self.handle);
+        tracing::info!(jid = %self.handle.full, "session resumed");
+    }
+
+    /// Attaches a new stream to the session with this resumption id, and ends its waiting state.
+    pub(super) fn reattach(&mut self, mut wire: Wire, id: &str) {
+        self.adopt(id);
+        self.handle.set_peer(Some(wire.peer.ip()));
+        if let Some(earlier) = self.meter.take() {
+            wire.meter().go_on_from(&earlier);
+        }
+        self.handle.set_weight(wire.weight());
+        self.attach(wire);
+        (self.acknowledge_at, self.acknowledge_by) = (None, None);
+        self.parts.metrics.sessions_waiting.dec();
+        self.waited = Duration::ZERO;
+        self.watch_sleep();
+        self.set_waiting(0, 0);
+        self.note_waiting_changed();
+        self.note_progress();
+        self.parts.presence.resumed(&self.handle);
+        self.wake_at(Instant::now());
+    }
+}
+
+/// Writes queued stanzas to a stream that has not received them.
+pub(super) fn resend<'a>(
+    wire: &mut Wire,
+    to: &SessionHandle,
+    queue: impl IntoIterator<Item = &'a Sent>,
+) {
+    for sent in queue {
+        match Stanza::parse_stored(sent.bytes.clone()) {
+            Ok(stanza) => deliver::write(wire, to, &stanza),
+            Err(_) => wire.send(&sent.bytes),
+        }
+    }
+}
+
+/// Closes a stream that could not resume the session. The session keeps waiting.
+pub(super) fn refuse(mut wire: Wire, error: Option<StreamError>) {
+    if error.is_some() {
+        wire.end(error.as_ref());
+    }
+    tasks::spawn(bind::flush_and_close(wire));
+}

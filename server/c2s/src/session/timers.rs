@@ -1,0 +1,172 @@
+//! A session's timeouts and keepalives. They share one timer, which is set to the nearest deadline.
+
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use eider_config::ProbeKind;
+use eider_xmpp::element::Element;
+use eider_xmpp::ns;
+use tokio::time::Instant;
+
+use super::{Move, Session, SessionEnd};
+
+/// The timer is set this far ahead if there is no deadline.
+const FAR: Duration = Duration::from_secs(3_600);
+
+impl Session {
+    /// Ensures that the session checks its deadlines no later than `at`.
+    pub(super) fn wake_at(&mut self, at: Instant) {
+        if at < self.timer_at {
+            self.timer_at = at;
+            self.timer.as_mut().reset(at);
+        }
+    }
+
+    pub(super) fn poll_timer(&mut self, cx: &mut Context<'_>) -> Move {
+        if self.timer.as_mut().poll(cx) == Poll::Pending {
+            return Move::None;
+        }
+        let now = Instant::now();
+        let moved = self.due(now);
+        self.timer_at = now + FAR;
+        let next = self.next_deadline(now);
+        self.timer_at = next;
+        self.timer.as_mut().reset(next);
+        match moved {
+            // The timer was reset: poll it once more, so that it wakes this task.
+            Move::None => Move::Some,
+            moved => moved,
+        }
+    }
+
+    /// Handles the deadlines that have passed at `now`.
+    fn due(&mut self, now: Instant) -> Move {
+        self.handle.resends.lock().forget_if_over(now);
+        if let Some(since) = self.detached_at {
+            if now >= self.expires_at(since) && self.pending_resume.is_none() {
+                return Move::End(SessionEnd::ResumeTimeout);
+            }
+            if self.hibernates_at(since).is_some_and(|at| now >= at) {
+                self.client_state.deactivate();
+            }
+            return Move::None;
+        }
+        if self.acknowledge_by.is_some_and(|at| now >= at) {
+            self.send_acknowledgement();
+        }
+        if self.request_at.is_some_and(|at| now >= at) {
+            self.request_now();
+        }
+        let config = self.parts.config.borrow().clone();
+        let Some(wire) = &self.wire else {
+            return Move::None;
+        };
+        let write_timeout = self.write_timeout();
+        if wire
+            .blocked_since
+            .is_some_and(|since| now >= since + write_timeout)
+        {
+            return self.lost("client takes nothing");
+        }
+        if self
+            .requested_at
+            .is_some_and(|at| now >= at + write_timeout)
+        {
+            if self.waits_for_acknowledgement() {
+                return self.lost("client acknowledges nothing");
+            }
+            self.requested_at = Some(now);
+        }
+        // Do not probe a client that has not read its pending output.
+        if self.is_congested() {
+            self.probed_at = None;
+            return Move::None;
+        }
+        // While the socket is not read, the answer to a ping would go unnoticed.
+        let kind = if self.holds_back_input() {
+            self.probed_at = None;
+            ProbeKind::Whitespace
+        } else {
+            config.keepalive.kind
+        };
+        let probe_timeout = Duration::from_secs(config.keepalive.timeout_seconds.into());
+        if self.probed_at.is_some_and(|at| now >= at + probe_timeout) {
+            return self.lost("no answer to a probe");
+        }
+        let interval = Duration::from_secs(config.keepalive.interval_seconds.into());
+        if !interval.is_zero() && self.probed_at.is_none() && now >= wire.last_read + interval {
+            self.probe(kind, now);
+        }
+        Move::None
+    }
+
+    fn next_deadline(&self, now: Instant) -> Instant {
+        let config = self.parts.config.borrow();
+        let mut next = now + FAR;
+        if let Some(since) = self.detached_at {
+            return next.min(self.waiting_deadline(since));
+        }
+        let seconds = |seconds: u32| Duration::from_secs(seconds.into());
+        for at in [
+            self.acknowledge_by,
+            self.request_at,
+            self.paused_until,
+            self.owed_retry_at,
+        ]
+        .into_iter()
+        .flatten()
+        {
+            next = next.min(at);
+        }
+        if let Some(wire) = &self.wire {
+            for since in [wire.blocked_since, self.requested_at]
+                .into_iter()
+                .flatten()
+            {
+                next = next.min(since + seconds(config.limits.write_timeout_seconds));
+            }
+            if config.keepalive.interval_seconds > 0 {
+                next = next.min(match self.probed_at {
+                    _ if self.is_congested() => now + seconds(config.keepalive.interval_seconds),
+                    Some(at) => at + seconds(config.keepalive.timeout_seconds),
+                    None => wire.last_read + seconds(config.keepalive.interval_seconds),
+                });
+            }
+        }
+        next.max(now + Duration::from_millis(10))
+    }
+
+    /// Checks whether a silent client is still connected (XEP-0199 §4.1, RFC 6120 §4.6.1).
+    fn probe(&mut self, kind: ProbeKind, now: Instant) {
+        let with_sm = self.sm.is_some();
+        let Some(wire) = self.wire.as_mut() else {
+            return;
+        };
+        match kind {
+            // A space needs no answer. It is sent every interval, and the write fails if the connection is broken.
+            ProbeKind::Whitespace => {
+                wire.keep_alive();
+                wire.last_read = now;
+            }
+            ProbeKind::Ping if with_sm => {
+                wire.send(format!("<r xmlns='{}'/>", ns::SM).as_bytes());
+                if let Some(sm) = self.sm.as_mut() {
+                    sm.note_request();
+                }
+                self.requested_at = Some(now);
+                self.probed_at = Some(now);
+            }
+            ProbeKind::Ping => {
+                let ping = Element::new("iq", ns::CLIENT)
+                    .with_attr("type", "get")
+                    .with_attr("id", "keepalive")
+                    .with_attr("from", self.handle.bare.domain())
+                    .with_attr("to", self.handle.full.as_str())
+                    .with_child(Element::new("ping", ns::PING))
+                    .to_xml();
+                wire.send(ping.as_bytes());
+                self.probed_at = Some(now);
+            }
+        }
+    }
+}

@@ -1,0 +1,283 @@
+//! XEP-0198: Stream Management. Keeps the counters and the queue of unacknowledged stanzas. It does no I/O.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use bytes::Bytes;
+use eider_core::sessions::mailbox::{Delivery, Origin, STANZA_OVERHEAD_BYTES};
+use eider_storage::Timestamp;
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::delay::Delay;
+use eider_xmpp::stanza::{Kind, Stanza};
+
+/// The client's `h` is beyond what was sent (XEP-0198 §4).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct HandledTooHigh {
+    /// What the client says.
+    pub h: u32,
+    /// What was sent.
+    pub send_count: u32,
+}
+
+/// A stanza that the client has not acknowledged. Its bytes are what sending it again takes: of the
+/// stanza nothing else is kept.
+#[derive(Debug, Clone)]
+pub struct Sent {
+    /// As it was written.
+    pub bytes: Bytes,
+    /// The position of the delivery debt that acknowledging this stanza clears, if any.
+    pub debt: Option<i64>,
+    /// Why the stanza was sent, which decides how it is counted and whether it bounces.
+    pub origin: Origin,
+    /// When it was queued.
+    pub at: Timestamp,
+}
+
+impl Sent {
+    fn cost_bytes(&self) -> usize {
+        self.bytes.len() + STANZA_OVERHEAD_BYTES
+    }
+
+    /// The stanza as it is resent, with its original time.
+    pub fn delayed(&self, host: &str) -> Option<Stanza> {
+        let stanza = Stanza::parse_stored(self.bytes.clone()).ok()?;
+        Some(with_delay(stanza, self.at, host))
+    }
+
+    /// The stanza, where its client has not taken it; what was written reads again.
+    pub fn into_delivery(self) -> Option<Delivery> {
+        Some(Delivery {
+            stanza: Stanza::parse_stored(self.bytes).ok()?,
+            debt: self.debt,
+            origin: self.origin,
+            position: 0,
+            held_since: None,
+        })
+    }
+}
+
+/// Gives a message or presence a `<delay/>` from `host` unless it has one (XEP-0198 §4), so that a phone does not ring for an old
+/// call.
+pub fn with_delay(stanza: Stanza, at: Timestamp, host: &str) -> Stanza {
+    if stanza.kind() == Kind::Iq || stanza.is_error() || stanza.has("delay", ns::DELAY) {
+        return stanza;
+    }
+    let delay = Delay {
+        unix_micros: at.0,
+        from: Jid::parse(host).ok(),
+        reason: Some("Resent".to_owned()),
+    };
+    let delay = delay.fragment();
+    stanza.rewrite().append(&delay).build()
+}
+
+impl From<Delivery> for Sent {
+    fn from(delivery: Delivery) -> Sent {
+        Sent {
+            bytes: delivery.stanza.into_bytes(),
+            debt: delivery.debt,
+            origin: delivery.origin,
+            at: eider_base::clock::timestamp(),
+        }
+    }
+}
+
+/// State of one enabled session.
+#[derive(Debug)]
+pub struct StreamManagement {
+    /// The id for resumption; `None` where the client did not ask for it.
+    pub id: Option<String>,
+    /// How long the session waits for its client.
+    pub resume: Duration,
+    /// Stanzas handled from the client, modulo 2³².
+    pub handled: u32,
+    /// Stanzas sent to the client, modulo 2³².
+    pub sent: u32,
+    /// Stanzas the client has acknowledged, modulo 2³².
+    pub acknowledged: u32,
+    /// When the newest acknowledged stanza was queued.
+    pub acknowledged_to: Timestamp,
+    /// The same from before the session was restored, if that is known. A mirror's estimate can be slightly too late.
+    pub restored_acknowledged_to: Option<Timestamp>,
+    /// When the client last resumed.
+    pub resumed_at: Timestamp,
+    queue: VecDeque<Sent>,
+    queue_bytes: usize,
+    answer_bytes: usize,
+    /// Sent since the last request for an acknowledgement.
+    unrequested: u32,
+    unrequested_bytes: usize,
+    /// A request is under way.
+    pub requested: bool,
+}
+
+impl StreamManagement {
+    /// Counters at zero.
+    pub fn new(id: Option<String>, resume: Duration) -> StreamManagement {
+        StreamManagement {
+            id,
+            resume,
+            handled: 0,
+            sent: 0,
+            acknowledged: 0,
+            acknowledged_to: Timestamp(0),
+            restored_acknowledged_to: None,
+            resumed_at: Timestamp(0),
+            queue: VecDeque::new(),
+            queue_bytes: 0,
+            answer_bytes: 0,
+            unrequested: 0,
+            unrequested_bytes: 0,
+            requested: false,
+        }
+    }
+
+    /// Counters and queue of a session saved by an earlier run.
+    pub fn restored(
+        id: String,
+        resume: Duration,
+        handled: u32,
+        acknowledged: u32,
+        queue: VecDeque<Sent>,
+    ) -> StreamManagement {
+        let sent = acknowledged.wrapping_add(u32::try_from(queue.len()).unwrap_or(u32::MAX));
+        let queue_bytes = queue.iter().map(Sent::cost_bytes).sum();
+        StreamManagement {
+            handled,
+            sent,
+            acknowledged,
+            queue,
+            queue_bytes,
+            ..StreamManagement::new(Some(id), resume)
+        }
+    }
+
+    /// Notes a stanza that is written now.
+    pub fn push(&mut self, delivery: Delivery) {
+        let sent = Sent::from(delivery);
+        self.sent = self.sent.wrapping_add(1);
+        self.unrequested += 1;
+        self.unrequested_bytes += sent.cost_bytes();
+        *self.bytes_of(&sent) += sent.cost_bytes();
+        self.queue.push_back(sent);
+    }
+
+    /// Where a stanza's bytes are counted.
+    fn bytes_of(&mut self, sent: &Sent) -> &mut usize {
+        match sent.origin {
+            Origin::Answer => &mut self.answer_bytes,
+            Origin::Direct | Origin::Copy | Origin::Room | Origin::Push => &mut self.queue_bytes,
+        }
+    }
+
+    /// The client has handled `h` stanzas: those it newly acknowledges leave the queue. The debts that it pays.
+    ///
+    /// # Errors
+    /// [`HandledTooHigh`]; a smaller `h` than before counts as one, modulo 2³².
+    pub fn acknowledge(&mut self, h: u32) -> Result<Vec<i64>, HandledTooHigh> {
+        let newly = h.wrapping_sub(self.acknowledged);
+        if newly as usize > self.queue.len() {
+            return Err(HandledTooHigh {
+                h,
+                send_count: self.sent,
+            });
+        }
+        self.acknowledged = h;
+        let mut paid = Vec::new();
+        for _ in 0..newly {
+            let Some(sent) = self.queue.pop_front() else {
+                break;
+            };
+            *self.bytes_of(&sent) -= sent.cost_bytes();
+            self.acknowledged_to = sent.at;
+            paid.extend(sent.debt);
+        }
+        if self.queue.is_empty() {
+            self.queue = VecDeque::new();
+        }
+        Ok(paid)
+    }
+
+    /// Stanzas sent and not acknowledged, oldest first.
+    pub fn unacknowledged(&self) -> &VecDeque<Sent> {
+        &self.queue
+    }
+
+    /// What they cost, without the answers among them.
+    pub fn queue_bytes(&self) -> usize {
+        self.queue_bytes
+    }
+
+    /// What the answers among them cost.
+    pub fn answer_bytes(&self) -> usize {
+        self.answer_bytes
+    }
+
+    /// Takes the queue, when the session ends.
+    pub fn take_queue(&mut self) -> VecDeque<Sent> {
+        self.queue_bytes = 0;
+        self.answer_bytes = 0;
+        std::mem::take(&mut self.queue)
+    }
+
+    /// Whether a request for an acknowledgement is due after `stanzas` or `bytes` unrequested ones.
+    pub fn request_due(&self, stanzas: u32, bytes: usize) -> bool {
+        !self.requested && (self.unrequested >= stanzas || self.unrequested_bytes >= bytes)
+    }
+
+    /// Whether anything is sent that no request asked about.
+    pub fn unrequested(&self) -> bool {
+        !self.requested && self.unrequested > 0
+    }
+
+    /// A request was written.
+    pub fn note_request(&mut self) {
+        self.requested = true;
+        self.unrequested = 0;
+        self.unrequested_bytes = 0;
+    }
+
+    /// The stream is another one: a request that was under way is lost.
+    pub fn new_stream(&mut self) {
+        self.requested = false;
+        self.unrequested = u32::try_from(self.queue.len()).unwrap_or(u32::MAX);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use eider_xmpp::stanza::Stanza;
+
+    use super::*;
+
+    fn delivery(debt: i64) -> Delivery {
+        let bytes = Bytes::from_static(b"<message to='a@b/c'><body>x</body></message>");
+        Delivery {
+            debt: Some(debt),
+            ..Delivery::direct(Stanza::parse_stored(bytes).expect("well-formed"))
+        }
+    }
+
+    #[test]
+    fn counters_wrap_and_acknowledgements_are_checked() {
+        let mut sm = StreamManagement::new(None, Duration::from_secs(1));
+        sm.acknowledged = u32::MAX;
+        sm.sent = u32::MAX;
+        sm.push(delivery(7));
+        sm.push(delivery(8));
+        assert_eq!(sm.sent, 1);
+        assert_eq!(sm.acknowledge(0), Ok(vec![7]));
+        assert_eq!(
+            sm.acknowledge(2).err(),
+            Some(HandledTooHigh {
+                h: 2,
+                send_count: 1
+            })
+        );
+        assert_eq!(sm.acknowledge(1), Ok(vec![8]));
+        assert_eq!(sm.queue_bytes(), 0);
+        assert!(sm.acknowledge(0).is_err());
+    }
+}

@@ -1,0 +1,280 @@
+//! `eider backup` writes a consistent copy of the database to a file or to standard output, whether or not the server is
+//! running. `restore.rs` reads it.
+
+pub(crate) mod archive;
+pub(crate) mod rotation;
+
+use std::fs::File;
+use std::io::{self, BufWriter, IsTerminal as _};
+use std::num::NonZeroUsize;
+use std::os::fd::AsFd as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Args;
+use eider_admin::commands::{new_file, running};
+use eider_admin::operations::Request;
+use eider_admin::operations::server::{BackupWrite, ServerStatus};
+use eider_admin::protocol::{Failure, FailureKind, Reply, Table, Tables, parse_reply};
+use eider_admin::socket::ControlClient;
+use eider_config::{Config, Engine, UploadPlace};
+use eider_storage::{BackupFile, PERMILLE};
+use eider_uploads::store::{BlobStore as _, Folder, new_id};
+use parking_lot::Mutex;
+use serde::Serialize;
+
+use crate::progress_bar::ProgressBar;
+use crate::request::ask_with;
+use crate::{Global, output};
+
+/// The file name that stands for standard output or input.
+pub(crate) const STREAM: &str = "-";
+/// The beginning of the names of temporary backups.
+const TEMPORARY: &str = "eider-backup.tmp-";
+/// A temporary backup of this age was left by a command that was killed.
+const TEMPORARY_MAX_AGE: Duration = Duration::from_secs(24 * 3_600);
+
+/// The arguments of `eider backup`.
+#[derive(Debug, Clone, Args)]
+pub struct Backup {
+    /// The file to write, which must not exist, or - for standard output
+    file: PathBuf,
+    /// Include the uploaded files of the local directory; the backup is then a tar archive
+    #[arg(long)]
+    uploads: bool,
+    /// Treat FILE as a directory: write a backup there that is named after the time, and keep only the newest N
+    #[arg(long, value_name = "N")]
+    keep: Option<NonZeroUsize>,
+    /// Where the server first writes the database's backup, with -, --uploads or --keep [default: the data directory]
+    #[arg(long, value_name = "DIR")]
+    temp_dir: Option<PathBuf>,
+}
+
+/// Writes the backup. The reported rows were read back from it.
+///
+/// # Errors
+/// Why it was not done.
+pub async fn run(global: &Global, backup: Backup) -> Result<(), Failure> {
+    let name = rotation::new_name();
+    let target = match backup.keep {
+        None if backup.file == Path::new(STREAM) => return to_stdout(global, &backup).await,
+        None => new_file(&backup.file)?,
+        Some(_) if backup.file.is_dir() => new_file(&backup.file.join(&name))?,
+        Some(_) => {
+            let what = format!(
+                "--keep needs an existing directory, and {} is none",
+                backup.file.display()
+            );
+            return Err(Failure::new(FailureKind::Usage, what));
+        }
+    };
+    // With --keep, the directory may be mounted only in this command's container, and not in the server's.
+    let summary = if backup.uploads || backup.keep.is_some() {
+        let file = BackupFile::new(&target)?;
+        let open = File::create_new(file.path()).map_err(|e| cannot_write(&target, &e))?;
+        let summary = write(global, &backup, open).await?;
+        file.finish()?;
+        summary
+    } else {
+        let target = target.clone();
+        Summary::from(write_database(global, target).await?)
+    };
+    let done = format!("{} written and verified", target.display());
+    summary.print(global, &done);
+    let pruned = backup
+        .keep
+        .map(|keep| rotation::prune(&backup.file, &name, keep.get()));
+    pruned.unwrap_or(Ok(())).map_err(|e| {
+        let what = format!(
+            "cannot delete old backups in {}: {e}",
+            backup.file.display()
+        );
+        Failure::new(FailureKind::Failed, what)
+    })
+}
+
+async fn to_stdout(global: &Global, backup: &Backup) -> Result<(), Failure> {
+    let usage = |what, hint| Err(Failure::new(FailureKind::Usage, what).hint(hint));
+    if global.json {
+        let what = "standard output cannot take both the backup and JSON";
+        return usage(what, "leave out --json");
+    }
+    if io::stdout().is_terminal() {
+        let hint =
+            "redirect it to a file, and do not let docker or kubectl allocate a terminal (-t)";
+        return usage(
+            "standard output is a terminal, which would damage the backup",
+            hint,
+        );
+    }
+    let stdout = io::stdout().as_fd().try_clone_to_owned();
+    let stdout = stdout.map_err(|e| cannot_write(&backup.file, &e))?;
+    let summary = write(global, backup, stdout.into()).await?;
+    output::note(format_args!(
+        "eider: backup written and verified: {}",
+        summary.totals()
+    ));
+    Ok(())
+}
+
+/// Has the database's backup written to a temporary file, and copies it to `to`, with the uploads if they were asked for.
+async fn write(global: &Global, backup: &Backup, mut to: File) -> Result<Summary, Failure> {
+    let config = global.load_without_secrets()?;
+    let uploads = backup.uploads.then(|| upload_folder(&config)).transpose()?;
+    let directory = backup.temp_dir.as_ref().unwrap_or(&config.data_directory);
+    if backup.temp_dir.is_some() && !directory.is_dir() {
+        let what = format!("--temp-dir: {} is not a directory", directory.display());
+        return Err(Failure::new(FailureKind::Usage, what));
+    }
+    remove_leftovers(directory, |name| name.starts_with(TEMPORARY));
+    let temporary = new_file(&directory.join(format!("{TEMPORARY}{}", new_id())))?;
+    let target = temporary.clone();
+    let tables = write_database(global, target).await?;
+    let opened = File::open(&temporary);
+    let _ = std::fs::remove_file(&temporary);
+    if let Some(uploads) = &uploads {
+        check_mounted(uploads, &tables)?;
+    }
+    let copy = || {
+        let mut database = opened?;
+        // The files are read after the database, so that every upload that it knows is among them.
+        match &uploads {
+            Some(uploads) => archive::write(&mut database, uploads, BufWriter::new(to)).map(Some),
+            None => io::copy(&mut database, &mut to).map(|_| None),
+        }
+    };
+    let uploads = tokio::task::block_in_place(copy).map_err(|e| cannot_write(&backup.file, &e))?;
+    Ok(Summary { tables, uploads })
+}
+
+async fn write_database(global: &Global, target: PathBuf) -> Result<Tables, Failure> {
+    let show = progress_bar(global, "Backing up");
+    let request = Request::new(BackupWrite { target });
+    let written = ask_with(global, request, |reply| {
+        if let Reply::Progress { what, done, .. } = reply {
+            show(&what, done);
+        }
+    });
+    parse_reply(written.await?)
+}
+
+/// Shows the progress of a backup, a restore or a copy, until it is dropped.
+pub fn progress_bar(global: &Global, work: &str) -> impl Fn(&str, u64) + Send + Sync + use<> {
+    let bar = Mutex::new(ProgressBar::new(global, work, 1000));
+    move |what: &str, done: u64| {
+        if what == PERMILLE {
+            bar.lock().show(done);
+        }
+    }
+}
+
+fn upload_folder(config: &Config) -> Result<Folder, Failure> {
+    let Some(UploadPlace::Folder(path)) = config.upload_place() else {
+        let what = "this server does not keep uploaded files in a directory";
+        let hint = "leave out --uploads; back up a bucket with its provider's tools";
+        return Err(Failure::new(FailureKind::Usage, what).hint(hint));
+    };
+    Ok(Folder::new(path))
+}
+
+/// An unmounted directory would give a backup without files, in favour of which `--keep` would delete good ones.
+fn check_mounted(uploads: &Folder, tables: &Tables) -> Result<(), Failure> {
+    let has_rows = |table: &Table| table.table == "upload" && table.rows > 0;
+    if uploads.has_marker() || !tables.tables.iter().any(has_rows) {
+        return Ok(());
+    }
+    let what = format!(
+        "the database lists uploaded files, but {} has no marker file",
+        uploads.place()
+    );
+    Err(Failure::new(FailureKind::Failed, what).hint("check that the directory is mounted"))
+}
+
+fn remove_leftovers(directory: &Path, is_temporary: impl Fn(&str) -> bool) {
+    for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
+        let age = || entry.metadata().ok()?.modified().ok()?.elapsed().ok();
+        let is_ours = is_temporary(&entry.file_name().to_string_lossy());
+        if is_ours && age().is_some_and(|age| age > TEMPORARY_MAX_AGE) {
+            let _ = std::fs::remove_file(entry.path());
+        }
+    }
+}
+
+fn cannot_write(target: &Path, error: &io::Error) -> Failure {
+    let what = format!("cannot write the backup to {}: {error}", target.display());
+    Failure::new(FailureKind::Failed, what)
+}
+
+/// Sees that no server uses the database.
+///
+/// # Errors
+/// Where one answers.
+pub async fn stopped(config: &Config, work: &str) -> Result<(), Failure> {
+    let request = Request::new(ServerStatus { member: None });
+    match ControlClient::start(&config.control_socket(), &request).await {
+        Ok(None) => Ok(()),
+        _ => Err(running(work)),
+    }
+}
+
+/// Says what to do about a target that is in use already.
+pub fn not_empty(error: eider_storage::Error, config: &Config) -> Failure {
+    let failure = Failure::from(error);
+    if failure.kind != FailureKind::Exists {
+        return failure;
+    }
+    let file = config.sqlite_file();
+    failure.hint(match config.storage.engine {
+        Engine::Sqlite => format!("move the existing database away: mv {0} {0}.old (also {0}-wal and {0}-shm)", file.display()),
+        Engine::Postgres => {
+            "create an empty database with `sudo -u postgres createdb -O ROLE -E UTF8 -T template0 NAME`, \
+             where ROLE is the user in storage.dsn, then put NAME into storage.dsn"
+                .to_owned()
+        }
+    })
+}
+
+/// What a backup, a restore or a copy contains.
+#[derive(Serialize)]
+pub struct Summary {
+    /// The tables of the database.
+    #[serde(flatten)]
+    pub tables: Tables,
+    /// The number of uploaded files, if they are included.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub uploads: Option<u64>,
+}
+
+impl From<Tables> for Summary {
+    fn from(tables: Tables) -> Summary {
+        let uploads = None;
+        Summary { tables, uploads }
+    }
+}
+
+impl Summary {
+    /// Prints the tables that have rows, and then `done` with the totals.
+    pub fn print(&self, global: &Global, done: &str) {
+        if global.json {
+            return output::json(self);
+        }
+        let tables = &self.tables.tables;
+        let filled = tables.iter().filter(|t| t.rows > 0);
+        let rows: Vec<_> = filled
+            .map(|t| vec![t.table.clone(), t.rows.to_string()])
+            .collect();
+        output::table(&["table", "rows"], &rows, "all tables are empty");
+        for row in tables.iter().flat_map(|table| &table.left_out) {
+            output::line(format_args!("skipped: {row}"));
+        }
+        output::line(format_args!("{done}: {}", self.totals()));
+    }
+
+    fn totals(&self) -> String {
+        let rows = self.tables.rows;
+        match self.uploads {
+            Some(files) => format!("{rows} rows; also copied {files} uploaded files"),
+            None => format!("{rows} rows"),
+        }
+    }
+}

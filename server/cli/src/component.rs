@@ -1,0 +1,148 @@
+//! `eider component`: lists, adds and removes gateways and other external components (XEP-0114) while the server runs.
+
+use clap::{Subcommand, ValueEnum};
+use eider_admin::operations::components::{
+    Added, ComponentAdd, ComponentInfo, ComponentList, ComponentRemove,
+};
+use eider_admin::protocol::Failure;
+use eider_config::Balancing;
+
+use crate::page::Page;
+use crate::password::PasswordSource;
+use crate::request::ask;
+use crate::{Global, output};
+
+/// Manage gateways and other external components
+#[derive(Debug, Subcommand)]
+pub enum Component {
+    /// List components with their connections and queued stanzas
+    List {
+        #[command(flatten)]
+        page: Page,
+    },
+    /// Allow a component to connect (XEP-0114); prompts for its password, the shared secret
+    Add {
+        /// The component's domain, for example irc.example.org
+        name: String,
+        #[command(flatten)]
+        password: PasswordSource,
+        /// An additional domain that the component serves; can be repeated
+        #[arg(long = "further-name", value_name = "DOMAIN")]
+        further_names: Vec<String>,
+        /// The number of connections that share the load, or 0 for any number; by default 1, or 0 with `--balancing`
+        #[arg(long)]
+        instances: Option<u32>,
+        /// The addresses by which stanzas are distributed over several connections; by default `local`
+        #[arg(long, value_enum)]
+        balancing: Option<BalancingArg>,
+    },
+    /// Remove a component that was added by command; its queued stanzas are returned to their senders
+    Remove {
+        /// The component's domain
+        name: String,
+    },
+}
+
+/// The command-line spelling of [`Balancing`].
+#[derive(Debug, Clone, Copy, ValueEnum)]
+#[expect(missing_docs, reason = "each is documented where it is configured")]
+pub enum BalancingArg {
+    Local,
+    Random,
+    Source,
+    Destination,
+    BareSource,
+    BareDestination,
+}
+
+impl From<BalancingArg> for Balancing {
+    fn from(arg: BalancingArg) -> Self {
+        match arg {
+            BalancingArg::Local => Balancing::Local,
+            BalancingArg::Random => Balancing::Random,
+            BalancingArg::Source => Balancing::Source,
+            BalancingArg::Destination => Balancing::Destination,
+            BalancingArg::BareSource => Balancing::BareSource,
+            BalancingArg::BareDestination => Balancing::BareDestination,
+        }
+    }
+}
+
+/// Runs the subcommand.
+///
+/// # Errors
+/// Why it was not done.
+pub async fn run(global: &Global, command: Component) -> Result<(), Failure> {
+    let (found, done) = match command {
+        Component::List { page } => {
+            let (after, limit) = page.request();
+            let all = ask(global, ComponentList { after, limit }).await?;
+            (page.cut(all, "components", |one| &one.component), None)
+        }
+        Component::Add {
+            name,
+            password,
+            further_names,
+            instances,
+            balancing,
+        } => {
+            let component = Added {
+                secret: password.read(&name)?,
+                name,
+                further_names,
+                instances,
+                balancing: balancing.map(Into::into),
+            };
+            (
+                ask(global, ComponentAdd { component }).await?,
+                Some("was added and can connect"),
+            )
+        }
+        Component::Remove { name } => (
+            ask(global, ComponentRemove { name }).await?,
+            Some("was removed"),
+        ),
+    };
+    match done {
+        _ if global.json => found.iter().for_each(output::json),
+        Some(done) => {
+            for one in &found {
+                output::line(format_args!("{} {done}", one.component));
+            }
+        }
+        None => list(&found),
+    }
+    Ok(())
+}
+
+fn list(components: &[ComponentInfo]) {
+    let row = |one: &ComponentInfo| {
+        let connections = one.connections.iter();
+        let connections: Vec<_> = connections
+            .map(|from| format!("{}, {} s", from.address, from.seconds))
+            .collect();
+        let connected = match connections.is_empty() {
+            true => "not connected".to_owned(),
+            false => connections.join("; "),
+        };
+        let oldest = match one.waiting {
+            0 => String::new(),
+            _ => format!("{} s", one.oldest_seconds),
+        };
+        let made = if one.configured {
+            "configuration"
+        } else {
+            "command"
+        };
+        vec![
+            one.component.clone(),
+            made.to_owned(),
+            one.waiting.to_string(),
+            oldest,
+            connected,
+        ]
+    };
+    let rows: Vec<_> = components.iter().map(row).collect();
+    let head = ["component", "defined by", "queued", "oldest", "connections"];
+    output::table(&head, &rows, "no components");
+}

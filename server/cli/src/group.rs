@@ -1,0 +1,153 @@
+//! `eider group`: lists and changes shared groups.
+
+use clap::Subcommand;
+use eider_admin::operations::groups::{
+    GroupAdd, GroupInfo, GroupList, GroupRemove, GroupSet, GroupShow, GroupSync,
+};
+use eider_admin::protocol::Failure;
+
+use crate::request::ask;
+use crate::{Global, output};
+
+/// Manage shared groups, whose members are contacts of each other
+#[derive(Debug, Subcommand)]
+pub enum Group {
+    /// List shared groups
+    List {
+        /// List only the groups of this host
+        #[arg(long)]
+        host: Option<String>,
+        /// Continue after this name, without @ and the host
+        #[arg(long, value_name = "NAME", requires = "host")]
+        after: Option<String>,
+        /// The maximum number of groups to list per host
+        #[arg(long)]
+        limit: Option<u32>,
+    },
+    /// Show a group with its members
+    Show {
+        /// The group's name and host, for example Sales@example.org
+        group: String,
+    },
+    /// Create a group
+    Add {
+        /// The group's name and host, for example Sales@example.org
+        group: String,
+        /// Accounts of that host; at most 500
+        members: Vec<String>,
+        /// A room for the members, for example sales@conference.example.org; it is created if it does not exist
+        #[arg(long)]
+        room: Option<String>,
+    },
+    /// Change the members or the room of a group
+    Set {
+        /// The group's name and host, for example Sales@example.org
+        group: String,
+        /// Accounts that join the group
+        #[arg(long, value_name = "ACCOUNT", num_args = 1..)]
+        add: Vec<String>,
+        /// Accounts that leave the group
+        #[arg(long, value_name = "ACCOUNT", num_args = 1..)]
+        remove: Vec<String>,
+        /// A room for the members; it is created if it does not exist
+        #[arg(long)]
+        room: Option<String>,
+        /// Take the members out of the group's room; the room itself stays
+        #[arg(long, conflicts_with = "room")]
+        no_room: bool,
+    },
+    /// Remove a group, and the contacts that only it made; its room stays
+    Remove {
+        /// The group's name and host, for example Sales@example.org
+        group: String,
+    },
+    /// Read the groups from a host's directory now
+    Sync {
+        /// The host, for example example.org
+        host: String,
+    },
+}
+
+/// Runs the subcommand.
+///
+/// # Errors
+/// Why it was not done.
+pub async fn run(global: &Global, command: Group) -> Result<(), Failure> {
+    match command {
+        Group::List { host, after, limit } => {
+            list(
+                global,
+                &ask(global, GroupList { host, after, limit }).await?,
+            );
+        }
+        Group::Show { group } => {
+            let info = ask(global, GroupShow { group }).await?;
+            list(global, std::slice::from_ref(&info));
+            output::remark(global, format_args!("\n{}", info.members.join("\n")));
+        }
+        Group::Add {
+            group,
+            members,
+            room,
+        } => {
+            let request = GroupAdd {
+                group,
+                members,
+                room,
+            };
+            list(global, &[ask(global, request).await?]);
+        }
+        Group::Set {
+            group,
+            add,
+            remove,
+            room,
+            no_room,
+        } => {
+            let request = GroupSet {
+                group,
+                add,
+                remove,
+                room,
+                no_room,
+            };
+            list(global, &[ask(global, request).await?]);
+        }
+        Group::Remove { group } => {
+            ask(global, GroupRemove { group }).await?;
+            output::remark(global, "the group was removed");
+        }
+        Group::Sync { host } => {
+            let warnings = ask(global, GroupSync { host }).await?;
+            warnings.iter().for_each(output::warn);
+            output::remark(global, "the groups were read from the directory");
+        }
+    }
+    Ok(())
+}
+
+fn list(global: &Global, groups: &[GroupInfo]) {
+    if global.json {
+        return groups.iter().for_each(output::json);
+    }
+    let row = |one: &GroupInfo| {
+        let source = if one.from_directory {
+            "directory"
+        } else {
+            "administrator"
+        };
+        vec![
+            one.group.clone(),
+            source.to_owned(),
+            one.size.to_string(),
+            one.pending.to_string(),
+            one.room.clone().unwrap_or_default(),
+        ]
+    };
+    let rows: Vec<_> = groups.iter().map(row).collect();
+    output::table(
+        &["group", "managed by", "members", "pending", "room"],
+        &rows,
+        "no shared groups",
+    );
+}

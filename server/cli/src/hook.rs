@@ -1,0 +1,172 @@
+//! `eider hook`: lists, adds, removes and tests hooks.
+
+use clap::{Args, Subcommand};
+use eider_admin::operations::hooks::registry::HookInfo;
+use eider_admin::operations::hooks::{HookAdd, HookList, HookRemove, HookTest};
+use eider_admin::protocol::Failure;
+use eider_config::{HookEventKind, HookFallback, HookFilter};
+use serde::de::DeserializeOwned;
+
+use crate::page::Page;
+use crate::request::ask;
+use crate::{Global, output};
+
+/// Manage webhooks and other hooks
+#[derive(Debug, Subcommand)]
+pub enum Hook {
+    /// List hooks with their pending events and last error
+    List {
+        /// List only the hooks that were added for this host
+        #[arg(long)]
+        host: Option<String>,
+        #[command(flatten)]
+        page: Page,
+    },
+    /// Add a hook; prints the secret that signs its requests
+    Add(Add),
+    /// Remove a hook that was added by command, and delete its pending events
+    Remove(Named),
+    /// Send the event "test" to a hook
+    Test(Named),
+}
+
+/// Arguments of `eider hook add`.
+#[derive(Debug, Args)]
+pub struct Add {
+    /// A name of lowercase letters, digits and hyphens
+    name: String,
+    /// The URL that gets the events; its address must be in hook_api.networks
+    #[arg(long, required_unless_present = "jid", conflicts_with = "jid")]
+    url: Option<String>,
+    /// The JID that gets the events as messages; requires hook_api.allow_jids
+    #[arg(long)]
+    jid: Option<String>,
+    /// The events, separated by commas: message, offline_message, room_message, presence, login, logout, account, report, alert,
+    /// transfer
+    #[arg(long, value_delimiter = ',', value_parser = word::<HookEventKind>)]
+    events: Vec<HookEventKind>,
+    /// The actions to allow or refuse, separated by commas: message, registration, room_join, transfer
+    #[arg(long, value_delimiter = ',', value_parser = word::<HookFilter>, requires = "on_failure")]
+    filters: Vec<HookFilter>,
+    /// What happens if a filter does not answer: allow or refuse
+    #[arg(long, value_parser = word::<HookFallback>)]
+    on_failure: Option<HookFallback>,
+    /// Limit it to the events of this host
+    #[arg(long)]
+    host: Option<String>,
+    /// How long to wait for an answer; 5000 by default
+    #[arg(long)]
+    timeout_ms: Option<u32>,
+}
+
+/// Names one hook.
+#[derive(Debug, Args)]
+pub struct Named {
+    /// The hook's name
+    name: String,
+    /// The host for which it was added; required with a token that is limited to some hosts
+    #[arg(long)]
+    host: Option<String>,
+}
+
+/// Parses a word as the configuration file does.
+fn word<T: DeserializeOwned>(text: &str) -> Result<T, serde_json::Error> {
+    serde_json::from_value(text.into())
+}
+
+/// Runs the subcommand.
+///
+/// # Errors
+/// Why it was not done.
+pub async fn run(global: &Global, command: Hook) -> Result<(), Failure> {
+    match command {
+        Hook::List { host, page } => {
+            let (after, limit) = page.request();
+            let all = ask(global, HookList { host, after, limit }).await?;
+            let all = page.cut(all, "hooks", |one| &one.name);
+            match global.json {
+                true => all.iter().for_each(output::json),
+                false => list(&all),
+            }
+        }
+        Hook::Add(new) => add(global, new).await?,
+        Hook::Remove(Named { name, host }) => {
+            let done = format!("the hook {name} was removed");
+            ask(global, HookRemove { name, host }).await?;
+            output::remark(global, done);
+        }
+        Hook::Test(Named { name, host }) => {
+            let tested = ask(global, HookTest { name, host }).await?;
+            let summary = format!(
+                "the hook accepted the test event in {} ms",
+                tested.milliseconds
+            );
+            output::result(global, &tested, summary);
+        }
+    }
+    Ok(())
+}
+
+async fn add(global: &Global, new: Add) -> Result<(), Failure> {
+    let request = HookAdd {
+        name: new.name,
+        host: new.host,
+        events: new.events,
+        filters: new.filters,
+        on_failure: new.on_failure,
+        url: new.url,
+        jid: new.jid,
+        timeout_ms: new.timeout_ms,
+    };
+    let added = ask(global, request).await?;
+    if global.json {
+        output::json(&added);
+        return Ok(());
+    }
+    let name = &added.name;
+    output::line(format_args!(
+        "the hook {name} was added; try it with: eider hook test {name}"
+    ));
+    if let Some(secret) = &added.secret {
+        output::line(format_args!(
+            "its signing secret, which is not shown again: {}",
+            secret.0
+        ));
+    }
+    Ok(())
+}
+
+fn list(hooks: &[HookInfo]) {
+    let row = |one: &HookInfo| {
+        let events = one.events.iter().map(ToString::to_string);
+        let filters = one.filters.iter().map(|filter| format!("filter.{filter}"));
+        let error = one.last_error_at.as_ref().zip(one.last_error.as_ref());
+        vec![
+            one.name.clone(),
+            one.target.clone(),
+            if one.hosts.is_empty() {
+                "all".to_owned()
+            } else {
+                one.hosts.join(",")
+            },
+            events.chain(filters).collect::<Vec<_>>().join(","),
+            one.pending
+                .map_or("unknown".to_owned(), |pending| pending.to_string()),
+            if one.failing { "failing" } else { "ok" }.to_owned(),
+            error
+                .map(|(at, error)| format!("{at} {error}"))
+                .unwrap_or_default(),
+        ]
+    };
+    let rows: Vec<_> = hooks.iter().map(row).collect();
+    let head = [
+        "hook",
+        "target",
+        "hosts",
+        "events",
+        "pending",
+        "state",
+        "last error",
+    ];
+    output::table(&head, &rows, "no hooks");
+}

@@ -1,0 +1,141 @@
+//! Lists what a pass removes because the old server no longer has it, and predicts that in a dry run.
+
+use std::collections::BTreeMap;
+
+use eider_admin::operations::import::{ImportCompare, ImportedValue};
+use eider_admin::protocol::Failure;
+use eider_import::staging::{Cursor, Staged, Staging};
+use eider_import::{Kind, Owner, Record};
+use serde_json::json;
+
+use super::Job;
+use super::report::{printable, warn};
+use super::send::{OWNERS_PER_PAGE, address};
+use super::target::Target;
+use crate::{Global, output};
+
+/// Without `--json`, at most this many removals are listed for each kind.
+const LINES_MAX: usize = 20;
+
+/// The values of earlier imports that this pass lacks.
+#[derive(Default)]
+pub struct Removals {
+    pub removed: u64,
+    /// Those that stay, because the pass may not have all of their kind.
+    pub kept: u64,
+    lines: BTreeMap<Kind, Vec<String>>,
+}
+
+impl Removals {
+    /// Lists a removed value. JSON is printed at once, so that memory does not grow with the list.
+    pub fn list(&mut self, global: &Global, owner: &Owner, value: &ImportedValue) {
+        let owner = address(owner);
+        if global.json {
+            output::json(
+                &json!({ "removal": { "owner": owner, "kind": value.kind, "what": value.label } }),
+            );
+            return;
+        }
+        let lines = self.lines.entry(value.kind).or_default();
+        if lines.len() < LINES_MAX {
+            lines.push(printable(&format!("{owner}: {}", value.label)));
+        }
+    }
+
+    pub fn print(&self, global: &Global, dry_run: bool) {
+        let (removed, kept) = (self.removed, self.kept);
+        if removed > 0 && !global.json {
+            let verb = if dry_run { "To be removed" } else { "Removed" };
+            output::line(format_args!(
+                "{verb} because the old server no longer has them: {removed}"
+            ));
+            let mut unlisted = removed;
+            for line in self.lines.values().flatten() {
+                output::line(format_args!("  {line}"));
+                unlisted = unlisted.saturating_sub(1);
+            }
+            if unlisted > 0 {
+                let hint = if dry_run { "; --json lists all" } else { "" };
+                output::line(format_args!("  and {unlisted} more{hint}"));
+            }
+        }
+        if kept > 0 {
+            let what = format!(
+                "this data lacks {kept} of the records of earlier imports, which stay because it may be partial; if it is all of the old server's data and all is readable, add --complete"
+            );
+            warn(global, &what);
+        }
+    }
+}
+
+/// The kinds of which nothing may be removed from this owner.
+pub fn kinds_to_keep(job: Job<'_>, staging: &Staging, owner: &Owner) -> Result<Vec<Kind>, Failure> {
+    let mut keep = staging.unread_kinds(owner)?;
+    if !job.import.complete {
+        keep.extend(staging.uncovered_kinds(owner)?);
+    }
+    Ok(keep)
+}
+
+/// Finds the removals without writing.
+pub async fn predict(job: Job<'_>, staging: &Staging) -> Result<Removals, Failure> {
+    let mut removals = Removals::default();
+    if matches!(job.target, Target::New) {
+        return Ok(removals);
+    }
+    let mut page = staging.owners(None, OWNERS_PER_PAGE)?;
+    while !page.is_empty() {
+        for staged in page.iter().filter(|staged| !staged.owner.name.is_empty()) {
+            let keep = kinds_to_keep(job, staging, &staged.owner)?;
+            for value in absent(job, staging, staged).await? {
+                if keep.contains(&value.kind) {
+                    removals.kept += 1;
+                } else {
+                    removals.removed += 1;
+                    removals.list(job.global, &staged.owner, &value);
+                }
+            }
+        }
+        page = staging.owners(page.last(), OWNERS_PER_PAGE)?;
+    }
+    Ok(removals)
+}
+
+/// The removable values of an owner that none of its staged records has.
+async fn absent(
+    job: Job<'_>,
+    staging: &Staging,
+    staged: &Staged,
+) -> Result<Vec<ImportedValue>, Failure> {
+    let request = |records, after| ImportCompare {
+        owner: address(&staged.owner),
+        is_room: staged.owner.is_room,
+        records,
+        after,
+    };
+    let (mut values, mut after) = (BTreeMap::new(), Some(String::new()));
+    while after.is_some() {
+        let page = job.target.ask(request(Vec::new(), after)).await?;
+        values.extend(
+            page.removable
+                .into_iter()
+                .map(|value| (value.key.clone(), value)),
+        );
+        after = page.next;
+    }
+    // Archived messages are never removed.
+    for kinds in [Kind::Account..=Kind::Setting, Kind::Offline..=Kind::Offline] {
+        let mut cursor = Cursor::new(staged, kinds);
+        while !cursor.is_done() && !values.is_empty() {
+            let (mut records, _) = staging.batch(&mut cursor)?;
+            if let Some(Record::Account(account)) = records.first_mut() {
+                // Passwords never reach the server.
+                account.password = None;
+            }
+            for key in job.target.ask(request(records, None)).await?.found {
+                values.remove(&key);
+            }
+        }
+    }
+    Ok(values.into_values().collect())
+}

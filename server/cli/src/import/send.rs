@@ -1,0 +1,349 @@
+//! Sends the staged records by account and room. The server knows what it has, so any request can be repeated.
+
+use std::cell::{Cell, RefCell};
+use std::fs::File;
+use std::io;
+use std::num::NonZeroU32;
+use std::os::unix::fs::{MetadataExt, fchown};
+use std::path::Path;
+use std::time::Duration;
+
+use eider_admin::operations::groups::{GroupAdd, GroupSet, GroupShow};
+use eider_admin::operations::import::{ImportBatch, ImportFile, ImportOutcome};
+use eider_admin::operations::{Operation, Placement};
+use eider_admin::protocol::{Failure, FailureKind};
+use eider_base::{clock, random};
+use eider_config::Config;
+use eider_import::passwords::replace_with_keys;
+use eider_import::record::{Account, Upload};
+use eider_import::staging::{Cursor, Fate, Origin, Staged, Staging};
+use eider_import::{Kind, Owner, Record};
+use futures_util::{StreamExt, TryStreamExt, stream};
+
+use super::Job;
+use super::removals::{Removals, kinds_to_keep};
+use super::target::Target;
+use crate::progress_bar::ProgressBar;
+
+pub const OWNERS_PER_PAGE: u32 = 500;
+
+/// Together they outlast the failover of a cluster member or of the database.
+const ATTEMPTS: u32 = 20;
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// With the server stopped, this many owners are imported at once, so that the database writes while messages are converted.
+const OWNERS_AT_ONCE: usize = 4;
+
+/// In the progress bar, a batch of one account counts like this many records.
+const OWNER_WEIGHT: u64 = 100;
+
+/// Sends everything.
+pub async fn all(job: Job<'_>, staging: &mut Staging) -> Result<Removals, Failure> {
+    let total = staging.records()? + staging.owner_count()? * OWNER_WEIGHT;
+    let mut page = staging.owners(None, OWNERS_PER_PAGE)?;
+    let sender = Sender {
+        job,
+        staging: RefCell::new(staging),
+        pass: clock::timestamp().0,
+        bar: RefCell::new(ProgressBar::new(job.global, "Importing", total)),
+        done: Cell::new(0),
+        removals: RefCell::default(),
+    };
+    let at_once = match job.target {
+        Target::Running(_) => 1,
+        Target::Stopped(_) | Target::New => OWNERS_AT_ONCE,
+    };
+    while !page.is_empty() {
+        for peers in page.chunk_by(Staged::has_rank_of) {
+            stream::iter(peers)
+                .map(Ok)
+                .try_for_each_concurrent(at_once, |staged| sender.owner(staged))
+                .await?;
+        }
+        page = (sender.staging.borrow()).owners(page.last(), OWNERS_PER_PAGE)?;
+    }
+    Ok(sender.removals.into_inner())
+}
+
+/// Replaces an account's password with keys.
+pub fn derive_keys(
+    config: &Config,
+    account: &mut Account,
+    address: &str,
+) -> Result<(), &'static str> {
+    let iterations = NonZeroU32::new(config.login.iterations).unwrap_or(NonZeroU32::MIN);
+    replace_with_keys(
+        account,
+        address,
+        std::array::from_fn(|_| random::bytes()),
+        iterations,
+    )
+}
+
+/// Whether a failure is one of those that a failover causes. Until then, requests for the homes of a dead member fail.
+fn may_pass<O: Operation>(kind: FailureKind) -> bool {
+    match kind {
+        FailureKind::Database | FailureKind::OutcomeUnknown => true,
+        FailureKind::Failed => matches!(O::DECLARATION.placement, Placement::Home),
+        _ => false,
+    }
+}
+
+pub fn address(owner: &Owner) -> String {
+    format!("{}@{}", owner.name, owner.host)
+}
+
+struct Sender<'a> {
+    job: Job<'a>,
+    staging: RefCell<&'a mut Staging>,
+    pass: i64,
+    bar: RefCell<ProgressBar>,
+    done: Cell<u64>,
+    removals: RefCell<Removals>,
+}
+
+impl Sender<'_> {
+    fn advance(&self, units: u64) {
+        self.done.update(|done| done + units);
+        self.bar.borrow_mut().show(self.done.get());
+    }
+
+    async fn owner(&self, staged: &Staged) -> Result<(), Failure> {
+        let keep = kinds_to_keep(self.job, &self.staging.borrow(), &staged.owner)?;
+        if staged.owner.name.is_empty() || self.batches(staged, &keep).await? {
+            self.files_and_groups(staged).await?;
+        }
+        self.advance(OWNER_WEIGHT);
+        Ok(())
+    }
+
+    async fn ask<O: Operation + Clone>(&self, operation: &O) -> Result<O::Output, Failure> {
+        let mut attempts = 1;
+        loop {
+            match self.job.target.ask(operation.clone()).await {
+                Err(failure) if attempts < ATTEMPTS && may_pass::<O>(failure.kind) => {}
+                result => return result,
+            }
+            attempts += 1;
+            tokio::time::sleep(RETRY_INTERVAL).await;
+        }
+    }
+
+    /// Sends all of an owner's records but its uploads. Returns false if the server refuses the owner.
+    async fn batches(&self, staged: &Staged, keep: &[Kind]) -> Result<bool, Failure> {
+        let owner = address(&staged.owner);
+        let mut cursor = Cursor::new(staged, Kind::Account..=Kind::Offline);
+        while !cursor.is_done() {
+            let (mut records, origins) = self.staging.borrow().batch(&mut cursor)?;
+            if let (Some(Record::Account(account)), Some(origin)) =
+                (records.first_mut(), origins.first())
+            {
+                self.prepare(&staged.owner, account, *origin)?;
+            }
+            let batch = ImportBatch {
+                owner: owner.clone(),
+                is_room: staged.owner.is_room,
+                pass: self.pass,
+                records,
+                last: cursor.is_done(),
+                keep: keep.to_vec(),
+                recreate: self.job.import.recreate,
+            };
+            let outcome = self.ask(&batch).await?;
+            if let Some(reason) = &outcome.refused {
+                self.staging.borrow_mut().reject(&cursor, reason)?;
+                return Ok(false);
+            }
+            self.settle(&staged.owner, &origins, &outcome)?;
+        }
+        Ok(true)
+    }
+
+    fn prepare(&self, owner: &Owner, account: &mut Account, origin: Origin) -> Result<(), Failure> {
+        let derived = derive_keys(self.job.config, account, &address(owner));
+        let host = self.job.config.host(&owner.host);
+        match derived {
+            _ if host.is_some_and(|host| host.is_from_source(&owner.name)) => {}
+            _ if !account.keys.is_empty() => {}
+            Ok(()) => self.staging.borrow_mut().remark(
+                origin,
+                "an account has no password in this data; if it is new, set one with `eider user passwd`",
+            )?,
+            Err(reason) => {
+                let reason = format!("{reason}; set another with `eider user passwd`");
+                self.staging
+                    .borrow_mut()
+                    .settle(owner, origin.other(), Fate::Skipped(&reason))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn settle(
+        &self,
+        owner: &Owner,
+        origins: &[Origin],
+        outcome: &ImportOutcome,
+    ) -> Result<(), Failure> {
+        let otherwise = outcome
+            .refused
+            .as_deref()
+            .map_or(Fate::Unchanged, Fate::Skipped);
+        let mut fates = vec![otherwise; origins.len()];
+        let stored = outcome.stored.iter().map(|index| (*index, Fate::Imported));
+        let skipped = outcome
+            .skipped
+            .iter()
+            .map(|skip| (skip.index, Fate::Skipped(&skip.reason)));
+        for (index, fate) in stored.chain(skipped) {
+            if let Some(slot) = fates.get_mut(index as usize) {
+                *slot = fate;
+            }
+        }
+        for (origin, fate) in origins.iter().zip(fates) {
+            self.staging.borrow_mut().settle(owner, *origin, fate)?;
+        }
+        for note in &outcome.notes {
+            if let Some(origin) = origins.get(note.index as usize) {
+                self.staging.borrow_mut().remark(*origin, &note.reason)?;
+            }
+        }
+        let mut removals = self.removals.borrow_mut();
+        removals.removed += u64::from(outcome.removed);
+        removals.kept += u64::from(outcome.kept);
+        for value in &outcome.removals {
+            removals.list(self.job.global, owner, value);
+        }
+        self.advance(origins.len() as u64);
+        Ok(())
+    }
+
+    /// Each of these takes a request of its own.
+    async fn files_and_groups(&self, staged: &Staged) -> Result<(), Failure> {
+        let owner = &staged.owner;
+        let mut cursor = Cursor::new(staged, Kind::Upload..=Kind::Group);
+        while !cursor.is_done() {
+            let (records, origins) = self.staging.borrow().batch(&mut cursor)?;
+            for (record, origin) in records.into_iter().zip(origins) {
+                let outcome = match record {
+                    Record::Upload(upload) => self.file(owner, upload).await?,
+                    Record::Group { name, members } => {
+                        self.group(&owner.host, &name, &members).await?
+                    }
+                    _ => continue,
+                };
+                self.settle(owner, &[origin], &outcome)?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn file(&self, owner: &Owner, upload: Upload) -> Result<ImportOutcome, Failure> {
+        let mut request = ImportFile {
+            owner: address(owner),
+            upload,
+        };
+        match self.ask(&request).await {
+            Err(failure) if failure.kind == FailureKind::NotFound => {}
+            result => return result,
+        }
+        // The server cannot open the file, for example because of systemd's sandbox. It can read its data directory.
+        let mut original = match File::open(&request.upload.file) {
+            Ok(file) => file,
+            Err(error) => {
+                return Ok(refused(format!(
+                    "cannot read {}: {error}",
+                    request.upload.file.display()
+                )));
+            }
+        };
+        let directory = &self.job.config.data_directory;
+        let failed = |error| {
+            Failure::new(
+                FailureKind::Failed,
+                format!("cannot copy an upload to {}: {error}", directory.display()),
+            )
+        };
+        request.upload.file =
+            std::path::absolute(directory.join(format!("import-{}", self.pass))).map_err(failed)?;
+        let outcome = match copy(&mut original, &request.upload.file, directory) {
+            Ok(()) => self.ask(&request).await,
+            Err(error) => Err(failed(error)),
+        };
+        // It may not have been created.
+        let _ = std::fs::remove_file(&request.upload.file);
+        outcome
+    }
+
+    /// Creates a shared group, or adds the members that it lacks.
+    async fn group(
+        &self,
+        host: &str,
+        name: &str,
+        members: &[String],
+    ) -> Result<ImportOutcome, Failure> {
+        let group = format!("{name}@{host}");
+        let mut members: Vec<_> = members
+            .iter()
+            .map(|name| format!("{name}@{host}"))
+            .collect();
+        let changed = match self
+            .ask(&GroupShow {
+                group: group.clone(),
+            })
+            .await
+        {
+            Ok(present) => {
+                members.retain(|member| !present.members.contains(member));
+                if members.is_empty() {
+                    return Ok(ImportOutcome::default());
+                }
+                let change = GroupSet {
+                    group,
+                    add: members,
+                    remove: Vec::new(),
+                    room: None,
+                    no_room: false,
+                };
+                self.ask(&change).await
+            }
+            Err(failure) if failure.kind == FailureKind::NotFound => {
+                self.ask(&GroupAdd {
+                    group,
+                    members,
+                    room: None,
+                })
+                .await
+            }
+            Err(failure) => Err(failure),
+        };
+        match changed {
+            Ok(_) => Ok(ImportOutcome {
+                stored: vec![0],
+                ..ImportOutcome::default()
+            }),
+            Err(failure) => match failure.kind {
+                FailureKind::Database | FailureKind::OutcomeUnknown | FailureKind::NotRunning => {
+                    Err(failure)
+                }
+                _ => Ok(refused(format!("{name}: {}", failure.what))),
+            },
+        }
+    }
+}
+
+fn refused(reason: String) -> ImportOutcome {
+    ImportOutcome {
+        refused: Some(reason),
+        ..ImportOutcome::default()
+    }
+}
+
+/// Copies a file to a new one, which gets the owner of `directory`.
+fn copy(original: &mut File, to: &Path, directory: &Path) -> io::Result<()> {
+    let mut copy = File::create_new(to)?;
+    if rustix::process::geteuid().is_root() {
+        fchown(&copy, Some(directory.metadata()?.uid()), None)?;
+    }
+    io::copy(original, &mut copy).map(drop)
+}

@@ -1,0 +1,160 @@
+//! `eider invite`: creates, lists and revokes invitation links.
+
+use std::io::IsTerminal;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use eider_admin::operations::Operation;
+use eider_admin::operations::invitations::{
+    Created, InvitationCreate, InvitationInfo, InvitationList, InvitationRevoke,
+};
+use eider_admin::protocol::{Count, Failure, FailureKind};
+use qrcode::QrCode;
+use qrcode::render::unicode::Dense1x2;
+
+use crate::page::Page;
+use crate::request::ask;
+use crate::{Global, output};
+
+/// The arguments of `eider invite`.
+#[derive(Debug, Args)]
+pub struct Invite {
+    #[command(subcommand)]
+    command: Option<Manage>,
+    #[command(flatten)]
+    new: New,
+}
+
+#[derive(Debug, Default, PartialEq, Args)]
+struct New {
+    /// The host of the new account; the default is the host of --from, or else the first host
+    #[arg(long)]
+    host: Option<String>,
+    /// The user name of the new account; without it, the invitee chooses one
+    #[arg(long)]
+    name: Option<String>,
+    /// An account that becomes a contact of the invitee, for example anna@example.org
+    #[arg(long, value_name = "ACCOUNT")]
+    from: Option<String>,
+    /// How long the link is valid, for example 2h or 30d; the default is `invitations.valid_hours`
+    #[arg(long, value_name = "DURATION", value_parser = crate::span)]
+    valid_for: Option<Duration>,
+}
+
+#[derive(Debug, Subcommand)]
+enum Manage {
+    /// List unused invitations and password reset links, newest first
+    List {
+        /// List only those of this host
+        #[arg(long)]
+        host: Option<String>,
+        /// Continue after this cursor, which a list that --limit cuts short ends with
+        #[arg(long, value_name = "CURSOR")]
+        after: Option<String>,
+        /// The maximum number to list
+        #[arg(long, default_value_t = 1_000)]
+        limit: u32,
+    },
+    /// Revoke an invitation or a password reset link
+    Revoke {
+        /// Its id, as `eider invite list` shows it
+        id: String,
+        /// Revoke it only if it belongs to this host; needed with a token that is limited to some hosts
+        #[arg(long)]
+        host: Option<String>,
+    },
+}
+
+/// Runs the command.
+///
+/// # Errors
+/// If the arguments are wrong, or the server or the database fails.
+pub async fn run(global: &Global, Invite { command, new }: Invite) -> Result<(), Failure> {
+    match command {
+        None => {
+            let request = InvitationCreate {
+                host: new.host,
+                name: new.name,
+                from: new.from,
+                valid_seconds: new.valid_for.map(|time| time.as_secs()),
+            };
+            create(global, request).await
+        }
+        Some(_) if new != New::default() => {
+            let what = "the options before list or revoke apply only to new invitations";
+            Err(Failure::new(FailureKind::Usage, what))
+        }
+        Some(Manage::List { host, after, limit }) => {
+            let limit = Some(limit);
+            list(global, host, Page { after, limit }).await
+        }
+        Some(Manage::Revoke { id, host }) => {
+            let request = InvitationRevoke {
+                id: id.clone(),
+                host,
+            };
+            let revoked: Count = ask(global, request).await?;
+            output::result(global, &revoked, format_args!("{id} was revoked"));
+            Ok(())
+        }
+    }
+}
+
+/// Requests an invitation or a password reset link, and prints it.
+pub(crate) async fn create(
+    global: &Global,
+    request: impl Operation<Output = Created>,
+) -> Result<(), Failure> {
+    let created: Created = ask(global, request).await?;
+    if global.json {
+        output::json(&created);
+        return Ok(());
+    }
+    print_qr_code(created.link.as_ref().unwrap_or(&created.uri));
+    if let Some(link) = &created.link {
+        output::line(format_args!("link     {link}"));
+    }
+    output::line(format_args!("uri      {}", created.uri));
+    output::line(format_args!("expires  {}", created.info.expires));
+    output::line(format_args!("id       {}", created.info.id));
+    output::line("The link works once, for anyone who has it, and cannot be shown again.");
+    Ok(())
+}
+
+fn print_qr_code(text: &str) {
+    let Ok(code) = QrCode::new(text) else {
+        return output::warn("the link is too long for a QR code");
+    };
+    // Scanners expect black on white, whatever the terminal's colours are.
+    let (colours, reset) = match std::io::stdout().is_terminal() {
+        true => ("\x1b[30;107m", "\x1b[0m"),
+        false => ("", ""),
+    };
+    for line in code.render::<Dense1x2>().build().lines() {
+        output::text(format_args!("{colours}{line}{reset}\n"));
+    }
+}
+
+async fn list(global: &Global, host: Option<String>, page: Page) -> Result<(), Failure> {
+    let (after, limit) = page.request();
+    let limit = limit.unwrap_or_default();
+    let all = ask(global, InvitationList { host, after, limit }).await?;
+    let all = page.cut(all, "invitations", |one| {
+        one.cursor.as_deref().unwrap_or_default()
+    });
+    if global.json {
+        all.iter().for_each(output::json);
+        return Ok(());
+    }
+    let row = |info: InvitationInfo| {
+        let (name, inviter) = (
+            info.name.unwrap_or_default(),
+            info.inviter.unwrap_or_default(),
+        );
+        vec![info.id, info.kind, info.host, name, inviter, info.expires]
+    };
+    let rows: Vec<_> = all.into_iter().map(row).collect();
+    let heading = ["id", "kind", "host", "name", "inviter", "expires"];
+    output::table(&heading, &rows, "no unused invitations");
+    Ok(())
+}

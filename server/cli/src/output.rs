@@ -1,0 +1,238 @@
+//! Output of commands: tables and lines for people, JSON for scripts, and warnings and progress on standard error.
+
+use std::fmt::Display;
+use std::io::{self, IsTerminal, Write};
+use std::sync::OnceLock;
+use std::time::{Duration, Instant};
+
+use eider_admin::protocol::{Failure, FailureKind};
+use serde::Serialize;
+
+use crate::Global;
+
+/// The first error of standard output. Nothing is written after it, so the output has no gaps.
+static WRITE_ERROR: OnceLock<io::Error> = OnceLock::new();
+
+/// Prints a text unchanged. If that fails, the command continues its work, and [`written`] reports the error.
+pub fn text(text: impl Display) {
+    let mut out = io::stdout().lock();
+    if !is_closed()
+        && let Err(error) = write!(out, "{text}").and_then(|()| out.flush())
+    {
+        let _ = WRITE_ERROR.set(error);
+    }
+}
+
+/// Whether a write to standard output has failed.
+pub(crate) fn is_closed() -> bool {
+    WRITE_ERROR.get().is_some()
+}
+
+/// Fails if output was lost. A reader that has seen enough, as in `eider user list | head`, is not a failure.
+pub(crate) fn written() -> Result<(), Failure> {
+    match WRITE_ERROR.get() {
+        Some(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+            let what = format!("cannot write to standard output: {error}");
+            let hint = "any changes have been made, so check them before you repeat the command";
+            Err(Failure::new(FailureKind::Failed, what).hint(hint))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Whether a character can control a terminal, or reorder the rest of a line.
+pub(crate) fn is_unsafe(c: char) -> bool {
+    c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Escapes the unsafe characters other than `kept`. It uses the notation of JSON, so a line of JSON keeps its value.
+fn escaped(text: &str, kept: &[char]) -> String {
+    let mut out = String::with_capacity(text.len());
+    for c in text.chars() {
+        match c {
+            _ if !is_unsafe(c) || kept.contains(&c) => out.push(c),
+            '\n' => out.push_str("\\n"),
+            _ => out.push_str(&format!("\\u{:04x}", u32::from(c))),
+        }
+    }
+    out
+}
+
+/// Prints one or more lines, with control characters other than line feeds and tabs escaped.
+pub fn line(line: impl Display) {
+    text(escaped(&format!("{line}\n"), &['\n', '\t']));
+}
+
+/// Prints exactly one line, so that text from a user or a remote server cannot imitate another.
+pub(crate) fn one_line(text: impl Display) {
+    line(escaped(&text.to_string(), &[]));
+}
+
+/// Like [`line()`], but on standard error. Unlike `eprintln!`, it does not panic if that is closed.
+pub(crate) fn note(note: impl Display) {
+    let text = escaped(&format!("{note}\n"), &['\n', '\t']);
+    let _ = io::stderr().write_all(text.as_bytes());
+}
+
+/// Prints a warning on standard error, so that it does not mix with output that scripts parse.
+pub fn warn(warning: impl Display) {
+    note(format_args!("eider: warning: {warning}"));
+}
+
+/// Prints a value as one line of JSON.
+pub fn json(value: &impl Serialize) {
+    match serde_json::to_string(value) {
+        Ok(text) => line(text),
+        Err(e) => drop(WRITE_ERROR.set(e.into())),
+    }
+}
+
+/// Prints the result of a command: `value` with `--json`, and `summary` otherwise.
+pub(crate) fn result(global: &Global, value: &impl Serialize, summary: impl Display) {
+    if global.json {
+        json(value);
+    } else {
+        line(summary);
+    }
+}
+
+/// Prints a line that is left out with `--json`.
+pub(crate) fn remark(global: &Global, remark: impl Display) {
+    if !global.json {
+        line(remark);
+    }
+}
+
+/// Prints rows under a heading, columns aligned; nothing but a remark where there are none.
+pub fn table(heading: &[&str], rows: &[Vec<String>], none: &str) {
+    if rows.is_empty() {
+        return line(none);
+    }
+    text(table_text(heading, rows));
+}
+
+fn table_text(heading: &[&str], rows: &[Vec<String>]) -> String {
+    let escape = |row: &Vec<String>| Vec::from_iter(row.iter().map(|cell| escaped(cell, &[])));
+    let rows: Vec<Vec<String>> = rows.iter().map(escape).collect();
+    let width = |i: usize| {
+        let cells = rows
+            .iter()
+            .filter_map(|row| row.get(i))
+            .map(|cell| cell.chars().count());
+        cells.chain([heading[i].len()]).max().unwrap_or(0)
+    };
+    let widths: Vec<_> = (0..heading.len()).map(width).collect();
+    let aligned = |cells: &mut dyn Iterator<Item = &str>| {
+        let padded: Vec<_> = cells
+            .zip(&widths)
+            .map(|(cell, width)| format!("{cell:<width$}"))
+            .collect();
+        format!("{}\n", padded.join("  ").trim_end())
+    };
+    let mut text = aligned(&mut heading.iter().copied());
+    for row in &rows {
+        text.push_str(&aligned(&mut row.iter().map(String::as_str)));
+    }
+    text
+}
+
+/// Bytes for people: `12.3 MiB`.
+pub fn bytes(bytes: u64) -> String {
+    let units = ["B", "KiB", "MiB", "GiB", "TiB"];
+    let mut value = bytes as f64;
+    let mut unit = 0;
+    while value >= 1024.0 && unit + 1 < units.len() {
+        value /= 1024.0;
+        unit += 1;
+    }
+    if unit == 0 {
+        format!("{bytes} B")
+    } else {
+        format!("{value:.1} {}", units[unit])
+    }
+}
+
+/// Seconds for people: `3d 4h`, `5m 10s`.
+pub fn seconds(seconds: u64) -> String {
+    let (days, hours) = (seconds / 86_400, seconds / 3_600 % 24);
+    let (minutes, rest) = (seconds / 60 % 60, seconds % 60);
+    match (days, hours, minutes) {
+        (0, 0, 0) => format!("{rest}s"),
+        (0, 0, _) => format!("{minutes}m {rest}s"),
+        (0, _, _) => format!("{hours}h {minutes}m"),
+        _ => format!("{days}d {hours}h"),
+    }
+}
+
+/// Time between two lines of progress where there is no terminal.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Progress of long work: a line that changes on a terminal, now and then a line else; none with --json.
+pub struct Progress {
+    silent: bool,
+    terminal: bool,
+    last_update: Option<Instant>,
+    began: Instant,
+}
+
+impl Progress {
+    /// Nothing shown yet.
+    pub fn new(global: &Global) -> Self {
+        let terminal = std::io::stderr().is_terminal();
+        Self {
+            silent: global.json,
+            terminal,
+            last_update: None,
+            began: Instant::now(),
+        }
+    }
+
+    /// Shows how far a step is.
+    pub fn show(&mut self, what: &str, done: u64) {
+        let last = self.last_update.unwrap_or(self.began);
+        if self.silent || !self.terminal && last.elapsed() < PROGRESS_INTERVAL {
+            return;
+        }
+        self.last_update = Some(Instant::now());
+        let mut out = std::io::stderr();
+        // Progress that cannot be shown is no reason to stop.
+        let _ = match self.terminal {
+            true => write!(out, "\r\x1b[K{what}: {done}"),
+            false => writeln!(out, "{what}: {done}"),
+        };
+    }
+
+    /// Clears the changing line.
+    pub fn end(&self) {
+        if self.terminal && self.last_update.is_some() {
+            let _ = write!(io::stderr(), "\r\x1b[K");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn figures_are_for_people() {
+        assert_eq!(bytes(12), "12 B");
+        assert_eq!(bytes(12_900_000), "12.3 MiB");
+        assert_eq!(seconds(59), "59s");
+        assert_eq!(seconds(310), "5m 10s");
+        assert_eq!(seconds(3 * 86_400 + 4 * 3_600), "3d 4h");
+    }
+
+    #[test]
+    fn columns_are_aligned() {
+        let rows = [
+            vec!["anna@localhost".to_owned(), "yes".to_owned()],
+            vec!["b".to_owned(), "no".to_owned()],
+        ];
+        let text = table_text(&["account", "on"], &rows);
+        assert_eq!(
+            text,
+            "account         on\nanna@localhost  yes\nb               no\n"
+        );
+    }
+}

@@ -1,0 +1,268 @@
+//! Sends a request to the running server, on this machine or with `--server`. If no server is running and the request needs only
+//! the database, the command opens the database and handles the request itself.
+
+use std::fs::Metadata;
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_admin::cluster_recovery;
+use eider_admin::commands::{Commands, ConfigSource, not_running};
+use eider_admin::operations::server::Reload;
+use eider_admin::operations::sessions::listing::SILENT_MEMBERS;
+use eider_admin::operations::{Caller, Needs, Operation, Request};
+use eider_admin::protocol::{Failure, FailureKind, Reply, parse_reply};
+use eider_admin::socket::ControlClient;
+use eider_base::lifecycle::DataDirectory;
+use eider_config::control_socket;
+use futures_util::future::LocalBoxFuture;
+use serde_json::Value;
+use tokio::sync::mpsc;
+
+use crate::locate::{announce_if_new, require_database};
+use crate::output::Progress;
+use crate::{Global, output};
+
+/// The hint for a command that cannot access the server's files.
+const RUN_AS_SERVER_USER: &str = "run this command as the server's user: sudo -u eider …";
+
+/// Sends the request and returns the typed result.
+///
+/// # Errors
+/// Why it was not done.
+pub async fn ask<O: Operation>(global: &Global, operation: O) -> Result<O::Output, Failure> {
+    parse_reply(ask_untyped(global, Request::new(operation)).await?)
+}
+
+/// Sends the request and shows its progress. It is boxed and not generic, so that all operations share its code.
+pub(crate) fn ask_untyped(
+    global: &Global,
+    request: Request,
+) -> LocalBoxFuture<'_, Result<Value, Failure>> {
+    Box::pin(async move {
+        let mut progress = Progress::new(global);
+        let result = ask_with(global, request, |reply| match reply {
+            Reply::Progress { what, done, silent } if what == SILENT_MEMBERS => {
+                let members = if silent.is_empty() {
+                    done.to_string()
+                } else {
+                    silent.join(", ")
+                };
+                output::warn(format_args!("the result is incomplete; {what}: {members}"));
+            }
+            Reply::Progress { what, done, .. } => progress.show(&what, done),
+            _ => {}
+        });
+        let value = result.await;
+        progress.end();
+        value
+    })
+}
+
+/// Sends the request, hands over every reply but the last, and gives the last.
+///
+/// # Errors
+/// Why it was not done.
+pub async fn ask_with(
+    global: &Global,
+    request: Request,
+    mut on_reply: impl FnMut(Reply),
+) -> Result<Value, Failure> {
+    send(global, request, &mut on_reply).await
+}
+
+async fn send(
+    global: &Global,
+    request: Request,
+    on_reply: &mut dyn FnMut(Reply),
+) -> Result<Value, Failure> {
+    if global.remote.is_set() {
+        return global.remote.ask(&request, on_reply).await;
+    }
+    let socket = find_socket(global, &request)?;
+    if let Some(result) = ask_running(&socket, &request, on_reply).await? {
+        return Ok(result);
+    }
+    let declaration = request.declaration();
+    let offline = Offline::open(global, declaration.needs, declaration.changes).await?;
+    let result = offline.ask(request, on_reply).await;
+    offline.close().await;
+    result
+}
+
+/// Sends the request over the control socket. Returns `None` if no server is running.
+pub(crate) async fn ask_running(
+    socket: &Path,
+    request: &Request,
+    on_reply: &mut dyn FnMut(Reply),
+) -> Result<Option<Value>, Failure> {
+    let client = ControlClient::start(socket, request).await.map_err(|e| {
+        let what = format!(
+            "cannot connect to the control socket {}: {e}",
+            socket.display()
+        );
+        let failure = Failure::new(FailureKind::Failed, what);
+        match e.kind() {
+            io::ErrorKind::PermissionDenied => failure.hint(RUN_AS_SERVER_USER),
+            _ => failure,
+        }
+    })?;
+    let Some(mut client) = client else {
+        return Ok(None);
+    };
+    loop {
+        match client.next().await {
+            Ok(Some(Reply::Done { result })) => return Ok(Some(result)),
+            Ok(Some(Reply::Failed { failure })) => return Err(failure),
+            Ok(Some(reply)) => on_reply(reply),
+            Ok(None) => {
+                let what = "the server stopped before it replied";
+                return Err(Failure::new(FailureKind::NotRunning, what));
+            }
+            Err(e) => return Err(Failure::new(FailureKind::Failed, e.to_string())),
+        }
+    }
+}
+
+/// systemd hides a service's credentials from its `ExecReload` command, to which the configuration then looks incomplete. So a
+/// reload leaves the validation to the server.
+fn find_socket(global: &Global, request: &Request) -> Result<PathBuf, Failure> {
+    match global.load_without_secrets() {
+        Ok(config) => Ok(config.control_socket()),
+        Err(failure) if request.is::<Reload>() => {
+            let directory = global.sources().data_directory();
+            let socket = directory.as_deref().map(control_socket);
+            socket.filter(|socket| socket.exists()).ok_or(failure)
+        }
+        Err(failure) => Err(failure),
+    }
+}
+
+/// The database of a stopped server, which handles requests in this process.
+pub(crate) struct Offline {
+    commands: Arc<Commands>,
+    _directory: DataDirectory,
+}
+
+impl Offline {
+    /// Opens the database for requests with these needs.
+    pub(crate) async fn open(
+        global: &Global,
+        needs: Needs,
+        changes: bool,
+    ) -> Result<Self, Failure> {
+        if needs == Needs::Server {
+            return Err(not_running());
+        }
+        let config = global.load()?;
+        match needs {
+            Needs::NewOrExistingDatabase => announce_if_new(&config).await?,
+            _ => require_database(&config).await?,
+        }
+        let directory = own_data_directory(&config.data_directory).await?;
+        if changes {
+            cluster_recovery::alone(&config).await?;
+        }
+        let storage = eider_storage::open(&config.storage_config()).await?;
+        let config = eider_admin::hosts::offline_config(&*storage, config).await?;
+        let config = ConfigSource::Fixed(Arc::new(config));
+        let commands = Arc::new(Commands {
+            storage,
+            config,
+            live: None,
+            home: None,
+        });
+        Ok(Self {
+            commands,
+            _directory: directory,
+        })
+    }
+
+    /// Handles the request, hands over every reply but the last, and returns the last.
+    pub(crate) async fn ask(
+        &self,
+        request: Request,
+        on_reply: &mut dyn FnMut(Reply),
+    ) -> Result<Value, Failure> {
+        let commands = &self.commands;
+        let (sender, mut replies) = mpsc::channel(64);
+        // Owns the sender: it goes with the work, which ends the reading below.
+        let work = async move { commands.run(Caller::CONTROL_SOCKET, request, &sender).await };
+        let read = async {
+            let mut last = Err(Failure::new(
+                FailureKind::Failed,
+                "the request got no reply",
+            ));
+            while let Some(reply) = replies.recv().await {
+                match reply {
+                    Reply::Done { result } => last = Ok(result),
+                    Reply::Failed { failure } => last = Err(failure),
+                    reply => on_reply(reply),
+                }
+            }
+            last
+        };
+        let ((), last) = tokio::join!(work, read);
+        last
+    }
+
+    /// Closes the database, and unlocks the data directory.
+    pub(crate) async fn close(self) {
+        self.commands.storage.close().await;
+    }
+}
+
+/// How often and how long a command waits for another one, or for a server that is stopping.
+const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(100);
+const LOCK_ATTEMPTS: u32 = 50;
+
+/// Locks the data directory, and creates it if necessary. It must belong to this user, because files created by another user
+/// would prevent the server from starting.
+///
+/// # Errors
+/// Where it is another user's, in use, or cannot be made.
+pub async fn own_data_directory(path: &Path) -> Result<DataDirectory, Failure> {
+    let user = rustix::process::geteuid();
+    // A container's volume can belong to another user and be writable for all. It is then for whoever uses it first.
+    let is_shared = |meta: &Metadata| meta.mode() & 0o022 != 0 && !user.is_root();
+    let owner = match path.metadata() {
+        Ok(meta) if meta.uid() != user.as_raw() && is_shared(&meta) => path.join("lock").metadata(),
+        other => other,
+    };
+    match owner {
+        Ok(meta) if meta.uid() != user.as_raw() => {
+            let what = format!(
+                "the data directory {} belongs to another user",
+                path.display()
+            );
+            let hint = format!("run this command as that user: sudo -u '#{}' …", meta.uid());
+            return Err(Failure::new(FailureKind::Failed, what).hint(hint));
+        }
+        _ => {}
+    }
+    let mut taken = DataDirectory::take(path);
+    for _ in 0..LOCK_ATTEMPTS {
+        if !matches!(&taken, Err(e) if e.kind() == io::ErrorKind::WouldBlock) {
+            break;
+        }
+        tokio::time::sleep(LOCK_RETRY_INTERVAL).await;
+        taken = DataDirectory::take(path);
+    }
+    taken.map_err(|e| match e.kind() {
+        io::ErrorKind::WouldBlock => {
+            let what = format!(
+                "{}: the data directory is in use by another eider process",
+                path.display()
+            );
+            let hint = "wait until that process has finished starting or stopping, then try again";
+            Failure::new(FailureKind::Failed, what).hint(hint)
+        }
+        _ => Failure::new(
+            FailureKind::Failed,
+            format!("cannot use the data directory {}: {e}", path.display()),
+        )
+        .hint(RUN_AS_SERVER_USER),
+    })
+}

@@ -1,0 +1,230 @@
+//! `eider restore` loads a backup into an empty database, from a file or from standard input.
+
+use std::fs::File;
+use std::io::{self, IsTerminal as _, Read, Write};
+use std::path::{Path, PathBuf};
+
+use aws_lc_rs::digest;
+use clap::Args;
+use eider_admin::erasure;
+use eider_admin::protocol::{Failure, FailureKind, Tables};
+use eider_base::lifecycle::patiently;
+use eider_config::{Config, UploadPlace};
+use eider_uploads::store::Folder;
+use eider_xmpp::payload::vcard::hex;
+
+use crate::backup::{STREAM, Summary, archive, not_empty, progress_bar, rotation, stopped};
+use crate::locate::announce_if_new;
+use crate::request::own_data_directory;
+use crate::{Global, output};
+
+/// The arguments of `eider restore`.
+#[derive(Debug, Clone, Args)]
+pub struct Restore {
+    /// The file that `eider backup` wrote, or - for standard input; it may come from SQLite or from PostgreSQL
+    file: PathBuf,
+    /// Where to keep the database's backup while reading standard input or a backup with uploads [default: the data directory]
+    #[arg(long, value_name = "DIR")]
+    temp_dir: Option<PathBuf>,
+    /// The file erased-accounts from the previous data directory, so that accounts erased since the backup do not come back
+    #[arg(long, value_name = "FILE")]
+    erased_accounts: Option<PathBuf>,
+}
+
+/// Fills the configured database, which must be empty, and compares it with the backup. An interrupted restore continues where
+/// it stopped.
+///
+/// # Errors
+/// Why it was not done.
+pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
+    let mut input = Input::open(&restore.file)?;
+    let config = global.load()?;
+    stopped(&config, "restoring a backup").await?;
+    let _directory = own_data_directory(&config.data_directory).await?;
+    let database = config.storage_config();
+    // Before unpacking, which writes the uploaded files.
+    let checked = patiently(eider_storage::check_restorable(&database)).await;
+    checked.map_err(|e| not_empty(e, &config))?;
+    if let Some(file) = &restore.erased_accounts {
+        erasure::list::adopt(file, &config.data_directory)
+            .map_err(|e| Failure::usage(format!("--erased-accounts {}: {e}", file.display())))?;
+    }
+    let parent = restore.temp_dir.as_ref().unwrap_or(&config.data_directory);
+    let scratch = Scratch::new(parent, &config);
+    let (file, uploads) = tokio::task::block_in_place(|| input.unpack(&config, &scratch))?;
+    announce_if_new(&config).await?;
+    let show = progress_bar(global, "Restoring");
+    let restored = patiently(eider_storage::restore(&file, &database, &show)).await;
+    drop(show);
+    let tables = Tables::from(restored.map_err(|e| not_empty(e, &config))?);
+    Summary { tables, uploads }.print(global, "restored and verified against the backup");
+    keep_erasures(global, &config).await
+}
+
+/// Adds the erasures that are newer than the backup to the database, so that any server that starts on it applies them.
+async fn keep_erasures(global: &Global, config: &Config) -> Result<(), Failure> {
+    let list = config.data_directory.join(erasure::list::FILE);
+    if !list.exists() {
+        if !global.json {
+            output::note(format_args!(
+                "eider: if you have erased accounts since this backup, copy the previous data directory's list to {}",
+                list.display()
+            ));
+        }
+        return Ok(());
+    }
+    let storage = eider_storage::open(&config.storage_config()).await?;
+    let merged = erasure::list::merge(&*storage, &config.data_directory).await;
+    storage.close().await;
+    let newer = merged?;
+    if newer > 0 {
+        output::warn(format_args!(
+            "erasures since this backup: {newer}; the server erases these accounts again when it starts"
+        ));
+    }
+    Ok(())
+}
+
+/// A directory that is removed when this is dropped.
+struct Scratch(PathBuf);
+
+impl Scratch {
+    /// The name depends on the target, so that restores can share `parent`, and a repeated restore finds its leftovers.
+    fn new(parent: &Path, config: &Config) -> Scratch {
+        let target = std::path::absolute(&config.data_directory).unwrap_or_default();
+        let hash = digest::digest(&digest::SHA256, target.as_os_str().as_encoded_bytes());
+        Scratch(parent.join(format!("eider-restore-{}.tmp", hex(&hash.as_ref()[..8]))))
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_dir_all(&self.0);
+    }
+}
+
+/// A backup that is being read.
+struct Input {
+    name: String,
+    reader: Box<dyn Read>,
+    /// Its path, if it is a regular file and can be read again.
+    path: Option<PathBuf>,
+}
+
+impl Input {
+    fn open(path: &Path) -> Result<Input, Failure> {
+        if path == Path::new(STREAM) {
+            if io::stdin().is_terminal() {
+                let what = "standard input is a terminal, not a backup";
+                let hint = "redirect it: eider restore - < FILE";
+                return Err(Failure::new(FailureKind::Usage, what).hint(hint));
+            }
+            return Ok(Input {
+                name: "standard input".to_owned(),
+                reader: Box::new(io::stdin()),
+                path: None,
+            });
+        }
+        let name = path.display().to_string();
+        if let Ok(backups) = rotation::list(path) {
+            let what = format!("{name} is a directory; name one of its backups");
+            let hint = match backups.is_empty() {
+                true => "it has no *.backup files".to_owned(),
+                false => format!("it has these:\n{}", backups.join("\n")),
+            };
+            return Err(Failure::new(FailureKind::Usage, what).hint(hint));
+        }
+        let file = File::open(path).map_err(|e| match e.kind() {
+            io::ErrorKind::NotFound => {
+                Failure::new(FailureKind::NotFound, format!("{name}: no such file"))
+            }
+            _ => Failure::new(FailureKind::Database, format!("cannot read {name}: {e}")),
+        })?;
+        Ok(Input {
+            name,
+            reader: Box::new(file),
+            path: path.is_file().then(|| path.to_owned()),
+        })
+    }
+
+    /// Restores the uploaded files, if the backup has any. Returns the file of the database's backup, and their number.
+    fn unpack(
+        &mut self,
+        config: &Config,
+        scratch: &Scratch,
+    ) -> Result<(PathBuf, Option<u64>), Failure> {
+        let failed = |e: io::Error| {
+            let what = format!("cannot restore the backup from {}: {e}", self.name);
+            Failure::new(FailureKind::Failed, what)
+        };
+        let mut head = Vec::new();
+        let mut first = self.reader.by_ref().take(archive::HEAD_BYTES);
+        first.read_to_end(&mut head).map_err(failed)?;
+        let uploads = match (archive::is_archive(&head), &self.path) {
+            (true, _) => Some(upload_folder(config)?),
+            (false, Some(path)) => return Ok((path.clone(), None)),
+            (false, None) if head.is_empty() => {
+                let hint = "in a container, pass standard input on: docker run -i, kubectl exec -i";
+                return Err(failed(io::Error::other("it is empty")).hint(hint));
+            }
+            (false, None) => None,
+        };
+        let whole = head.as_slice().chain(&mut self.reader);
+        spool(whole, uploads.as_ref(), &scratch.0).map_err(failed)
+    }
+}
+
+fn upload_folder(config: &Config) -> Result<Folder, Failure> {
+    match config.upload_place() {
+        Some(UploadPlace::Folder(path)) => Ok(Folder::new(path)),
+        _ => {
+            let what = "the backup contains uploaded files, but this server does not keep uploads in a directory";
+            let hint = "set uploads.directory; or unpack the backup with `tar -xf`, and restore only the file named database";
+            Err(Failure::new(FailureKind::Configuration, what).hint(hint))
+        }
+    }
+}
+
+/// Writes the database's backup into `directory`. The file is named after its content, because an interrupted restore
+/// continues only from a file of the same name.
+fn spool(
+    mut from: impl Read,
+    uploads: Option<&Folder>,
+    directory: &Path,
+) -> io::Result<(PathBuf, Option<u64>)> {
+    let _ = std::fs::remove_dir_all(directory);
+    let in_directory = |e: io::Error| io::Error::other(format!("{}: {e}", directory.display()));
+    std::fs::create_dir(directory).map_err(in_directory)?;
+    let unnamed = directory.join("unnamed");
+    let mut database = Hashing {
+        file: File::create_new(&unnamed).map_err(in_directory)?,
+        hash: digest::Context::new(&digest::SHA256),
+    };
+    let count = uploads.map(|uploads| archive::read(&mut from, uploads, &mut database));
+    let count = count.transpose()?;
+    match count {
+        // Whatever feeds a pipe fails if its last bytes are not read.
+        Some(_) => io::copy(&mut from, &mut io::sink())?,
+        None => io::copy(&mut from, &mut database)?,
+    };
+    let path = directory.join(hex(database.hash.finish().as_ref()));
+    std::fs::rename(unnamed, &path)?;
+    Ok((path, count))
+}
+
+struct Hashing {
+    file: File,
+    hash: digest::Context,
+}
+
+impl Write for Hashing {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let written = self.file.write(bytes)?;
+        self.hash.update(&bytes[..written]);
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}

@@ -1,0 +1,248 @@
+//! `eider room`: lists, creates, changes and destroys group chat rooms (XEP-0045).
+
+use clap::{Args, Subcommand};
+use eider_admin::operations::retraction::RoomRetract;
+use eider_admin::operations::rooms::{
+    AffiliationInfo, RoomAffiliations, RoomCreate, RoomDestroy, RoomInfo, RoomList, RoomSet,
+    RoomShow,
+};
+use eider_admin::protocol::{Failure, FailureKind};
+
+use crate::page::Page;
+use crate::request::ask;
+use crate::{Global, output};
+
+/// Manage group chat rooms (MUC)
+#[derive(Debug, Subcommand)]
+pub enum Room {
+    /// List rooms, including hidden ones
+    List {
+        /// List only the rooms of this host
+        #[arg(long)]
+        host: Option<String>,
+        /// List only rooms whose address begins with this text
+        #[arg(long)]
+        prefix: Option<String>,
+        /// Continue after this room name, without @ and the service
+        #[arg(long, value_name = "NAME", requires = "host")]
+        after: Option<String>,
+        /// The maximum number of rooms to list per host
+        #[arg(long)]
+        limit: Option<u32>,
+    },
+    /// Show a room with its owners, admins, members and banned users
+    Show {
+        /// The room, for example team@conference.example.org
+        room: String,
+    },
+    /// List a room's owners, admins, members and banned users; `eider room set` changes them
+    Affiliations {
+        /// The room, for example team@conference.example.org
+        room: String,
+        #[command(flatten)]
+        page: Page,
+    },
+    /// Create a persistent room
+    Create {
+        /// The room, for example team@conference.example.org
+        room: String,
+        /// The account that will own the room
+        #[arg(long)]
+        owner: String,
+    },
+    /// Change a room's configuration and affiliations
+    Set {
+        /// The room, for example team@conference.example.org
+        room: String,
+        /// Fields of the room's configuration form, for example `roomname="Our team" membersonly=1`
+        fields: Vec<String>,
+        /// Make an account an owner
+        #[arg(long, value_name = "ACCOUNT")]
+        owner: Vec<String>,
+        /// Make an account an admin
+        #[arg(long, value_name = "ACCOUNT")]
+        admin: Vec<String>,
+        /// Make an account, or all users of a domain, a member
+        #[arg(long, value_name = "JID")]
+        member: Vec<String>,
+        /// Remove an account's affiliation; this also lifts a ban
+        #[arg(long, value_name = "ACCOUNT")]
+        none: Vec<String>,
+        /// Ban an account or a domain
+        #[arg(long, value_name = "JID")]
+        outcast: Vec<String>,
+    },
+    /// Retract all messages that a user has sent in rooms; if it is interrupted, run it again
+    Retract(Retract),
+    /// Delete a room and its archive; the name of a persistent room is reserved for 30 days
+    Destroy {
+        /// The room, for example team@conference.example.org
+        room: String,
+        /// The address of a room that occupants should join instead
+        #[arg(long)]
+        to: Option<String>,
+        /// The reason to show to occupants
+        #[arg(long)]
+        reason: Option<String>,
+    },
+}
+
+/// The arguments of `eider room retract`.
+#[derive(Debug, Args)]
+pub struct Retract {
+    /// The user's real address, on any server; the account need not exist any more
+    sender: String,
+    /// Retract only in the rooms of this host
+    #[arg(long)]
+    host: Option<String>,
+    /// The reason to show to occupants
+    #[arg(long)]
+    reason: Option<String>,
+}
+
+/// Runs the subcommand.
+///
+/// # Errors
+/// Why it was not done.
+pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
+    match command {
+        Room::List {
+            host,
+            prefix,
+            after,
+            limit,
+        } => {
+            let request = RoomList {
+                host,
+                prefix,
+                after,
+                limit,
+            };
+            list(global, &ask(global, request).await?);
+        }
+        Room::Show { room } => {
+            let info: RoomInfo = ask(global, RoomShow { room }).await?;
+            show(global, &info);
+        }
+        Room::Affiliations { room, page } => affiliations(global, room, &page).await?,
+        Room::Create { room, owner } => {
+            let info: RoomInfo = ask(global, RoomCreate { room, owner }).await?;
+            show(global, &info);
+        }
+        Room::Set {
+            room,
+            fields,
+            owner,
+            admin,
+            member,
+            none,
+            outcast,
+        } => {
+            let all = [
+                ("owner", owner),
+                ("admin", admin),
+                ("member", member),
+                ("none", none),
+                ("outcast", outcast),
+            ];
+            let of = |(affiliation, jids): (&str, Vec<String>)| {
+                let affiliation = affiliation.to_owned();
+                jids.into_iter().map(move |jid| (jid, affiliation.clone()))
+            };
+            let request = RoomSet {
+                room,
+                fields: fields
+                    .iter()
+                    .map(|text| field(text))
+                    .collect::<Result<_, _>>()?,
+                affiliations: all.into_iter().flat_map(of).collect(),
+            };
+            let info: RoomInfo = ask(global, request).await?;
+            show(global, &info);
+        }
+        Room::Retract(arguments) => retract(global, arguments).await?,
+        Room::Destroy { room, to, reason } => {
+            let request = RoomDestroy { room, to, reason };
+            let info: RoomInfo = ask(global, request).await?;
+            output::result(global, &info, format_args!("{} was destroyed", info.room));
+        }
+    }
+    Ok(())
+}
+
+async fn retract(global: &Global, arguments: Retract) -> Result<(), Failure> {
+    let request = RoomRetract {
+        sender: arguments.sender,
+        host: arguments.host,
+        reason: arguments.reason,
+    };
+    let done = ask(global, request).await?;
+    let summary = format!(
+        "{}: messages retracted: {}; rooms: {}",
+        done.sender, done.messages, done.rooms
+    );
+    output::result(global, &done, summary);
+    Ok(())
+}
+
+async fn affiliations(global: &Global, room: String, page: &Page) -> Result<(), Failure> {
+    let (after, limit) = page.request();
+    let all = ask(global, RoomAffiliations { room, after, limit }).await?;
+    let all = page.cut(all, "affiliations", |one| &one.jid);
+    if global.json {
+        all.iter().for_each(output::json);
+        return Ok(());
+    }
+    let row = |one: AffiliationInfo| vec![one.jid, one.affiliation, one.nick.unwrap_or_default()];
+    let rows: Vec<_> = all.into_iter().map(row).collect();
+    output::table(
+        &["address", "affiliation", "nickname"],
+        &rows,
+        "no affiliations",
+    );
+    Ok(())
+}
+
+fn field(text: &str) -> Result<(String, String), Failure> {
+    let parts = text.split_once('=');
+    let parts = parts.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    parts.ok_or_else(|| {
+        let what = format!("\"{text}\" is not of the form FIELD=VALUE");
+        Failure::new(FailureKind::Usage, what).hint("for example, write membersonly=1")
+    })
+}
+
+fn list(global: &Global, rooms: &[RoomInfo]) {
+    if global.json {
+        return rooms.iter().for_each(output::json);
+    }
+    let kind = |room: &RoomInfo| match (room.public, room.persistent) {
+        (true, true) => "",
+        (false, true) => "hidden",
+        (true, false) => "temporary",
+        (false, false) => "hidden, temporary",
+    };
+    let row = |room: &RoomInfo| {
+        let (address, name, made) = (room.room.clone(), room.name.clone(), room.created.clone());
+        vec![address, name, made, kind(room).to_owned()]
+    };
+    let rows: Vec<_> = rooms.iter().map(row).collect();
+    output::table(&["room", "name", "created", ""], &rows, "no rooms");
+}
+
+fn show(global: &Global, info: &RoomInfo) {
+    if global.json {
+        return output::json(info);
+    }
+    output::line(format_args!("room     {}", info.room));
+    output::one_line(format_args!("name     {}", info.name));
+    output::line(format_args!("created  {}", info.created));
+    for (what, jids) in [
+        ("owners ", &info.owners),
+        ("admins ", &info.admins),
+        ("members", &info.members),
+        ("banned ", &info.banned),
+    ] {
+        output::line(format_args!("{what}  {}", jids.join(", ")));
+    }
+}

@@ -1,0 +1,105 @@
+//! `eider status` shows the state of the running server. `eider reload` makes it read its configuration and certificates again.
+
+use eider_admin::operations::server::{Reload, ServerStatus};
+use eider_admin::protocol::{Failure, FailureKind, Reloaded, Status};
+
+use crate::member::OnMember;
+use crate::request::ask;
+use crate::{Global, output};
+
+/// Shows the status.
+///
+/// # Errors
+/// Where no server runs.
+pub async fn run(global: &Global, member: OnMember) -> Result<(), Failure> {
+    let member = member.id(global).await?;
+    let status: Status = ask(global, ServerStatus { member }).await?;
+    if global.json {
+        output::json(&status);
+        return Ok(());
+    }
+    let state = match &status.reason {
+        Some(reason) => format!("{}: {reason}", status.state),
+        None => status.state.clone(),
+    };
+    output::line(format_args!("state       {state}"));
+    if let Some(member) = &status.member {
+        output::line(format_args!("member      {member}"));
+    }
+    output::line(format_args!(
+        "version     {}, process {}",
+        status.version, status.process_id
+    ));
+    output::line(format_args!(
+        "uptime      {}",
+        output::seconds(status.uptime_seconds)
+    ));
+    output::line(format_args!("hosts       {}", status.hosts.join(", ")));
+    for listener in &status.listeners {
+        output::line(format_args!("listener    {listener}"));
+    }
+    output::line(format_args!("database    {}", status.engine));
+    if let Some(problem) = &status.replica_problem {
+        output::line(format_args!("replica     not used: {problem}"));
+    }
+    output::line(format_args!(
+        "data        {}",
+        status.data_directory.display()
+    ));
+    output::line(format_args!("sessions    {}", status.sessions));
+    output::line(format_args!(
+        "memory      {}",
+        output::bytes(status.resident_bytes)
+    ));
+    output::line(format_args!("log         {}", status.log_levels));
+    Ok(())
+}
+
+/// Has the server read its configuration and certificates again.
+///
+/// # Errors
+/// Where no server runs or the configuration has problems; the old one stays then. `Findings` where something else was
+/// found wrong, as a certificate.
+pub async fn reload(global: &Global, member: OnMember) -> Result<(), Failure> {
+    let member = member.id(global).await?;
+    let given = global.config.as_deref().filter(|_| member.is_none());
+    let reloaded: Reloaded = ask(global, Reload { member }).await?;
+    if let Some((given, read)) = given.zip(reloaded.file.as_deref())
+        && std::fs::canonicalize(given).ok() != std::fs::canonicalize(read).ok()
+    {
+        output::warn(format_args!(
+            "the server has read its own file {read}, not {}",
+            given.display()
+        ));
+    }
+    if global.json {
+        output::json(&reloaded);
+        return found(&reloaded);
+    }
+    match reloaded.applied.as_slice() {
+        [] => output::line("certificates reloaded; no options were applied"),
+        keys => output::line(format_args!("changed: {}", eider_config::key_list(keys))),
+    }
+    if !reloaded.restart.is_empty() {
+        output::line(format_args!(
+            "takes effect after a restart: {}",
+            eider_config::key_list(&reloaded.restart)
+        ));
+    }
+    for finding in &reloaded.findings {
+        output::line(format_args!("problem: {finding}"));
+    }
+    found(&reloaded)
+}
+
+/// What was found wrong is a failure of the command, though the server goes on.
+fn found(reloaded: &Reloaded) -> Result<(), Failure> {
+    match reloaded.findings.len() {
+        0 => Ok(()),
+        count => Err(Failure::new(
+            FailureKind::Findings,
+            format!("problems found during the reload: {count}"),
+        )
+        .hint("run `eider check` for details")),
+    }
+}

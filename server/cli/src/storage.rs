@@ -1,0 +1,74 @@
+//! `eider storage copy`: copies all data to another database, for example from SQLite to PostgreSQL.
+
+use std::path::PathBuf;
+
+use clap::Subcommand;
+use eider_admin::protocol::{Failure, FailureKind, Tables};
+use eider_base::lifecycle::patiently;
+use eider_config::{Engine, Sources};
+
+use crate::Global;
+use crate::backup::{Summary, not_empty, progress_bar, stopped};
+use crate::locate::{announce_if_new, require_database};
+use crate::request::own_data_directory;
+
+/// Move the data to another database
+#[derive(Debug, Subcommand)]
+pub enum Storage {
+    /// Copy all data into an empty database, for example from SQLite to PostgreSQL
+    ///
+    /// The server must be stopped. If the copy is interrupted, run the same command again to continue. At the end, the row
+    /// counts and checksums of both databases are compared.
+    Copy {
+        /// A configuration file whose `[storage]` section names the target; start the server with this file afterwards
+        #[arg(long, value_name = "FILE")]
+        to: PathBuf,
+    },
+}
+
+/// Runs the subcommand.
+///
+/// # Errors
+/// Why it was not done.
+pub async fn run(global: &Global, command: Storage) -> Result<(), Failure> {
+    let Storage::Copy { to } = command;
+    let from = global.load()?;
+    // The file alone: the environment and the command line say what the source is.
+    let target = Sources {
+        file: Some(to.clone()),
+        ..Sources::default()
+    };
+    let target = target
+        .load()
+        .map_err(|e| Failure::new(FailureKind::Configuration, e.to_string()))?;
+    let same = from.storage.engine == target.storage.engine
+        && match from.storage.engine {
+            Engine::Sqlite => from.sqlite_file() == target.sqlite_file(),
+            Engine::Postgres => from.storage.dsn == target.storage.dsn,
+        };
+    if same {
+        let what = format!(
+            "the target in {} is the same database as the source",
+            to.display()
+        );
+        return Err(Failure::new(FailureKind::Usage, what)
+            .hint("set a different storage.engine, storage.dsn or data_directory in that file"));
+    }
+    stopped(&from, "copying the database").await?;
+    stopped(&target, "copying the database").await?;
+    require_database(&from).await?;
+    announce_if_new(&target).await?;
+    let _target = own_data_directory(&target.data_directory).await?;
+    // Both engines may be configured for the same directory.
+    let _source = match from.data_directory == target.data_directory {
+        true => None,
+        false => Some(own_data_directory(&from.data_directory).await?),
+    };
+    let show = progress_bar(global, "Copying");
+    let (source, copy) = (from.storage_config(), target.storage_config());
+    let copied = patiently(eider_storage::copy(&source, &copy, &show)).await;
+    drop(show);
+    let tables = Tables::from(copied.map_err(|e| not_empty(e, &target))?);
+    Summary::from(tables).print(global, "copied and verified");
+    Ok(())
+}

@@ -1,0 +1,81 @@
+//! Applies a command to several accounts, whose names can come from standard input.
+
+use std::io::Read as _;
+
+use clap::Args;
+use eider_admin::protocol::{Count, Failure, FailureKind};
+use eider_xmpp::jid::BareJid;
+use serde_json::json;
+
+use crate::{Global, output};
+
+/// The most that is read from standard input.
+const INPUT_BYTES_MAX: u64 = 16 << 20;
+
+#[derive(Debug, Args)]
+pub struct Accounts {
+    /// The accounts, for example anna@example.org; `-` reads them from standard input, one per line
+    #[arg(required = true, value_name = "ACCOUNT")]
+    accounts: Vec<String>,
+}
+
+/// Reads all names before the first change, so that input of another kind changes nothing.
+fn read_names() -> Result<Vec<String>, Failure> {
+    let mut text = String::new();
+    let mut input = std::io::stdin().take(INPUT_BYTES_MAX + 1);
+    let read = input.read_to_string(&mut text);
+    let bytes = read.map_err(|e| Failure::usage(format!("cannot read standard input: {e}")))?;
+    if bytes as u64 > INPUT_BYTES_MAX {
+        return Err(Failure::usage("standard input is longer than 16 MiB"));
+    }
+    // Windows programs start a file with a byte order mark.
+    let text = text.trim_start_matches('\u{feff}');
+    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+    let name = |line: &str| match BareJid::parse(&eider_admin::address::normal_form(line)) {
+        Ok(jid) if jid.localpart().is_some() => Ok(line.to_owned()),
+        _ => Err(Failure::usage(format!(
+            "{line:?} is not an account address; nothing was changed"
+        ))
+        .hint("give one address per line, as `eider user list --names` prints them")),
+    };
+    lines.map(name).collect()
+}
+
+impl Accounts {
+    /// Changes each account, and prints that it `done`. Among several, one that does not exist is skipped and reported at the end.
+    /// Any other failure stops the command.
+    pub async fn each(
+        self,
+        global: &Global,
+        done: impl Fn(u64) -> String,
+        change: impl AsyncFn(String) -> Result<Count, Failure>,
+    ) -> Result<(), Failure> {
+        let is_input = self.accounts == ["-"];
+        let is_one = !is_input && self.accounts.len() == 1;
+        let accounts = if is_input {
+            read_names()?
+        } else {
+            self.accounts
+        };
+        let mut missing = 0;
+        for account in accounts {
+            match change(account.clone()).await {
+                Ok(closed) if !global.json => {
+                    output::line(format_args!("{account} {}", done(closed.count)));
+                }
+                Ok(closed) if is_one => output::json(&closed),
+                Ok(closed) => output::json(&json!({ "account": account, "count": closed.count })),
+                Err(failure) if !is_one && failure.kind == FailureKind::NotFound => {
+                    output::warn(format_args!("{}", failure.what));
+                    missing += 1;
+                }
+                Err(failure) => return Err(failure),
+            }
+        }
+        if missing > 0 {
+            let what = format!("accounts that were not found: {missing}");
+            return Err(Failure::new(FailureKind::NotFound, what));
+        }
+        Ok(())
+    }
+}

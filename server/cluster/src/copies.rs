@@ -1,0 +1,115 @@
+//! Checks that keep a member started from a copy, of the database or of a data directory, out of a running cluster.
+
+use std::net::{SocketAddr, UdpSocket};
+use std::time::Duration;
+
+use eider_storage::{Members, Run};
+use futures_util::future::join_all;
+use raft_store::transport::{TcpTransport, Transport};
+use raft_store::{MemberStatus, Store};
+use tokio::net::TcpStream;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::Error;
+
+/// Longer than it takes a dead member's lease to expire, or a live member to reconnect to the database.
+const SHARED_DATABASE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Round trips to the database that a starting member needs until it holds its lock, with a margin.
+const START_ROUND_TRIPS: u32 = 100;
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// For a connection of this process to itself to show up at its own port.
+const ACCEPT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Refuses to start if another process with this member's certificate answers at the member's last address. Must run before
+/// the store opens: the other members stop talking to both of two processes with one id.
+pub(crate) async fn check_directory(
+    transport: &TcpTransport,
+    members: &Members,
+    own_address: &str,
+) -> Result<(), Error> {
+    let own = transport.member();
+    let last = members.address_of(own.0).await?;
+    let Some(last) = last.filter(|_| transport.has_certificate()) else {
+        return Ok(());
+    };
+    let is_local = |address: SocketAddr| UdpSocket::bind((address.ip(), 0)).is_ok();
+    if last == own_address && last.parse().is_ok_and(is_local) {
+        return Ok(());
+    }
+    let dialled = transport.connect(&last).await;
+    if !matches!(&dialled, Ok(peer) if peer.member == own) {
+        return Ok(());
+    }
+    // The last address can also lead back to this process: a second interface, or NAT.
+    let accepts_itself = async {
+        while let Ok(peer) = transport.accept().await {
+            if peer.member == own {
+                return true;
+            }
+        }
+        false
+    };
+    match timeout(ACCEPT_TIMEOUT, accepts_itself).await {
+        Ok(true) => Ok(()),
+        _ => Err(Error::CopiedDirectory(last)),
+    }
+}
+
+/// Waits until a member that started earlier is seen on this member's database, or none of them is running. Each of those
+/// passed this check, so one is enough. Their connections hold locks, and a copy of a database has none of its locks.
+pub(crate) async fn check_database(
+    store: &Store,
+    members: &Members,
+    own: Run,
+) -> Result<(), Error> {
+    let from_now =
+        || Instant::now() + SHARED_DATABASE_TIMEOUT + members.timeout_extension(START_ROUND_TRIPS);
+    let mut deadline = from_now();
+    loop {
+        match unseen(store, members, own).await {
+            Ok(unseen) if unseen.is_empty() => return Ok(()),
+            Ok(unseen) if Instant::now() >= deadline => {
+                return Err(Error::OtherDatabase(unseen.join(", ")));
+            }
+            Ok(_) => {}
+            // Nobody is connected to a database that is down.
+            Err(Error::Database(error)) if error.is_transient() => {
+                deadline = from_now();
+            }
+            Err(error) => return Err(error),
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// The addresses of the earlier members that may be running, if none of them is connected to this database.
+async fn unseen(store: &Store, members: &Members, own: Run) -> Result<Vec<String>, Error> {
+    let mut addresses = Vec::new();
+    for MemberStatus {
+        run,
+        addresses: theirs,
+        ..
+    } in store.status()?.members
+    {
+        let earlier = run.filter(|(run, has_lease)| *has_lease && run.0 < own.incarnation);
+        let Some((run, _)) = earlier else { continue };
+        let run = Run {
+            incarnation: run.0,
+            ..own
+        };
+        if members.silence(run).await?.is_some() {
+            return Ok(Vec::new());
+        }
+        addresses.extend(theirs);
+    }
+    let running = join_all(addresses.into_iter().map(unless_exited)).await;
+    Ok(running.into_iter().flatten().collect())
+}
+
+/// A refused connection shows that a member has exited, without waiting for its lease to expire.
+async fn unless_exited(address: String) -> Option<String> {
+    match timeout(POLL_INTERVAL * 10, TcpStream::connect(&address)).await {
+        Ok(Err(error)) if error.kind() == std::io::ErrorKind::ConnectionRefused => None,
+        _ => Some(address),
+    }
+}

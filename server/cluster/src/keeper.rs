@@ -1,0 +1,345 @@
+//! Elects the keeper: the one run that serves components, runs maintenance, and has all unspread slots.
+//!
+//! Every member follows the keeper record in the Raft store. If there is no keeper, the live runs try to take over one after the
+//! other (`order.rs`), and the previous keeper is fenced first (`takeover.rs`). The election also keeps a link to every other run
+//! (`links.rs`), because a closed link is the first sign that a run has failed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use eider_storage::Run;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use raft_store::gate::Tasks;
+use raft_store::ids::{Incarnation, MemberId, Revision};
+use raft_store::watch::Event;
+use raft_store::{Expect, Store};
+use tokio::runtime::Handle;
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::keeper_record::{KEY, KeeperLocation, Record, State};
+use crate::link::Link;
+use crate::wire::WireEnd;
+
+mod links;
+mod order;
+mod takeover;
+
+pub use order::Version;
+pub use takeover::Runs;
+
+/// How long each candidate in a takeover gets before the next one in the order tries too.
+pub(crate) const TURN: Duration = Duration::from_secs(1);
+/// The timeout for an operation on the Raft store.
+pub(crate) const STORE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The delay before a failed operation is retried.
+pub(crate) const RETRY: Duration = Duration::from_millis(200);
+
+/// The callbacks through which the election controls the member. `member/` implements them.
+pub trait Home: Send + Sync {
+    /// Starts to act as the keeper. The previous keeper is already fenced.
+    fn begin(self: Arc<Self>) -> BoxFuture<'static, ()>;
+
+    /// Exits the process at once, without writing to anyone.
+    fn end(&self, why: &str) -> !;
+
+    /// Handles a wire that another member has opened for `purpose`. Must not block.
+    fn opened(self: Arc<Self>, purpose: Bytes, end: WireEnd);
+
+    /// The runtime that serves clients. It also carries the links, so that a frame wakes no other thread.
+    fn runtime(&self) -> Handle;
+
+    /// The version that a member has announced.
+    fn version(&self, member: MemberId) -> Version;
+}
+
+/// One member's part in the keeper election, and its links to the other runs.
+pub struct KeeperElection {
+    pub(crate) store: Store,
+    runs: Arc<dyn Runs>,
+    pub(crate) own: Incarnation,
+    cluster: [u8; 16],
+    pub(crate) place: watch::Sender<KeeperLocation>,
+    up: watch::Sender<BTreeMap<MemberId, Incarnation>>,
+    links: watch::Sender<BTreeMap<MemberId, Arc<Link>>>,
+    /// Notifies two tasks of the `Rebalancer` when one of the three fields above changes. They do not subscribe directly: the
+    /// waiters of a `watch` wake in random order, which would make the simulation nondeterministic.
+    pub(crate) news: [Notify; 2],
+    /// Live runs to which there has been a link. A closed link is evidence of a failure; a link that never existed is not.
+    linked: Mutex<BTreeSet<Incarnation>>,
+    /// Live runs without a link, each with its member and the time since which it has had none.
+    unlinked: Mutex<BTreeMap<Incarnation, (MemberId, Instant)>>,
+    /// How long each home has been silent on the database.
+    unheard: Mutex<BTreeMap<Incarnation, takeover::Unheard>>,
+    /// This run has started to act as the keeper.
+    begun: AtomicBool,
+    /// This run is shutting down, and takes over neither slots nor the keeper's role.
+    leaving: AtomicBool,
+}
+
+/// Spawns a task whose panic exits the process. A member with a frozen view of the cluster would misroute its clients forever.
+pub(crate) fn spawn_essential(
+    home: &Arc<dyn Home>,
+    work: impl Future<Output = ()> + Send + 'static,
+) {
+    let (home, work) = (home.clone(), Tasks::current().spawn(work));
+    Tasks::current().spawn(async move {
+        if work.await.is_err_and(|error| error.is_panic()) {
+            home.end("a task that tracks the other members panicked");
+        }
+    });
+}
+
+impl KeeperElection {
+    /// Starts the election for this run. Must be called on the store's runtime.
+    pub fn start(
+        store: Store,
+        runs: Arc<dyn Runs>,
+        run: Run,
+        home: Arc<dyn Home>,
+    ) -> Arc<KeeperElection> {
+        let election = Arc::new(KeeperElection {
+            store,
+            runs,
+            own: Incarnation(run.incarnation),
+            cluster: run.cluster,
+            place: watch::Sender::new(KeeperLocation::Nowhere),
+            up: watch::Sender::default(),
+            links: watch::Sender::default(),
+            news: Default::default(),
+            linked: Mutex::default(),
+            unlinked: Mutex::default(),
+            unheard: Mutex::default(),
+            begun: AtomicBool::new(false),
+            leaving: AtomicBool::new(false),
+        });
+        spawn_essential(&home, election.clone().know_peers(home.clone()));
+        spawn_essential(&home, election.clone().follow(home.clone()));
+        election
+    }
+
+    /// Waits until there is a keeper, and returns its location.
+    pub async fn found(&self) -> KeeperLocation {
+        let mut place = self.place.subscribe();
+        loop {
+            let now = place.borrow_and_update().clone();
+            if !matches!(now, KeeperLocation::Nowhere) {
+                return now;
+            }
+            if place.changed().await.is_err() {
+                return std::future::pending().await;
+            }
+        }
+    }
+
+    /// The keeper's run, according to this member's copy of the record.
+    pub fn serving(&self) -> Option<Incarnation> {
+        let (record, _) = self.record()?;
+        record
+            .filter(|record| record.state != State::Over)
+            .map(|record| record.run)
+    }
+
+    /// The links to all other members.
+    pub fn links(&self) -> Vec<Arc<Link>> {
+        self.links.borrow().values().cloned().collect()
+    }
+
+    /// The link to one run.
+    pub fn link(&self, run: u64) -> Option<Arc<Link>> {
+        let links = self.links.borrow();
+        links.values().find(|link| link.peer.0 == run).cloned()
+    }
+
+    /// Whether `run` is the keeper and is saving its sessions to shut down. New logins then wait for the next keeper.
+    pub fn ends(&self, run: u64) -> bool {
+        let record = self.record().and_then(|(record, _)| record);
+        record.is_some_and(|record| record.run.0 == run && record.state == State::Ends)
+    }
+
+    pub(crate) fn take_nothing(&self) {
+        self.leaving.store(true, Ordering::SeqCst);
+    }
+
+    pub(crate) fn is_leaving(&self) -> bool {
+        self.leaving.load(Ordering::SeqCst)
+    }
+
+    /// Announces that this run is shutting down and will not become the keeper. If it is the keeper, it remains so for now, and
+    /// logins on other members wait for the next one.
+    pub async fn leave(&self) {
+        self.take_nothing();
+        self.write_state(State::Ends, Instant::now() + TURN).await;
+    }
+
+    /// Gives up the keeper's role, if this run has it. The caller must have finished all its writes.
+    pub async fn give_away(&self) {
+        self.write_state(State::Over, Instant::now() + STORE_TIMEOUT)
+            .await;
+    }
+
+    /// Writes a new state to the keeper record, if this run is the keeper.
+    async fn write_state(&self, state: State, deadline: Instant) {
+        let mut failed = false;
+        while let Some((Some(record), revision)) = self.record() {
+            if record.run != self.own || record.state == state || Instant::now() > deadline {
+                return;
+            }
+            let encoded = Record { state, ..record }.encode();
+            let expect = Expect::Revision(revision);
+            let put = self
+                .store
+                .put_if(KEY, encoded, expect, None, deadline)
+                .await;
+            if let Err(error) = put {
+                // If all members stop together, the last one has no majority and this fails.
+                if !std::mem::replace(&mut failed, true) {
+                    tracing::warn!("cannot announce that the keeper is stopping: {error}");
+                }
+                sleep(RETRY).await;
+            }
+        }
+    }
+
+    /// The runs that have not been declared dead, including this one. `None` if the store cannot answer.
+    pub(crate) fn live(&self) -> Option<BTreeMap<MemberId, Incarnation>> {
+        let members = self.store.status().ok()?.members.into_iter();
+        let live = members.filter_map(|member| match member.run {
+            Some((run, true)) => Some((member.member, run)),
+            _ => None,
+        });
+        Some(live.collect())
+    }
+
+    /// The keeper record and its revision. `None` if the store cannot answer, or if a newer version wrote the record.
+    pub(crate) fn record(&self) -> Option<(Option<Record>, Revision)> {
+        let (found, _) = self.store.get(KEY).ok()?;
+        let Some(found) = found else {
+            return Some((None, Revision(0)));
+        };
+        let record = Record::decode(found.value);
+        if record.is_none() {
+            tracing::error!("a newer version wrote the keeper record; upgrade this member");
+        }
+        record.map(|record| (Some(record), found.revision))
+    }
+
+    /// Follows the keeper record, and takes over if there is no keeper.
+    async fn follow(self: Arc<Self>, home: Arc<dyn Home>) {
+        let Ok(mut watch) = self.store.watch(KEY, None) else {
+            return;
+        };
+        let (mut up, mut links) = (self.up.subscribe(), self.links.subscribe());
+        let mut free = None;
+        loop {
+            up.mark_unchanged();
+            links.mark_unchanged();
+            let (place, recheck) = self.locate(&home, &mut free).await;
+            self.set_location(place);
+            tokio::select! {
+                biased;
+                event = timeout(recheck, watch.next()) => match event {
+                    // The next iteration reads the record again, so no change is missed.
+                    Ok(Some(Event::Resync { at })) => watch.resume(at),
+                    Ok(None) => return,
+                    _ => {}
+                },
+                _ = up.changed() => {}
+                _ = links.changed() => {}
+            }
+        }
+    }
+
+    fn changed(&self) {
+        self.news.iter().for_each(Notify::notify_one);
+    }
+
+    fn set_location(&self, place: KeeperLocation) {
+        self.place.send_if_modified(|now| {
+            let same = match (&*now, &place) {
+                (KeeperLocation::Nowhere, KeeperLocation::Nowhere)
+                | (KeeperLocation::Here, KeeperLocation::Here) => true,
+                (KeeperLocation::There(now), KeeperLocation::There(then)) => Arc::ptr_eq(now, then),
+                _ => false,
+            };
+            if !same {
+                // The test harness parses these three lines.
+                match &place {
+                    KeeperLocation::Nowhere => tracing::warn!("no keeper is available"),
+                    KeeperLocation::Here => tracing::info!("this member is the keeper"),
+                    KeeperLocation::There(link) => {
+                        let up = self.up.borrow();
+                        let home = up.iter().find(|(_, run)| **run == link.peer);
+                        let member = home.map(|(member, _)| member.to_string());
+                        tracing::info!(member, "another member is the keeper");
+                    }
+                }
+                *now = place;
+                self.changed();
+            }
+            !same
+        });
+    }
+
+    /// Determines the keeper's location and how long to wait before checking again, and takes over if it is this run's turn.
+    /// `free` is the time since which there has been no keeper.
+    async fn locate(
+        &self,
+        home: &Arc<dyn Home>,
+        free: &mut Option<Instant>,
+    ) -> (KeeperLocation, Duration) {
+        let (Some((record, revision)), Some(up)) = (self.record(), self.live()) else {
+            return (self.place.borrow().clone(), RETRY);
+        };
+        let serving = record.filter(|record| record.state != State::Over);
+        let ends = serving.is_some_and(|record| record.state == State::Ends);
+        let serving = serving.map(|record| record.run);
+        let leaving = self.leaving.load(Ordering::SeqCst);
+        if serving == Some(self.own) {
+            *free = None;
+            if !leaving && !self.begun.swap(true, Ordering::SeqCst) {
+                home.clone().begin().await;
+            }
+            return (KeeperLocation::Here, STORE_TIMEOUT);
+        }
+        if self.begun.load(Ordering::SeqCst) && !leaving {
+            home.end("other members declared it dead and elected a new keeper");
+        }
+        let member = up.iter().find(|(_, run)| Some(**run) == serving);
+        if let Some((member, run)) = member {
+            let link = self.links.borrow().get(member).cloned();
+            if let Some(link) = link
+                && !self.is_cut_off(*run).await
+            {
+                *free = None;
+                let place = match ends {
+                    true => KeeperLocation::Nowhere,
+                    false => KeeperLocation::There(link),
+                };
+                // Check again soon, because the keeper can lose the database without any event here.
+                return (place, TURN);
+            }
+            // Meanwhile, logins wait for the next keeper.
+            self.set_location(KeeperLocation::Nowhere);
+            if !self.has_ended(*run).await {
+                return (KeeperLocation::Nowhere, RETRY);
+            }
+        }
+        if leaving {
+            return (KeeperLocation::Nowhere, STORE_TIMEOUT);
+        }
+        let since = *free.get_or_insert_with(Instant::now);
+        let others = up.into_iter().filter(|(_, run)| Some(*run) != serving);
+        let others = others.map(|(member, run)| (home.version(member), run));
+        let waits = TURN * order::before(self.own, &others.collect::<Vec<_>>());
+        let waits = waits.saturating_sub(since.elapsed());
+        if waits.is_zero() && self.take(record, revision).await {
+            return (KeeperLocation::Nowhere, Duration::ZERO);
+        }
+        (KeeperLocation::Nowhere, waits.max(RETRY))
+    }
+}

@@ -1,0 +1,188 @@
+//! Keeps a link to every other live run, and reconnects it when its connection breaks.
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft_store::gate::Tasks;
+use raft_store::ids::{Incarnation, MemberId};
+use raft_store::{Channel, Peer, Role};
+use tokio::runtime::Handle;
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::task::AbortOnDropHandle;
+
+use super::{Home, KeeperElection, RETRY, STORE_TIMEOUT, spawn_essential};
+use crate::link::{Carrier, Link};
+
+/// The name of the Raft store's channel that carries links.
+const CHANNEL: &str = "wires";
+/// How long wires wait for a new connection to a live run. After that their clients are disconnected, and try another member.
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+impl KeeperElection {
+    /// The members that are up, but to whose runs there has been no link for at least `time`.
+    pub fn unlinked(&self, time: Duration) -> Vec<(MemberId, Incarnation)> {
+        let unlinked = self.unlinked.lock();
+        let lasting = unlinked
+            .iter()
+            .filter(|(_, (_, since))| since.elapsed() >= time);
+        lasting.map(|(run, (member, _))| (*member, *run)).collect()
+    }
+
+    /// The link to the leader, if the link to `run` has been given up. The leader reaches every run that holds a lease.
+    pub fn detour(&self, run: u64) -> Option<Arc<Link>> {
+        let given_up = self.unlinked(RECONNECT_TIMEOUT);
+        given_up.iter().find(|(_, other)| other.0 == run)?;
+        let leader = self.store.status().ok()?.leader?;
+        self.links.borrow().get(&leader).cloned()
+    }
+
+    /// Follows the membership, and starts a task that keeps a link to each other run.
+    pub(super) async fn know_peers(self: Arc<Self>, home: Arc<dyn Home>) {
+        let mut peers = self.store.peers();
+        while let Some(peer) = peers.next().await {
+            match peer {
+                Peer::Up {
+                    member,
+                    incarnation,
+                    addresses,
+                } => {
+                    tracing::info!(%member, run = %incarnation, ?addresses, "a member is up");
+                    self.up.send_modify(|up| {
+                        up.insert(member, incarnation);
+                    });
+                    let linked = self.clone().keep_linked(member, incarnation, home.clone());
+                    spawn_essential(&home, linked);
+                }
+                Peer::Gone {
+                    member,
+                    incarnation,
+                } => {
+                    let why = self.why_gone(member, incarnation);
+                    tracing::warn!(%member, run = %incarnation, "a member is gone: {why}");
+                    self.up.send_modify(|up| {
+                        if up.get(&member) == Some(&incarnation) {
+                            up.remove(&member);
+                        }
+                    });
+                }
+            }
+            self.changed();
+        }
+    }
+
+    /// The likely cause, for the log.
+    fn why_gone(&self, member: MemberId, run: Incarnation) -> &'static str {
+        let members = self.store.status().map(|status| status.members);
+        let mut members = members.into_iter().flatten();
+        match members.find(|known| known.member == member) {
+            None => "it was removed",
+            Some(known) if known.role == Role::Removed => "it was removed",
+            Some(known) if known.run.is_some_and(|(now, _)| now != run) => "it was restarted",
+            _ if self.links.borrow().contains_key(&member) => {
+                "its lease expired; it seems to be frozen"
+            }
+            _ => "its lease expired; it has exited or is unreachable",
+        }
+    }
+
+    async fn keep_linked(self: Arc<Self>, member: MemberId, run: Incarnation, home: Arc<dyn Home>) {
+        let is_gone = |up: &BTreeMap<MemberId, Incarnation>| up.get(&member) != Some(&run);
+        let mut up = self.up.subscribe();
+        let gone = async { drop(up.wait_for(is_gone).await) };
+        tokio::select! {
+            biased;
+            () = gone => {}
+            () = self.carry(member, run, home) => {}
+        }
+        self.unlink(member, run);
+        self.linked.lock().remove(&run);
+        self.unlinked.lock().remove(&run);
+        self.unheard.lock().remove(&run);
+    }
+
+    /// Carries the link to a run over successive connections. The link is listed in `links` only while it is connected.
+    async fn carry(&self, member: MemberId, run: Incarnation, home: Arc<dyn Home>) {
+        let runtime = home.runtime();
+        let opened = Arc::new(move |purpose, end| home.clone().opened(purpose, end));
+        let mut kept: Option<Carrier> = None;
+        for number in 1.. {
+            self.unlinked.lock().insert(run, (member, Instant::now()));
+            let mut connecting = pin!(self.connect(member, run, &runtime));
+            let mut channel = tokio::select! {
+                biased;
+                channel = &mut connecting => channel,
+                () = self.is_given_up(run), if kept.is_some() => {
+                    kept = None;
+                    connecting.await
+                }
+            };
+            let carrier = match kept.take() {
+                Some(kept) => kept.meet(&mut channel, number).await,
+                None => Carrier::new(run, number, opened.clone()),
+            };
+            self.linked.lock().insert(run);
+            self.unlinked.lock().remove(&run);
+            let link = carrier.link().clone();
+            self.links
+                .send_modify(|links| drop(links.insert(member, link)));
+            self.changed();
+            let carrier = run_on(&runtime, carrier, channel).await;
+            self.unlink(member, run);
+            kept = Some(carrier).filter(Carrier::may_go_on);
+        }
+    }
+
+    async fn connect(&self, member: MemberId, run: Incarnation, runtime: &Handle) -> Channel {
+        loop {
+            let deadline = Instant::now() + STORE_TIMEOUT;
+            match self
+                .store
+                .traffic_channel((CHANNEL, runtime), member, deadline)
+                .await
+            {
+                Ok(channel) if channel.sender.run().await == Ok(run) => return channel,
+                // The member's next run can answer before this member knows of it. Its frames belong to the next link.
+                Ok(_) => {}
+                Err(error) => tracing::debug!(%member, "no link yet: {error}"),
+            }
+            sleep(RETRY).await;
+        }
+    }
+
+    /// Completes when wires should stop waiting for a new connection to this run.
+    async fn is_given_up(&self, run: Incarnation) {
+        let ended = async {
+            while !self.has_ended(run).await {
+                sleep(RETRY / 2).await;
+            }
+        };
+        let _ = timeout(RECONNECT_TIMEOUT, ended).await;
+    }
+
+    fn unlink(&self, member: MemberId, run: Incarnation) {
+        self.links.send_if_modified(|links| {
+            let is_it = links.get(&member).is_some_and(|link| link.peer == run);
+            is_it && links.remove(&member).is_some()
+        });
+        self.changed();
+    }
+}
+
+/// Runs a carrier on another runtime until its connection closes. Dropping the future drops the carrier.
+async fn run_on(runtime: &Handle, mut carrier: Carrier, channel: Channel) -> Carrier {
+    let task = {
+        let _entered = runtime.enter();
+        Tasks::current().spawn(async move {
+            carrier.run(channel).await;
+            carrier
+        })
+    };
+    match AbortOnDropHandle::new(task).await {
+        Ok(carrier) => carrier,
+        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+        // The runtime is shutting down.
+        Err(_) => std::future::pending().await,
+    }
+}

@@ -1,0 +1,274 @@
+//! Carries a link over successive connections.
+//!
+//! Each end keeps the frames that the other has not confirmed. A new connection starts with the number of frames that each end
+//! has received, so the link resumes without loss or duplicates.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use bytes::{Bytes, BytesMut};
+use parking_lot::Mutex;
+use raft_store::ids::Incarnation;
+use raft_store::{Channel, ChannelReceiver, ChannelSender, SendError};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, timeout_at};
+
+use super::pace::{Due, Pace};
+use super::{Link, Queued, arrived};
+use crate::wire::WireEnd;
+use crate::wire_frame::{Frame, Word};
+
+/// Received frames are confirmed after this many bytes. Each frame counts as its length plus [`FRAME_BYTES`].
+const CONFIRM_BYTES: usize = 64 * 1024;
+/// The memory overhead of keeping one frame.
+const FRAME_BYTES: usize = 256;
+
+/// Called for each wire that the peer opens, with its purpose. Must not block.
+pub type Opened = Arc<dyn Fn(Bytes, WireEnd) + Send + Sync>;
+
+/// The state that a link needs to resume on a new connection.
+#[derive(Default)]
+struct Passed {
+    /// The peer's number for its end, once its hello has arrived.
+    peer: Option<u64>,
+    /// The peer's version cannot resume links.
+    is_older: bool,
+    /// Frames that were sent but not confirmed yet.
+    kept: VecDeque<Frame>,
+    confirmed: u64,
+    had: u64,
+}
+
+impl Passed {
+    fn confirm(&mut self, had: u64) {
+        let newly = (had.saturating_sub(self.confirmed) as usize).min(self.kept.len());
+        self.kept.drain(..newly);
+        self.confirmed += newly as u64;
+    }
+}
+
+/// Owns a link, and moves its frames over one connection at a time. Dropping it closes the link and breaks all wires.
+pub struct Carrier {
+    link: Arc<Link>,
+    waiting: mpsc::UnboundedReceiver<Queued>,
+    opened: Opened,
+    /// Distinguishes this link from earlier ones to the same run. Starts at 1.
+    number: u64,
+    passed: Mutex<Passed>,
+    /// The hello has already been sent on the next connection.
+    has_greeted: bool,
+}
+
+impl Carrier {
+    /// Creates a new link to the run `peer`.
+    pub fn new(peer: Incarnation, number: u64, opened: Opened) -> Carrier {
+        let (link, waiting) = Link::new(peer);
+        Carrier {
+            link: Arc::new(link),
+            waiting,
+            opened,
+            number,
+            passed: Mutex::default(),
+            has_greeted: false,
+        }
+    }
+
+    /// The link that this carrier serves.
+    pub fn link(&self) -> &Arc<Link> {
+        &self.link
+    }
+
+    /// Whether the link can resume on another connection.
+    pub fn may_go_on(&self) -> bool {
+        self.passed.lock().peer.is_some()
+    }
+
+    /// Exchanges hellos on a new connection. Returns this carrier if the peer has kept its end too, or if the connection breaks
+    /// meanwhile. Otherwise returns the carrier of a new link with this number.
+    pub async fn meet(mut self, channel: &mut Channel, number: u64) -> Carrier {
+        let (peer, had) = {
+            let passed = self.passed.lock();
+            (passed.peer.unwrap_or_default(), passed.had)
+        };
+        let own = self.number;
+        self.has_greeted = true;
+        let hello = Word::Hello { own, peer, had }.encode();
+        let _ = channel.sender.send(&hello).await;
+        let Ok(answer) = channel.receiver.receive().await else {
+            return self;
+        };
+        let peers = match Word::decode(&answer) {
+            Some(Word::Hello {
+                own: its,
+                peer: ours,
+                had,
+            }) if (its, ours) == (peer, own) => {
+                self.passed.lock().confirm(had);
+                tracing::info!(run = %self.link.peer, "resumed the link to a member after a disconnect");
+                return self;
+            }
+            Some(Word::Hello { own, peer: 0, .. }) => Some(own),
+            // The peer sees the same mismatch, and sends the hello of a new link next.
+            _ => None,
+        };
+        let new = Carrier::new(self.link.peer, number, self.opened.clone());
+        new.passed.lock().peer = peers;
+        new
+    }
+
+    /// Carries frames until the connection closes.
+    pub async fn run(&mut self, channel: Channel) {
+        let Channel { sender, receiver } = channel;
+        if !std::mem::take(&mut self.has_greeted) {
+            let (own, peer, had) = (self.number, 0, 0);
+            let _ = sender.send(&Word::Hello { own, peer, had }.encode()).await;
+        }
+        let connection = Connection {
+            link: &self.link,
+            passed: &self.passed,
+            to: &sender,
+        };
+        tokio::select! {
+            _ = connection.write(&mut self.waiting) => {}
+            () = connection.read(receiver, &self.opened) => {}
+        }
+    }
+}
+
+impl Drop for Carrier {
+    fn drop(&mut self) {
+        // Close the queue first, so that a wire opened from now on sees that the link is gone.
+        self.waiting.close();
+        self.link.outbox.lose_all();
+    }
+}
+
+/// The state that the writer and the reader of one connection share.
+struct Connection<'a> {
+    link: &'a Link,
+    passed: &'a Mutex<Passed>,
+    to: &'a ChannelSender,
+}
+
+impl Connection<'_> {
+    /// Resends the unconfirmed frames, and then sends new ones as they are queued.
+    async fn write(&self, waiting: &mut mpsc::UnboundedReceiver<Queued>) -> Result<(), SendError> {
+        let mut bytes = BytesMut::new();
+        let lacking = self.passed.lock().kept.clone();
+        for frame in lacking {
+            frame.encode(&mut bytes);
+            self.to.send(&bytes).await?;
+        }
+        let mut pace = Pace::default();
+        loop {
+            // `try_recv` is exempt from tokio's budget, which would allow only 128 frames for each turn of all sessions.
+            let queued = match waiting.try_recv() {
+                Ok(queued) => Some(queued),
+                Err(_) => self.flush_and_wait(&mut pace, waiting).await,
+            };
+            match queued {
+                None => return Ok(()),
+                Some(Queued::Flush) => pace.hurry(),
+                Some(Queued::Now(frame)) => {
+                    pace.hurry();
+                    self.queue(frame, &mut bytes).await?;
+                }
+                Some(Queued::Soon(frame)) => {
+                    pace.hold(&frame);
+                    self.queue(frame, &mut bytes).await?;
+                }
+            }
+        }
+    }
+
+    /// Waits for the next item, and writes the queued frames when they are due.
+    async fn flush_and_wait(
+        &self,
+        pace: &mut Pace,
+        waiting: &mut mpsc::UnboundedReceiver<Queued>,
+    ) -> Option<Queued> {
+        match pace.due(Instant::now()) {
+            Due::Nothing => return waiting.recv().await,
+            Due::At(deadline) => {
+                if let Ok(queued) = timeout_at(deadline, waiting.recv()).await {
+                    return queued;
+                }
+            }
+            Due::Now => {
+                // Let the other ready tasks add their frames, so that all share one write.
+                if pace.may_yield() {
+                    tokio::task::yield_now().await;
+                    if let Ok(queued) = waiting.try_recv() {
+                        return Some(queued);
+                    }
+                }
+            }
+        }
+        self.to.flush();
+        pace.flushed(Instant::now());
+        waiting.recv().await
+    }
+
+    async fn queue(&self, frame: Frame, bytes: &mut BytesMut) -> Result<(), SendError> {
+        frame.encode(bytes);
+        let name = frame.name();
+        self.keep(frame);
+        match self.to.queue(bytes).await {
+            // A problem caused by one client must break only that client's wire.
+            Err(SendError::TooLarge { .. }) => {
+                tracing::error!("closing a stream to a member: a frame is too large");
+                self.passed.lock().kept.pop_back();
+                self.link.outbox.lose(name);
+                Ok(())
+            }
+            queued => queued,
+        }
+    }
+
+    fn keep(&self, frame: Frame) {
+        let mut passed = self.passed.lock();
+        if !passed.is_older {
+            passed.kept.push_back(frame);
+        }
+    }
+
+    async fn read(&self, mut from: ChannelReceiver, opened: &Opened) {
+        let mut unconfirmed = 0;
+        while let Ok(bytes) = from.receive().await {
+            if let Some(word) = Word::decode(&bytes) {
+                self.handle_control(word);
+                continue;
+            }
+            unconfirmed += FRAME_BYTES + bytes.len();
+            // The reader must not block. If there is no room for the confirmation, it is retried after the next frame.
+            if let Some(had) = self.count().filter(|_| unconfirmed >= CONFIRM_BYTES)
+                && self.to.try_send(&Word::Had(had).encode()).is_ok()
+            {
+                unconfirmed = 0;
+            }
+            if let Some(frame) = Frame::decode(bytes) {
+                arrived(frame, &self.link.outbox, &**opened);
+            }
+        }
+    }
+
+    fn handle_control(&self, word: Word) {
+        let mut passed = self.passed.lock();
+        match word {
+            Word::Hello { own, peer: 0, .. } => passed.peer = Some(own),
+            // This hello is for a link that this end has given up. The hello of a new link follows.
+            Word::Hello { .. } => {}
+            Word::Had(had) => passed.confirm(had),
+        }
+    }
+
+    /// Counts a received frame. Returns the total if the peer expects confirmations.
+    fn count(&self) -> Option<u64> {
+        let mut passed = self.passed.lock();
+        if passed.peer.is_none() {
+            (passed.is_older, passed.kept) = (true, VecDeque::new());
+        }
+        passed.had += 1;
+        passed.peer.map(|_| passed.had)
+    }
+}

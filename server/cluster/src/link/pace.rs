@@ -1,0 +1,102 @@
+//! Decides when a link writes its queued frames.
+//!
+//! A write costs a system call on each member and a wake-up on the receiver, which is far more than its frames cost. Credit and
+//! confirmations therefore wait for the next frame that carries a delivery, but only while the link is busy enough to expect one.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::wire::WINDOW_BYTES;
+use crate::wire_frame::Frame;
+
+/// Frames are held back until this long after the last urgent write.
+const LINGER: Duration = Duration::from_millis(10);
+/// Held data and credit are written at once from this amount on, so that no wire runs out of credit.
+const HELD_BYTES: usize = WINDOW_BYTES / 4;
+
+/// When the queued frames must be written.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Due {
+    /// There are none.
+    Nothing,
+    Now,
+    At(Instant),
+}
+
+/// What has been queued on a connection since its last write.
+#[derive(Default)]
+pub struct Pace {
+    is_urgent: bool,
+    held_bytes: usize,
+    has_yielded: bool,
+    last_urgent: Option<Instant>,
+}
+
+impl Pace {
+    /// Notes a frame that must not wait.
+    pub fn hurry(&mut self) {
+        self.is_urgent = true;
+    }
+
+    /// Notes a frame that may wait.
+    pub fn hold(&mut self, frame: &Frame) {
+        self.held_bytes += match frame {
+            Frame::Bytes(_, bytes) => bytes.len().max(1),
+            Frame::Credit(_, bytes) => *bytes as usize,
+            _ => 1,
+        };
+    }
+
+    /// When to write.
+    pub fn due(&self, now: Instant) -> Due {
+        if !self.is_urgent && self.held_bytes == 0 {
+            return Due::Nothing;
+        }
+        let may_wait = !self.is_urgent && self.held_bytes < HELD_BYTES;
+        let deadline = self.last_urgent.map(|last| last + LINGER);
+        let deadline = deadline.filter(|deadline| may_wait && now < *deadline);
+        deadline.map_or(Due::Now, Due::At)
+    }
+
+    /// True once before each write.
+    pub fn may_yield(&mut self) -> bool {
+        !std::mem::replace(&mut self.has_yielded, true)
+    }
+
+    /// Notes a write.
+    pub fn flushed(&mut self, now: Instant) {
+        *self = Pace {
+            last_urgent: self.is_urgent.then_some(now).or(self.last_urgent),
+            ..Pace::default()
+        };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire_frame::Name;
+
+    #[test]
+    fn small_credit_waits_only_after_a_recent_urgent_write() {
+        let (ours, number) = (true, 1);
+        let credit = |bytes| Frame::Credit(Name { ours, number }, bytes);
+        let (mut pace, start) = (Pace::default(), Instant::now());
+        assert_eq!(pace.due(start), Due::Nothing);
+        pace.hold(&credit(100));
+        assert_eq!(pace.due(start), Due::Now);
+        pace.hurry();
+        pace.flushed(start);
+
+        pace.hold(&credit(100));
+        assert_eq!(pace.due(start), Due::At(start + LINGER));
+        assert_eq!(pace.due(start + LINGER), Due::Now);
+        pace.hold(&credit(HELD_BYTES as u32));
+        assert_eq!(pace.due(start), Due::Now);
+
+        pace.flushed(start + LINGER);
+        pace.hold(&credit(100));
+        assert_eq!(pace.due(start + LINGER), Due::Now);
+    }
+}

@@ -1,0 +1,236 @@
+//! Tests of wires and the relay, on an in-memory link between two members.
+
+use std::cell::RefCell;
+use std::io::ErrorKind;
+use std::time::Duration;
+
+use bytes::BytesMut;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+
+use super::*;
+use crate::relay;
+use crate::wire::{Taken, WINDOW_BYTES};
+
+const SOON: Duration = Duration::from_secs(5);
+
+/// Two members, and what is on its way between them.
+struct Pair {
+    here: Link,
+    from_here: mpsc::UnboundedReceiver<Queued>,
+    there: Outbox,
+    from_there: mpsc::UnboundedReceiver<Queued>,
+    opened: RefCell<Vec<WireEnd>>,
+}
+
+impl Pair {
+    fn new() -> Pair {
+        let (here, from_here) = Link::new(Incarnation(7));
+        let (Link { outbox: there, .. }, from_there) = Link::new(Incarnation(8));
+        Pair {
+            here,
+            from_here,
+            there,
+            from_there,
+            opened: RefCell::default(),
+        }
+    }
+
+    /// Carries frames until none comes any more, though all tasks had their turns.
+    async fn carry(&mut self) {
+        let mut bytes = BytesMut::new();
+        let mut quiet = 0;
+        while quiet < 20 {
+            quiet += 1;
+            let open = |_, end| self.opened.borrow_mut().push(end);
+            while let Ok(Queued::Now(frame) | Queued::Soon(frame)) = self.from_here.try_recv() {
+                frame.encode(&mut bytes);
+                let frame = Frame::decode(bytes.split().freeze()).expect("it was written");
+                arrived(frame, &self.there, &open);
+                quiet = 0;
+            }
+            while let Ok(Queued::Now(frame) | Queued::Soon(frame)) = self.from_there.try_recv() {
+                frame.encode(&mut bytes);
+                let frame = Frame::decode(bytes.split().freeze()).expect("it was written");
+                arrived(frame, &self.here.outbox, &open);
+                quiet = 0;
+            }
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// A wire, with its end at the home.
+    async fn wire(&mut self) -> (WireEnd, WireEnd) {
+        let socket = self.here.open(Bytes::new());
+        self.carry().await;
+        let home = self.opened.borrow_mut().pop().expect("it is opened");
+        (socket, home)
+    }
+
+    /// A client that is passed on, with the home's end. Its connection holds so many bytes.
+    async fn client(&mut self, holds: usize) -> (DuplexStream, WireEnd, JoinHandle<Option<Bytes>>) {
+        let (socket, home) = self.wire().await;
+        let (client, connection) = duplex(holds);
+        (client, home, tokio::spawn(relay(connection, socket)))
+    }
+}
+
+#[tokio::test]
+async fn what_came_before_the_end_is_read_before_it() {
+    let mut pair = Pair::new();
+    let (mut client, mut home, relaying) = pair.client(1024).await;
+    client.write_all(b"<r/>").await.unwrap();
+    pair.carry().await;
+    let mut read = [0; 4];
+    home.read_exact(&mut read).await.unwrap();
+    assert_eq!(&read, b"<r/>");
+
+    home.write_all(b"<a h='1'/>").await.unwrap();
+    let (ended, ()) = tokio::join!(home.shutdown(), pair.carry());
+    ended.unwrap();
+    drop(home);
+    pair.carry().await;
+    let mut last = String::new();
+    client.read_to_string(&mut last).await.unwrap();
+    assert_eq!(last, "<a h='1'/>");
+    timeout(SOON, relaying).await.expect("it ends").unwrap();
+}
+
+#[tokio::test]
+async fn a_client_that_is_given_back_gets_only_what_came_before() {
+    let mut pair = Pair::new();
+    let (mut client, mut home, relaying) = pair.client(1024).await;
+    home.write_all(b"<presence/>").await.unwrap();
+    home.give_back();
+    home.write_all(b"onward").await.unwrap();
+    pair.carry().await;
+    assert_eq!(home.read(&mut [0; 1]).await.unwrap(), 0);
+    let (ended, ()) = tokio::join!(home.shutdown(), pair.carry());
+    ended.unwrap();
+    pair.carry().await;
+    let said = timeout(SOON, relaying).await.expect("it ends").unwrap();
+    assert_eq!(said.as_deref(), Some(&b"onward"[..]));
+    let mut got = String::new();
+    client.read_to_string(&mut got).await.unwrap();
+    assert_eq!(got, "<presence/>");
+}
+
+#[tokio::test]
+async fn a_flush_waits_until_the_client_has_all() {
+    let mut pair = Pair::new();
+    let (mut client, mut home, _relaying) = pair.client(4).await;
+    home.write_all(b"<presence/>").await.unwrap();
+    pair.carry().await;
+    let flushed = timeout(Duration::from_millis(20), home.flush()).await;
+    assert!(flushed.is_err(), "the client has 4 bytes");
+    client.read_exact(&mut [0; 11]).await.unwrap();
+    pair.carry().await;
+    let flushed = timeout(SOON, home.flush()).await;
+    flushed.expect("the client has all").unwrap();
+}
+
+#[tokio::test]
+async fn a_relaxed_wire_waits_for_a_flush_only_at_its_end() {
+    let mut pair = Pair::new();
+    let (mut client, mut home, _relaying) = pair.client(4).await;
+    home.relax();
+    home.write_all(b"<presence/>").await.unwrap();
+    home.flush().await.unwrap();
+    pair.carry().await;
+    let closed = timeout(Duration::from_millis(20), home.shutdown()).await;
+    assert!(closed.is_err(), "the client has 4 bytes");
+    pair.carry().await;
+    client.read_exact(&mut [0; 11]).await.unwrap();
+    pair.carry().await;
+    let closed = timeout(SOON, home.shutdown()).await;
+    closed.expect("the client has all").unwrap();
+}
+
+#[tokio::test]
+async fn a_wire_that_is_no_longer_relaxed_waits_for_a_flush_again() {
+    let mut pair = Pair::new();
+    let (mut client, mut home, _relaying) = pair.client(11).await;
+    home.relax();
+    home.write_all(b"<presence/>").await.unwrap();
+    pair.carry().await;
+    home.hurry();
+    home.write_all(b"<message/>").await.unwrap();
+    pair.carry().await;
+    let flushed = timeout(Duration::from_millis(20), home.flush()).await;
+    assert!(flushed.is_err(), "the client has only the presence");
+    client.read_exact(&mut [0; 21]).await.unwrap();
+    pair.carry().await;
+    let flushed = timeout(SOON, home.flush()).await;
+    flushed.expect("the client has all").unwrap();
+}
+
+#[tokio::test]
+async fn a_relaxed_wire_carries_any_amount_with_few_credits() {
+    let mut pair = Pair::new();
+    let (mut socket, mut home) = pair.wire().await;
+    home.relax();
+    pair.carry().await;
+    let (mut credits, piece) = (0, [b' '; 1024]);
+    for _ in 0..4 * WINDOW_BYTES / piece.len() {
+        home.write_all(&piece).await.unwrap();
+        pair.carry().await;
+        let taken = std::future::poll_fn(|cx| socket.poll_take(cx)).await;
+        assert!(matches!(taken, Taken::Bytes(bytes) if bytes.len() == piece.len()));
+        socket.passed_on(piece.len());
+        credits += pair.from_here.len();
+        pair.carry().await;
+    }
+    assert_eq!(credits, 8, "one for each half of a window");
+    socket.write_all(b"<a/>").await.unwrap();
+}
+
+#[tokio::test]
+async fn a_client_that_takes_nothing_is_cut_when_the_home_gives_it_up() {
+    let mut pair = Pair::new();
+    let (_client, mut home, relaying) = pair.client(1).await;
+    home.write_all(b"<presence/>").await.unwrap();
+    pair.carry().await;
+    assert!(!relaying.is_finished());
+    drop(home);
+    pair.carry().await;
+    timeout(SOON, relaying).await.expect("it ends").unwrap();
+}
+
+#[tokio::test]
+async fn a_wire_that_nobody_reads_holds_a_window() {
+    let mut pair = Pair::new();
+    let (mut socket, mut home) = pair.wire().await;
+    let more = vec![b' '; 2 * WINDOW_BYTES];
+    let written = timeout(Duration::from_millis(20), socket.write_all(&more)).await;
+    assert!(written.is_err(), "there is no room for all");
+    pair.carry().await;
+    let mut read = vec![0; WINDOW_BYTES];
+    home.read_exact(&mut read).await.unwrap();
+    pair.carry().await;
+    socket.write_all(b"more").await.unwrap();
+}
+
+#[tokio::test]
+async fn who_sends_more_than_it_may_loses_its_wire() {
+    let mut pair = Pair::new();
+    let (mut socket, mut home) = pair.wire().await;
+    socket.send(&vec![b' '; WINDOW_BYTES + 1]);
+    pair.carry().await;
+    for end in [&mut socket, &mut home] {
+        let error = end.read(&mut [0; 1]).await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::ConnectionReset);
+    }
+    assert!(pair.there.wires.lock().is_empty());
+}
+
+#[tokio::test]
+async fn the_end_of_a_link_is_the_end_of_its_wires() {
+    let mut pair = Pair::new();
+    let (_client, _home, relaying) = pair.client(1024).await;
+    pair.here.outbox.lose_all();
+    timeout(SOON, relaying).await.expect("it ends").unwrap();
+    drop(pair.from_here);
+    let mut late = pair.here.open(Bytes::new());
+    assert!(late.read(&mut [0; 1]).await.is_err(), "it has no peer");
+}

@@ -1,0 +1,574 @@
+//! Keeps the slots where placement wants them.
+//!
+//! Each member runs three tasks. One opens the slots that the slot table assigns to this run, one takes over the slots of failed
+//! runs, and one gives away slots that another member should have. Every change is a compare-and-set on the slot table.
+//! `docs/internals/failover.md` lists the steps of a move and of a failover.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::slots::{NOBODY, Run, Slot, Slots, View};
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use raft_store::ids::{Incarnation, MemberId, Revision};
+use raft_store::watch::Event;
+use raft_store::{Expect, WriteOutcome};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::keeper::{Home, KeeperElection, RETRY, STORE_TIMEOUT, TURN, spawn_essential};
+use crate::keeper_record::{KeeperLocation, State};
+use crate::placement::{Living, Sight, Standing};
+use crate::slot_table::{KEEPERS, KEY, Table};
+
+/// The number of slots that move together. Their clients pause until the sessions of the whole batch are saved and restored.
+const BATCH_SLOTS: usize = 256;
+/// How long a batch waits for its busiest slot to become idle: the initial time, and the maximum after attempts that moved
+/// nothing.
+const CLOSE_TIMEOUTS: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(8)];
+/// The number of turns for which only a slot's successor may take it over.
+const HEIRS_TURNS: usize = 3;
+
+/// The callbacks through which the rebalancer opens and closes a member's slots. `member/` implements them.
+pub trait Serving: Home {
+    /// The standing that a member has published.
+    fn standing(&self, member: MemberId) -> Standing;
+
+    /// Whether a member has announced support for domain slots.
+    fn knows_domains(&self, member: MemberId) -> bool;
+
+    /// Prepares to serve these slots, whose previous homes can no longer write. `runs` are the live runs. Returns false if this
+    /// member is shutting down instead.
+    fn open(self: Arc<Self>, slots: Slots, runs: BTreeSet<Run>) -> BoxFuture<'static, bool>;
+
+    /// Switches to this view, and starts serving the slots that [`Serving::open`] has prepared.
+    fn follow(self: Arc<Self>, view: View, opened: Slots) -> BoxFuture<'static, ()>;
+
+    /// Stops serving these slots, which are either all for names or all for domains. Returns those whose writes have all
+    /// finished. The others did not become idle within `time_limit`, and are opened again later.
+    fn close(self: Arc<Self>, slots: Slots, time_limit: Duration) -> BoxFuture<'static, Slots>;
+}
+
+/// The slots and the view of this run. One lock protects them, so that opening and giving away do not interleave.
+#[derive(Default)]
+struct Own {
+    /// Slots that are served here or are being given away.
+    served: Slots,
+    view: View,
+    /// The snapshot from which the view was computed.
+    seen: Option<Sight>,
+}
+
+/// The state of the task that gives slots away.
+struct Giving {
+    /// How long the next batch may take to become idle.
+    time_limit: Duration,
+    /// The last snapshot in which there was nothing to give away.
+    settled: Option<Sight>,
+    /// Slots that were too busy to move with their batch. They are tried last, or every batch would wait for them again.
+    busy: Slots,
+}
+
+/// Opens, takes over and gives away the slots of one run.
+pub struct Rebalancer {
+    election: Arc<KeeperElection>,
+    serving: Arc<dyn Serving>,
+    run: Run,
+    own: tokio::sync::Mutex<Own>,
+    giving: tokio::sync::Mutex<Giving>,
+    /// The slot table as last read, so that it is decoded once per revision.
+    table: Mutex<(Table, Revision)>,
+    /// The keepers seen so far, in order. All but the last are fenced.
+    keepers: Mutex<Vec<Run>>,
+    /// For each dead run that has slots, the time from which the turns for taking them are counted.
+    free: Mutex<BTreeMap<Run, Instant>>,
+    /// Each slot's successor as of the last contact with its home. That run has the mirrors.
+    heirs: Mutex<Vec<Run>>,
+    /// Wakes the task that follows the table (0), and the task that gives slots away (1).
+    news: [Notify; 2],
+}
+
+impl Rebalancer {
+    /// Starts the rebalancer's tasks. Must be called on the store's runtime.
+    pub fn start(election: Arc<KeeperElection>, serving: Arc<dyn Serving>) -> Arc<Rebalancer> {
+        let rebalancer = Arc::new(Rebalancer {
+            run: election.own.0,
+            election,
+            serving: serving.clone(),
+            own: tokio::sync::Mutex::default(),
+            giving: tokio::sync::Mutex::new(Giving {
+                time_limit: CLOSE_TIMEOUTS[0],
+                settled: None,
+                busy: Slots::new(),
+            }),
+            table: Mutex::new((Table::default(), Revision(0))),
+            keepers: Mutex::default(),
+            free: Mutex::default(),
+            heirs: Mutex::new(View::default().heirs),
+            news: Default::default(),
+        });
+        let home: Arc<dyn Home> = serving;
+        spawn_essential(&home, rebalancer.clone().follow());
+        spawn_essential(&home, rebalancer.clone().inherit());
+        spawn_essential(&home, rebalancer.clone().balance());
+        rebalancer
+    }
+
+    /// A consistent snapshot, with the revision of its slot table. `None` if the store cannot answer.
+    fn see(&self) -> Option<(Sight, Revision)> {
+        let store = &self.election.store;
+        let (found, record, up) = loop {
+            let (found, at) = store.get(KEY).ok()?;
+            let (record, up) = (self.election.record()?, self.election.live()?);
+            if store.get(KEY).ok()?.1 == at {
+                break (found, record, up);
+            }
+        };
+        let (table, revision) = {
+            let mut known = self.table.lock();
+            if let Some(found) = found.filter(|found| found.revision != known.1) {
+                *known = (Table::decode(&found.value)?, found.revision);
+            }
+            known.clone()
+        };
+        let mut keepers = self.keepers.lock();
+        if let Some(now) = record.0.filter(|now| keepers.last() != Some(&now.run.0)) {
+            keepers.push(now.run.0);
+        }
+        let former = keepers.split_last().map_or(&[][..], |(_, former)| former);
+        let lives = |run: &Run| !table.fenced.contains(run) && !former.contains(run);
+        let living = up.into_iter().filter(|(_, run)| lives(&run.0));
+        let living: BTreeMap<_, _> = living.map(|one| self.living(one)).collect();
+        let keeper = record.0.filter(|record| record.state != State::Over);
+        let keeper = keeper.map(|record| record.run.0);
+        let sight = Sight {
+            revision: revision.0.max(record.1.0),
+            keeper: (keeper.filter(|run| living.contains_key(run))).unwrap_or(NOBODY),
+            table,
+            living,
+        };
+        Some((sight, revision))
+    }
+
+    fn living(&self, (member, run): (MemberId, Incarnation)) -> (Run, Living) {
+        let living = Living {
+            member: member.0,
+            standing: self.serving.standing(member),
+            version: self.serving.version(member),
+            knows_domains: self.serving.knows_domains(member),
+        };
+        (run.0, living)
+    }
+
+    /// The current snapshot. `None` if the store cannot answer.
+    pub fn sight(&self) -> Option<Sight> {
+        self.see().map(|(sight, _)| sight)
+    }
+
+    /// Replaces the table if it is still at this revision. Returns false if the write failed or its outcome is unknown.
+    async fn write(&self, mut sight: Sight, revision: Revision) -> bool {
+        if let Some(up) = self.election.live() {
+            let is_up = |run: &Run| up.values().any(|up| up.0 == *run);
+            sight.table.fenced.retain(is_up);
+            sight.table.leaving.retain(is_up);
+        }
+        let expect = match revision {
+            Revision(0) => Expect::Absent,
+            revision => Expect::Revision(revision),
+        };
+        let (store, deadline) = (&self.election.store, Instant::now() + STORE_TIMEOUT);
+        let put = store.put_if(KEY, sight.table.encode(), expect, None, deadline);
+        let outcome = put.await;
+        // The barrier makes the next snapshot at least as new as this write.
+        let _ = store.read_barrier(deadline).await;
+        if outcome.is_err() {
+            sleep(RETRY).await;
+        }
+        matches!(outcome, Ok(WriteOutcome::Written(_)))
+    }
+
+    /// Changes the table, retrying on conflicts. Returns false if that does not succeed within the time limit.
+    pub async fn change(&self, time_limit: Duration, change: impl Fn(&mut Table)) -> bool {
+        let changing = async {
+            while let Some((mut sight, revision)) = self.see() {
+                change(&mut sight.table);
+                if self.write(sight, revision).await {
+                    return true;
+                }
+            }
+            false
+        };
+        timeout(time_limit, changing).await.unwrap_or(false)
+    }
+
+    /// Follows changes of the slot table, the keeper and the membership.
+    async fn follow(self: Arc<Self>) {
+        let Ok(mut table) = self.election.store.watch(KEY, None) else {
+            return;
+        };
+        let Ok(mut members) = self.election.store.watch(b"m/", None) else {
+            return;
+        };
+        loop {
+            self.refresh().await;
+            self.news[1].notify_one();
+            let (event, watch) = tokio::select! {
+                biased;
+                event = table.next() => (event, &mut table),
+                event = members.next() => (event, &mut members),
+                () = self.news[0].notified() => continue,
+                () = self.election.news[0].notified() => continue,
+                () = sleep(TURN) => continue,
+            };
+            match event {
+                Some(Event::Resync { at }) => watch.resume(at),
+                Some(_) => {}
+                None => return,
+            }
+        }
+    }
+
+    async fn refresh(&self) {
+        let mut own = self.own.lock().await;
+        let Some(sight) = self.sight() else { return };
+        if !sight.living.contains_key(&self.run) {
+            if !own.served.is_empty() && !self.election.is_leaving() {
+                let why = "other members declared it dead and took over its slots";
+                self.serving.end(why);
+            }
+            return;
+        }
+        // A new keeper must finish starting its other duties before it opens slots.
+        if sight.keeper == self.run
+            && !matches!(*self.election.place.borrow(), KeeperLocation::Here)
+        {
+            return;
+        }
+        if own.seen.as_ref() == Some(&sight) {
+            return self.note_heirs(&own.view);
+        }
+        let mut view = sight.view(self.run);
+        // A member's record can be missing for a moment. Only the death of its run may close its channel.
+        let lives = |run: &&Run| sight.living.contains_key(run);
+        view.runs.extend(own.view.runs.iter().filter(lives));
+        let is_silent = |run: &&Run| sight.is_silent(**run);
+        (view.before_domains).extend(own.view.before_domains.iter().filter(is_silent));
+        self.note_heirs(&view);
+        let is_new = |slot: &Slot| view.home(*slot) == self.run && !own.served.contains(slot);
+        let mut opened: Slots = Slot::all().filter(is_new).collect();
+        if !opened.is_empty() {
+            let serving = self.serving.clone();
+            if !serving.open(opened.clone(), view.runs.clone()).await {
+                opened.clear();
+            }
+            own.served.extend(&opened);
+        }
+        if !opened.is_empty() || view != own.view {
+            self.serving.clone().follow(view.clone(), opened).await;
+            own.view = view;
+        }
+        own.seen = self.close_lost(&mut own).await.then_some(sight);
+    }
+
+    /// Closes the domain slots that the table no longer assigns to this run, and returns whether all of them are closed. A member
+    /// without domain slots hands them all to the keeper when it writes the table, without asking their homes.
+    async fn close_lost(&self, own: &mut Own) -> bool {
+        let is_lost = |slot: &Slot| ![self.run, NOBODY].contains(&own.view.home(*slot));
+        let served = Slot::of_domains().filter(|slot| own.served.contains(slot));
+        let lost: Slots = served.filter(is_lost).collect();
+        if lost.is_empty() {
+            return true;
+        }
+        let closed = self
+            .serving
+            .clone()
+            .close(lost.clone(), Duration::ZERO)
+            .await;
+        own.served.retain(|slot| !closed.contains(slot));
+        closed == lost
+    }
+
+    /// Records the successors, but only for homes with a link. A home that has just failed still counts as alive for a while, but
+    /// no longer moves its mirrors.
+    fn note_heirs(&self, view: &View) {
+        let links = self.election.links();
+        let heard: Vec<Run> = links.iter().map(|link| link.peer.0).collect();
+        let mut known = self.heirs.lock();
+        for ((known, home), heir) in known.iter_mut().zip(&view.homes).zip(&view.heirs) {
+            if *home == self.run || heard.contains(home) {
+                *known = *heir;
+            }
+        }
+    }
+
+    /// Takes over the slots of failed runs.
+    async fn inherit(self: Arc<Self>) {
+        loop {
+            let mut pause = TURN;
+            if let Some(sight) = self.sight().filter(|_| !self.election.is_leaving()) {
+                let homes = sight.table.runs();
+                self.free.lock().retain(|run, _| homes.contains(run));
+                for run in homes {
+                    let is_suspect =
+                        ![KEEPERS, self.run].contains(&run) && self.check_home(&sight, run).await;
+                    pause = if is_suspect { RETRY / 2 } else { pause };
+                }
+            }
+            let _ = timeout(pause, self.election.news[1].notified()).await;
+        }
+    }
+
+    /// `Some(true)` if a run has failed, `Some(false)` if it is unreachable or cut off but may be alive, and `None` if it is
+    /// healthy.
+    async fn has_ended(&self, sight: &Sight, run: Run) -> Option<bool> {
+        if !sight.living.contains_key(&run) {
+            return Some(true);
+        }
+        let run = Incarnation(run);
+        if self.election.link(run.0).is_some() && !self.election.is_cut_off(run).await {
+            return None;
+        }
+        Some(self.election.has_ended(run).await)
+    }
+
+    /// If a home has failed, fences it and takes the slots that are due to this run. Returns false if the home is healthy.
+    async fn check_home(&self, sight: &Sight, run: Run) -> bool {
+        let has_ended = self.has_ended(sight, run).await;
+        if has_ended != Some(true) {
+            self.free.lock().remove(&run);
+            return has_ended.is_some();
+        }
+        let since = *self.free.lock().entry(run).or_insert_with(Instant::now);
+        let turns = (since.elapsed().as_millis() / TURN.as_millis()) as usize;
+        if self.due(sight, run, turns).is_empty() {
+            return true;
+        }
+        let began = Instant::now();
+        // The local state may be stale, and a live run must not be fenced.
+        let barrier = self
+            .election
+            .store
+            .read_barrier(Instant::now() + STORE_TIMEOUT);
+        let fenced = match barrier.await {
+            Ok(_) => self
+                .election
+                .fence(run)
+                .await
+                .map_err(|error| error.to_string()),
+            Err(error) => Err(error.to_string()),
+        };
+        if let Err(error) = fenced {
+            tracing::warn!("cannot take over the slots of a failed member yet; retrying: {error}");
+            // The successors cannot have fenced it either, so restart their turns.
+            self.free.lock().remove(&run);
+            return true;
+        }
+        while let Some((mut sight, revision)) = self.see() {
+            let slots = self.due(&sight, run, turns);
+            let choice = sight.choice();
+            let entry = |slot: Slot| {
+                if choice.spreads(slot) {
+                    self.run
+                } else {
+                    KEEPERS
+                }
+            };
+            let entries: Vec<_> = slots.iter().map(|slot| (*slot, entry(*slot))).collect();
+            for (slot, entry) in entries {
+                sight.table.homes[slot.index()] = entry;
+            }
+            sight.table.fenced.insert(run);
+            if slots.is_empty() || self.write(sight, revision).await {
+                let slots = slots.len();
+                tracing::info!(slots, run, "took over slots from a failed member");
+                break;
+            }
+        }
+        if turns < HEIRS_TURNS {
+            // The other successors need as long as this one did, and as long again if their write has lost against ours. On a
+            // slow network that is more than their turns, and their mirrors would go unused.
+            let allowance = began.elapsed().min(2 * STORE_TIMEOUT);
+            self.free.lock().insert(run, Instant::now() + allowance);
+        }
+        true
+    }
+
+    /// The slots of a dead run that this run may take after `turns` turns. Successors come first, even before the next run of the
+    /// same member, which can be back at once.
+    fn due(&self, sight: &Sight, run: Run, turns: usize) -> Slots {
+        let heirs = self.heirs.lock();
+        let has_survivors = (sight.table.runs().iter()).any(|home| sight.living.contains_key(home));
+        let choice = sight.choice();
+        let is_due = |slot: &Slot| {
+            let heir = heirs[slot.index()];
+            let has_heir =
+                (heir == NOBODY && has_survivors) || (heir != run && choice.is_candidate(heir));
+            let allowed = (turns + 1).saturating_sub(if has_heir { HEIRS_TURNS } else { 0 });
+            let is_next = || {
+                choice
+                    .position(*slot, self.run, run)
+                    .is_some_and(|at| at < allowed)
+            };
+            match choice.spreads(*slot) {
+                true => heir == self.run || (allowed > 0 && is_next()),
+                false => sight.keeper == self.run,
+            }
+        };
+        let slots = Slot::movable().filter(|slot| sight.table.entry(*slot) == run);
+        slots.filter(is_due).collect()
+    }
+
+    /// Gives away misplaced slots whenever there are any.
+    async fn balance(self: Arc<Self>) {
+        while !self.election.is_leaving() {
+            if self.give().await != Some(true) {
+                self.news[1].notified().await;
+            }
+        }
+    }
+
+    /// Prepares for shutdown: this run takes no more slots, and gives away those that other members can take.
+    pub async fn leave(&self, time_limit: Duration) {
+        let deadline = Instant::now() + time_limit;
+        self.election.take_nothing();
+        let giving = async {
+            let sight = self.sight().filter(Sight::is_spread);
+            let leaves = |table: &mut Table| _ = table.leaving.insert(self.run);
+            if sight.is_some_and(|sight| sight.living.len() > 1)
+                && self.change(STORE_TIMEOUT, leaves).await
+            {
+                while Instant::now() < deadline && self.give().await.is_some() {}
+            }
+            drop(self.giving.lock().await);
+        };
+        // Without a majority the write never completes. Closed slots stay closed, so giving up is safe whether or not it is
+        // applied.
+        if timeout(time_limit + TURN, giving).await.is_err() {
+            tracing::warn!(
+                "timed out moving slots; other members will take them over after this one exits"
+            );
+        }
+    }
+
+    /// The ids of the other live members that are not shutting down.
+    pub fn staying(&self) -> Vec<MemberId> {
+        let Some(sight) = self.sight() else {
+            return Vec::new();
+        };
+        let stays = |run: &Run| *run != self.run && !sight.table.leaving.contains(run);
+        let staying = sight.living.iter().filter(|(run, _)| stays(run));
+        staying.map(|(_, one)| MemberId(one.member)).collect()
+    }
+
+    /// Marks this run as gone in the table, so that peer messages sent to it are repeated without waiting for its lease to
+    /// expire.
+    pub async fn end(&self) {
+        let has_left = |sight: Sight| sight.table.leaving.contains(&self.run);
+        if self.sight().is_some_and(has_left) {
+            let ends = |table: &mut Table| _ = table.fenced.insert(self.run);
+            self.change(TURN, ends).await;
+        }
+    }
+
+    /// Gives away one batch of slots, and returns whether that made progress. `None` if there is nothing to give away.
+    async fn give(&self) -> Option<bool> {
+        let Giving {
+            time_limit,
+            settled,
+            busy,
+        } = &mut *self.giving.lock().await;
+        let sight = self
+            .sight()
+            .filter(|sight| settled.as_ref() != Some(sight))?;
+        let mut misplaced = self.misplaced(&sight);
+        misplaced.sort_by_key(|(slot, _)| busy.contains(slot));
+        *settled = misplaced.is_empty().then(|| sight.clone());
+        let (stay, go) = self.movable(&sight, misplaced, &self.own.lock().await.served);
+        if !stay.is_empty() {
+            // Only the entry changes, between `KEEPERS` and the keeper's own run, so the slots need not close.
+            return Some(self.hand(&stay, &Slots::new()).await);
+        }
+        if go.is_empty() {
+            return None;
+        }
+        let began = Instant::now();
+        let closed = self.serving.clone().close(go.clone(), *time_limit).await;
+        let mut own = self.own.lock().await;
+        // Write even if no slot moves, because the new revision reopens the gates.
+        while !self.hand(&go, &closed).await {}
+        own.served.retain(|slot| !go.contains(slot));
+        own.seen = None;
+        drop(own);
+        self.news[0].notify_one();
+        *busy = &(&*busy | &go) - &closed;
+        let (slots, busy) = (closed.len(), go.len() - closed.len());
+        let ms = began.elapsed().as_millis() as u64;
+        if closed.is_empty() {
+            tracing::warn!(busy, ms, "slots are too busy to move; retrying later");
+            *time_limit = CLOSE_TIMEOUTS[1].min(*time_limit * 2);
+            sleep(TURN).await;
+        } else {
+            tracing::info!(slots, busy, ms, "moved slots to other members");
+            *time_limit = CLOSE_TIMEOUTS[0];
+        }
+        Some(!closed.is_empty())
+    }
+
+    /// The run that a table entry stands for, if it is alive and reachable.
+    fn target(&self, sight: &Sight, entry: Run) -> Option<Run> {
+        let target = match entry {
+            KEEPERS => sight.keeper,
+            run => run,
+        };
+        let is_reached = target == self.run || self.election.link(target).is_some();
+        (is_reached && sight.living.contains_key(&target)).then_some(target)
+    }
+
+    /// This run's slots whose table entry should change, each with the desired entry.
+    fn misplaced(&self, sight: &Sight) -> Vec<(Slot, Run)> {
+        let choice = sight.choice();
+        let own = Slot::movable().filter(|slot| sight.home(*slot) == self.run);
+        let wanted = own.map(|slot| (slot, choice.wanted(slot)));
+        let wrong = wanted.filter(|(slot, wanted)| *wanted != sight.table.entry(*slot));
+        wrong.collect()
+    }
+
+    /// Selects the changes that are possible now: the slots that stay here under a new entry, and one batch of slots that move.
+    fn movable(&self, sight: &Sight, wanted: Vec<(Slot, Run)>, served: &Slots) -> (Slots, Slots) {
+        let (mut stay, mut go) = (Slots::new(), Slots::new());
+        for (slot, entry) in wanted.into_iter().filter(|(slot, _)| served.contains(slot)) {
+            let is_alike = |other: &Slot| other.is_of_domains() == slot.is_of_domains();
+            match self.target(sight, entry) {
+                Some(target) if target == self.run => _ = stay.insert(slot),
+                Some(_) if go.len() < BATCH_SLOTS && go.first().is_none_or(is_alike) => {
+                    go.insert(slot);
+                }
+                _ => {}
+            }
+        }
+        (stay, go)
+    }
+
+    /// Writes the desired entries for these slots. Only closed slots get another home. Returns false if the write may have
+    /// failed.
+    async fn hand(&self, slots: &Slots, closed: &Slots) -> bool {
+        let Some((mut sight, revision)) = self.see() else {
+            sleep(RETRY).await;
+            return false;
+        };
+        let may_go = |(slot, entry): &(Slot, Run)| {
+            let target = self.target(&sight, *entry);
+            let is_allowed =
+                target.is_some_and(|target| closed.contains(slot) || target == self.run);
+            sight.home(*slot) == self.run && is_allowed
+        };
+        let choice = sight.choice();
+        let wanted = slots.iter().map(|slot| (*slot, choice.wanted(*slot)));
+        let wanted: Vec<_> = wanted.filter(may_go).collect();
+        for (slot, entry) in wanted {
+            sight.table.homes[slot.index()] = entry;
+        }
+        self.write(sight, revision).await
+    }
+}

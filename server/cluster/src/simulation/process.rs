@@ -1,0 +1,342 @@
+//! A simulated member process: the real Raft store, [`KeeperElection`] and [`Rebalancer`], started and stopped in the same order
+//! as in `src/member.rs`.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use eider_base::slots::{Slots, View};
+use eider_storage::{Error, Run};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use raft_store::gate::Tasks;
+use raft_store::ids::MemberId;
+use raft_store::random::Random;
+use raft_store::{Expect, Parts, Settings, Store};
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use super::database::Number;
+use super::world::World;
+use crate::keeper::{Home, KeeperElection, Runs};
+use crate::{KeeperLocation, Rebalancer, Serving, Standing, Version, WireEnd};
+
+/// Connections that a process keeps to the database.
+const CONNECTIONS: usize = 2;
+/// Between two tries to begin as the home, and to connect.
+const RETRY: Duration = Duration::from_millis(500);
+/// Longest time between two writes of a home.
+const PAUSE_MS: u64 = 200;
+/// Between two looks of a member that is not the home whether the database answers.
+const PING: Duration = Duration::from_secs(1);
+/// Longest time that sessions take to be saved.
+const DRAIN_MS: u64 = 1500;
+/// Longest time that slots take to come to rest, and one in how many times some of them do not.
+const REST_MS: u64 = 400;
+const BUSY: u64 = 8;
+/// `cluster.settle_seconds`.
+const SETTLE: Duration = Duration::from_secs(3);
+/// For giving slots away at the end.
+const GRACE: Duration = Duration::from_secs(5);
+/// What a member may say of itself, by number.
+const STANDINGS: [Standing; 3] = [Standing::Together, Standing::Waits, Standing::Takes];
+/// What may be waited for at the end.
+const LEADERSHIP: Duration = Duration::from_secs(5);
+
+/// One run of a simulated member. It implements the callbacks of the election and the rebalancer.
+pub struct Process {
+    world: World,
+    number: Number,
+    pub store: Store,
+    pub run: u64,
+    election: OnceLock<Arc<KeeperElection>>,
+    /// SIGTERM.
+    stop: CancellationToken,
+    /// It has become the keeper.
+    serves: AtomicBool,
+    /// Held while it begins.
+    begins: tokio::sync::Mutex<()>,
+    /// It has saved all sessions, and writes nothing more.
+    drained: AtomicBool,
+    view: Mutex<View>,
+}
+
+/// Lives until the process ends, by itself or not.
+pub async fn live(
+    world: World,
+    number: Number,
+    (settings, parts): (Settings, Parts),
+    stop: CancellationToken,
+) {
+    let (store, mut fatal) = match raft_store::open(settings, parts).await {
+        Ok(opened) => opened,
+        Err(error) => {
+            return world
+                .trace
+                .violated(format!("{number} does not start: {error}"));
+        }
+    };
+    let run = loop {
+        match store.ready(Instant::now() + LEADERSHIP).await {
+            Ok(run) => break run.0,
+            Err(raft_store::Error::NoQuorum) if !stop.is_cancelled() => {
+                let waiting = store.belonging().waiting.map(|waiting| waiting.what);
+                world
+                    .trace
+                    .note(format_args!("{number} waits for {waiting:?}"));
+            }
+            Err(error) => return world.ended(number, &format!("not ready: {error}")),
+        }
+    };
+    let process = Arc::new(Process {
+        world,
+        number,
+        store: store.clone(),
+        run,
+        election: OnceLock::new(),
+        stop: stop.clone(),
+        serves: AtomicBool::new(false),
+        begins: tokio::sync::Mutex::default(),
+        drained: AtomicBool::new(false),
+        view: Mutex::default(),
+    });
+    process.world.runs(number, &process);
+    for _ in 0..CONNECTIONS {
+        Tasks::current().spawn(process.clone().use_database());
+    }
+    let of_cluster = Run {
+        cluster: [0; 16],
+        incarnation: run,
+    };
+    let election =
+        KeeperElection::start(store.clone(), process.clone(), of_cluster, process.clone());
+    let _ = process.election.set(election.clone());
+    Tasks::current().spawn(process.clone().say_standing(election.clone()));
+    let rebalancer = Rebalancer::start(election.clone(), process.clone());
+    let lease = store.lease();
+    tokio::select! {
+        biased;
+        _ = fatal.wait() => process.over("its store has failed"),
+        () = lease.lost() => process.over("its lease is lost"),
+        () = stop.cancelled() => process.drain(&election, &rebalancer).await,
+    }
+}
+
+impl Process {
+    fn over(&self, why: &str) {
+        self.world.ended(self.number, why);
+    }
+
+    /// The run that it sees as the keeper.
+    pub fn sees(&self) -> Option<u64> {
+        match self.election.get()?.found().now_or_never()? {
+            KeeperLocation::Here => Some(self.run),
+            KeeperLocation::There(link) => Some(link.peer.0),
+            KeeperLocation::Nowhere => None,
+        }
+    }
+
+    /// Whether it takes these for the homes of all slots.
+    pub fn sees_homes(&self, homes: &[u64]) -> bool {
+        self.view.lock().homes == homes
+    }
+
+    /// Where it has its mirrors.
+    pub fn heirs(&self) -> Vec<u64> {
+        self.view.lock().heirs.clone()
+    }
+
+    /// As `src/member/record.rs` does, but at once.
+    async fn say_standing(self: Arc<Self>, election: Arc<KeeperElection>) {
+        let (settled, mut said) = (Instant::now() + SETTLE, None);
+        while let Ok(own) = self.store.status() {
+            let hears_all = election
+                .live()
+                .is_some_and(|up| election.links().len() + 1 >= up.len());
+            let takes = settled <= Instant::now() && hears_all;
+            let number = u8::from(self.world.spreads) * (1 + u8::from(takes));
+            if said != Some(number) {
+                let (key, value) = (key(own.member), Bytes::from(vec![number]));
+                let (run, deadline) = (own.incarnation, Instant::now() + LEADERSHIP);
+                let put = self.store.put_if(&key, value, Expect::Any, run, deadline);
+                said = put.await.ok().map(|_| number);
+            }
+            sleep(PING).await;
+        }
+    }
+
+    /// Whether it is the keeper and is not shutting down.
+    pub fn serves(&self) -> bool {
+        self.serves.load(Ordering::SeqCst) && !self.stop.is_cancelled()
+    }
+
+    /// Whether it has its lease and nobody has told it to end.
+    pub fn is_well(&self) -> bool {
+        let lease = self.store.lease().state();
+        !matches!(lease, raft_store::Lease::Awaited | raft_store::Lease::Lost)
+            && !self.stop.is_cancelled()
+    }
+
+    /// One of its connections: a home writes, another member looks whether the database answers.
+    async fn use_database(self: Arc<Self>) {
+        let (world, mut connection) = (&self.world, None);
+        while !self.drained.load(Ordering::SeqCst) {
+            let serves = self.serves.load(Ordering::SeqCst);
+            let done = match connection {
+                None => {
+                    let connected = world.database.connect(self.number, self.run).await;
+                    connected.map(|new| connection = Some(new))
+                }
+                Some(old) => world.database.write(self.number, old, serves).await,
+            };
+            match done {
+                Ok(()) if serves => {
+                    let pause = world.random.below(PAUSE_MS);
+                    sleep(Duration::from_millis(pause)).await;
+                }
+                Ok(()) => sleep(PING).await,
+                Err(Error::Fenced) => return self.over("the database says that it is dead"),
+                Err(_) => {
+                    connection = None;
+                    sleep(RETRY).await;
+                }
+            }
+        }
+    }
+
+    /// Gives away its slots and the keeper's role, and exits.
+    async fn drain(&self, election: &KeeperElection, rebalancer: &Rebalancer) {
+        rebalancer.leave(GRACE).await;
+        election.leave().await;
+        drop(self.begins.lock().await);
+        if self.serves.load(Ordering::SeqCst) {
+            let time = self.world.random.below(DRAIN_MS);
+            sleep(Duration::from_millis(time)).await;
+        }
+        self.drained.store(true, Ordering::SeqCst);
+        self.world.database.hang_up(self.run);
+        election.give_away().await;
+        rebalancer.end().await;
+        let _ = self.store.drain(Instant::now() + LEADERSHIP).await;
+        self.store.clone().shutdown().await;
+        self.over("it was told to");
+    }
+}
+
+impl Home for Process {
+    fn begin(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let _begins = self.begins.lock().await;
+            if self.world.has_bug.swap(false, Ordering::SeqCst) {
+                // As a panic, which would be found.
+                std::panic::resume_unwind(Box::new("a bug"));
+            }
+            while !self.stop.is_cancelled() {
+                match self.world.database.claim(self.number, self.run).await {
+                    Ok(()) => {
+                        self.world.begins(self.number, self.run);
+                        return self.serves.store(true, Ordering::SeqCst);
+                    }
+                    Err(Error::Fenced) => self.end("the database says that it is dead"),
+                    Err(_) => sleep(RETRY).await,
+                }
+            }
+        })
+    }
+
+    fn runtime(&self) -> tokio::runtime::Handle {
+        tokio::runtime::Handle::current()
+    }
+
+    fn end(&self, why: &str) -> ! {
+        self.over(why);
+        // No panic: those are found.
+        std::panic::resume_unwind(Box::new("the process has ended"));
+    }
+
+    fn opened(self: Arc<Self>, _: Bytes, _: WireEnd) {}
+
+    fn version(&self, member: MemberId) -> Version {
+        Version::parse(&self.world.version(member).to_string())
+    }
+}
+
+fn key(member: MemberId) -> Vec<u8> {
+    format!("m/{member}").into_bytes()
+}
+
+impl Serving for Process {
+    fn standing(&self, member: MemberId) -> Standing {
+        let found = self.store.get(&key(member)).ok().and_then(|got| got.0);
+        let said = found.filter(|found| !found.orphaned);
+        said.map_or(Standing::Unknown, |said| {
+            STANDINGS[usize::from(said.value[0])]
+        })
+    }
+
+    fn knows_domains(&self, member: MemberId) -> bool {
+        self.standing(member) != Standing::Unknown
+    }
+
+    fn open(self: Arc<Self>, slots: Slots, _: BTreeSet<u64>) -> BoxFuture<'static, bool> {
+        Box::pin(async move {
+            let _begins = self.begins.lock().await;
+            let (world, number) = (&self.world, self.number);
+            while !self.drained.load(Ordering::SeqCst) {
+                match world.database.open(number, self.run, &slots).await {
+                    Ok(()) => {
+                        let count = slots.len();
+                        world
+                            .trace
+                            .note(format_args!("{number} opens {count} slots"));
+                        return true;
+                    }
+                    Err(Error::Fenced) => self.end("the database says that it is dead"),
+                    Err(_) if self.stop.is_cancelled() => break,
+                    Err(_) => sleep(RETRY).await,
+                }
+            }
+            false
+        })
+    }
+
+    fn follow(self: Arc<Self>, view: View, _: Slots) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            *self.view.lock() = view;
+        })
+    }
+
+    fn close(self: Arc<Self>, mut slots: Slots, _: Duration) -> BoxFuture<'static, Slots> {
+        Box::pin(async move {
+            let (world, number) = (&self.world, self.number);
+            sleep(Duration::from_millis(world.random.below(REST_MS))).await;
+            if world.random.below(BUSY) == 0 {
+                slots.retain(|slot| slot.index() % 3 != 0);
+            }
+            world.database.close(self.run, &slots);
+            let count = slots.len();
+            world
+                .trace
+                .note(format_args!("{number} closes {count} slots"));
+            slots
+        })
+    }
+}
+
+#[async_trait]
+impl Runs for Process {
+    async fn silence(&self, run: Run) -> Result<Option<Duration>, Error> {
+        let database = &self.world.database;
+        let connected = database.is_connected(self.number, run.incarnation);
+        Ok(connected.await?.then_some(Duration::ZERO))
+    }
+
+    async fn kill(&self, run: Run) -> Result<(), Error> {
+        self.world.is_killed(self.number, run.incarnation);
+        self.world.database.kill(self.number, run.incarnation).await
+    }
+}

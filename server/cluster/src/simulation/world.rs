@@ -1,0 +1,367 @@
+//! The simulated world: members with their own disk, clock and task gate, one network and one database, and the invariants.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use eider_base::slots::ALL_SLOTS;
+use parking_lot::Mutex;
+use raft_store::clock::RuntimeClock;
+use raft_store::discovery::Fixed;
+use raft_store::disk::SimDisk;
+use raft_store::founding::Alone;
+use raft_store::gate::{Gate, Tasks};
+use raft_store::ids::MemberId;
+use raft_store::random::{Random, Seeded};
+use raft_store::simulation::Trace;
+use raft_store::transport::sim::Network;
+use raft_store::{Parts, Settings};
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use super::database::{Database, Number};
+use super::process::{self, Process};
+use crate::keeper_record::{KEY, Record, State};
+
+/// Directory of a member on its own disk.
+const DIR: &str = "member";
+/// Whoever keeps processes running starts one that has ended after this.
+const RESTART: Duration = Duration::from_secs(2);
+/// Behind a fault a member is no longer excused after this.
+const MARGIN: Duration = Duration::from_secs(12);
+
+struct Member {
+    id: MemberId,
+    disk: SimDisk,
+    rate_ppm: i32,
+    lives: u64,
+    /// The version of its program, which its next process has.
+    version: u64,
+    running: Option<Running>,
+    /// What its last process has left is not cleaned away yet.
+    ending: bool,
+    /// From then on nothing is wrong with it, or was lately.
+    calm_from: Instant,
+}
+
+struct Running {
+    version: u64,
+    gate: Arc<Gate>,
+    stop: CancellationToken,
+    paused: bool,
+    /// Once its run is registered.
+    process: Option<Arc<Process>>,
+}
+
+/// Clones are handles to the same.
+#[derive(Clone)]
+pub struct World(Arc<Inner>);
+
+pub struct Inner {
+    seed: u64,
+    pub trace: Trace,
+    pub random: Seeded,
+    pub network: Network,
+    pub database: Database,
+    members: Mutex<Vec<Member>>,
+    /// The next home fails as it begins.
+    pub has_bug: AtomicBool,
+    /// `cluster.spread`.
+    pub spreads: bool,
+}
+
+impl std::ops::Deref for World {
+    type Target = Inner;
+
+    fn deref(&self) -> &Inner {
+        &self.0
+    }
+}
+
+fn address(number: Number) -> String {
+    format!("m{number}:1")
+}
+
+impl World {
+    /// Nobody runs yet. Needs a runtime around it.
+    pub fn new(seed: u64, members: usize, spreads: bool) -> World {
+        let (trace, random) = (Trace::begin(), Seeded::new(seed, "world"));
+        let network = Network::new(Arc::new(Seeded::new(seed, "net")));
+        let late = [2, 20, 60][random.below(3) as usize];
+        network.set_latency(Duration::from_millis(1), Duration::from_millis(late));
+        let member = |number| {
+            let disk = SimDisk::new(Arc::new(Seeded::new(seed, &format!("disk/{number}"))));
+            disk.set_clock(Arc::new(RuntimeClock::new(0)));
+            disk.set_sync_time(Duration::ZERO, Duration::from_millis(5));
+            Member {
+                // A directory's first draw from its member's stream is the member's id.
+                id: MemberId(Seeded::new(seed, &format!("member/{number}/0")).u64()),
+                disk,
+                rate_ppm: random.below(20_001) as i32 - 10_000,
+                lives: 0,
+                version: 1,
+                running: None,
+                ending: false,
+                calm_from: Instant::now(),
+            }
+        };
+        World(Arc::new(Inner {
+            seed,
+            members: Mutex::new((0..members).map(member).collect()),
+            database: Database::new(seed, trace.clone()),
+            trace,
+            random,
+            network,
+            has_bug: AtomicBool::new(false),
+            spreads,
+        }))
+    }
+
+    pub fn count(&self) -> usize {
+        self.members.lock().len()
+    }
+
+    pub fn id(&self, number: Number) -> MemberId {
+        self.members.lock()[number].id
+    }
+
+    pub fn others(&self, number: Number) -> Vec<MemberId> {
+        let others = (0..self.count()).filter(|other| *other != number);
+        others.map(|other| self.id(other)).collect()
+    }
+
+    /// Starts a member's process, if it has none.
+    pub async fn start(self, number: Number) {
+        while self.members.lock()[number].ending {
+            sleep(Duration::from_millis(1)).await;
+        }
+        let count = self.count();
+        let mut members = self.members.lock();
+        let member = &mut members[number];
+        if member.running.is_some() {
+            return;
+        }
+        let life = member.lives;
+        member.lives += 1;
+        let seeded = |what: &str| Seeded::new(self.seed, &format!("{what}/{number}/{life}"));
+        let gate = Gate::new(Box::new(seeded("gate")));
+        let tasks = Tasks::gated(gate.clone());
+        let disk = Arc::new(member.disk.clone());
+        let parts = Parts {
+            random: Arc::new(seeded("member")),
+            clock: Arc::new(RuntimeClock::new(member.rate_ppm)),
+            transport: self.network.transport(member.id, &address(number)),
+            founding: Arc::new(Alone::new(disk.clone(), DIR)),
+            disk,
+            discovery: Arc::new([Box::new(Fixed((0..count).map(address).collect()))]),
+            spawner: Arc::new(tasks.clone()),
+            tasks: tasks.clone(),
+        };
+        let mut settings = Settings::new(DIR);
+        settings.info.addresses = vec![address(number)];
+        settings.may_found = number == 0;
+        // The third member has only the lease, as those of release 5b4d526.
+        if number != 2 {
+            let seconds = eider_config::Cluster::default().failure_timeout_seconds;
+            settings.failure_timeout = Duration::from_secs(seconds.into());
+        }
+        settings.rules.steady = Duration::from_secs(1);
+        // A disk in memory has every byte of it.
+        settings.segment_bytes = 256 << 10;
+        let stop = CancellationToken::new();
+        member.running = Some(Running {
+            version: member.version,
+            gate,
+            stop: stop.clone(),
+            paused: false,
+            process: None,
+        });
+        drop(members);
+        self.trace.note(format_args!("{number} starts"));
+        let parts = (settings, parts);
+        tasks.spawn(process::live(self.clone(), number, parts, stop));
+    }
+
+    /// A process is a run now.
+    pub fn runs(&self, number: Number, process: &Arc<Process>) {
+        self.trace
+            .note(format_args!("{number} is run {}", process.run));
+        if let Some(running) = &mut self.members.lock()[number].running {
+            running.process = Some(process.clone());
+        }
+    }
+
+    /// Ends a process at once, with `power` its machine too. Nothing of it runs when this returns.
+    pub fn kill(&self, number: Number, power: bool) {
+        let (running, id, disk) = {
+            let member = &mut self.members.lock()[number];
+            let Some(running) = member.running.take() else {
+                return;
+            };
+            member.ending = true;
+            (running, member.id, member.disk.clone())
+        };
+        match power {
+            true => self.network.power_off(id),
+            false => self.network.crash(id),
+        }
+        running.gate.kill();
+        let (world, run) = (self.clone(), running.process.map(|process| process.run));
+        tokio::spawn(async move {
+            // Its tasks are dropped when the runtime comes to them.
+            sleep(Duration::from_millis(1)).await;
+            match power {
+                true => disk.power_cut(),
+                false => disk.kill(),
+            }
+            match run {
+                Some(run) if power => world.database.hang_up_late(run),
+                Some(run) => world.database.hang_up(run),
+                None => {}
+            }
+            world.members.lock()[number].ending = false;
+        });
+    }
+
+    /// A process ends by itself, and is started again.
+    pub fn ended(&self, number: Number, why: &str) {
+        self.trace.note(format_args!("{number} ends: {why}"));
+        self.kill(number, false);
+        let world = self.clone();
+        tokio::spawn(async move {
+            sleep(RESTART).await;
+            world.start(number).await;
+        });
+    }
+
+    /// Stops a process where it stands, or lets it go on.
+    pub fn pause(&self, number: Number, paused: bool) {
+        let mut members = self.members.lock();
+        let Some(running) = &mut members[number].running else {
+            return;
+        };
+        running.paused = paused;
+        match paused {
+            true => running.gate.close(),
+            false => running.gate.open(),
+        }
+    }
+
+    /// SIGTERM.
+    pub fn stop(&self, number: Number) {
+        if let Some(running) = &self.members.lock()[number].running {
+            running.stop.cancel();
+        }
+    }
+
+    /// A newer program is there once a member starts again.
+    pub fn update(&self, number: Number) {
+        self.members.lock()[number].version += 1;
+    }
+
+    /// What a member runs.
+    pub fn version(&self, id: MemberId) -> u64 {
+        let members = self.members.lock();
+        let member = members.iter().find(|member| member.id == id);
+        let running = member.and_then(|member| member.running.as_ref());
+        running.map_or(0, |running| running.version)
+    }
+
+    /// Something is wrong with a member for so long: nobody is blamed who takes it for dead.
+    pub fn excuse(&self, number: Number, time: Duration) {
+        let member = &mut self.members.lock()[number];
+        member.calm_from = member.calm_from.max(Instant::now() + time + MARGIN);
+    }
+
+    /// Processes that are registered and not frozen, or `None` in place of any that is not.
+    pub fn processes(&self) -> Vec<Option<Arc<Process>>> {
+        let members = self.members.lock();
+        let running = members.iter().map(|member| member.running.as_ref());
+        let process = running.map(|running| {
+            let running = running.filter(|running| !running.paused);
+            running.and_then(|running| running.process.clone())
+        });
+        process.collect()
+    }
+
+    /// The member that is the keeper.
+    pub fn home(&self) -> Option<Number> {
+        let last = *self.database.homes().last()?;
+        let serves = |process: &Arc<Process>| process.run == last && process.serves();
+        let processes = self.processes();
+        processes
+            .iter()
+            .position(|process| process.as_ref().is_some_and(serves))
+    }
+
+    /// Whether everybody runs and sees the keeper, and the slots are where they belong.
+    pub fn agrees(&self) -> bool {
+        let last = self.database.homes().last().copied();
+        let sees = |process: &Option<Arc<Process>>| {
+            process
+                .as_ref()
+                .is_some_and(|process| process.sees() == last)
+        };
+        self.home().is_some() && self.processes().iter().all(sees) && self.has_spread()
+    }
+
+    /// Whether all know who has each slot open, and everybody has its share within 15 %.
+    fn has_spread(&self) -> bool {
+        let (holders, even) = (self.database.holders(), ALL_SLOTS / self.count());
+        let processes: Vec<_> = self.processes().into_iter().flatten().collect();
+        let share = |run| holders.iter().filter(|holder| **holder == run).count();
+        let is_even = |run| share(run).abs_diff(even) * 100 <= even * 15;
+        processes.iter().all(|one| one.sees_homes(&holders))
+            && processes.iter().map(|one| share(one.run)).sum::<usize>() == holders.len()
+            && (!self.spreads || processes.iter().all(|one| is_even(one.run)))
+    }
+
+    /// Waits until `holds`; how long that took, `None` where it was longer than `limit`.
+    pub async fn wait(&self, limit: Duration, holds: impl Fn() -> bool) -> Option<Duration> {
+        let began = Instant::now();
+        while !holds() {
+            if began.elapsed() >= limit || self.trace.violation().is_some() {
+                return None;
+            }
+            sleep(Duration::from_millis(10)).await;
+        }
+        Some(began.elapsed())
+    }
+
+    /// A run begins to serve: it is the one in the record.
+    pub fn begins(&self, number: Number, run: u64) {
+        self.trace
+            .note(format_args!("{number} begins to serve as run {run}"));
+        let members = self.members.lock();
+        let running = members.iter().filter_map(|member| member.running.as_ref());
+        let known = running.filter_map(|running| running.process.as_ref()?.store.get(KEY).ok()?.0);
+        let newest = known.max_by_key(|found| found.revision);
+        let record = newest.and_then(|found| Record::decode(found.value));
+        if record.is_none_or(|record| record.run.0 != run || record.state == State::Over) {
+            let what = format!("run {run} begins to serve, but the record says {record:?}");
+            self.trace.violated(what);
+        }
+    }
+
+    /// Somebody has the database refuse a run.
+    pub fn is_killed(&self, by: Number, run: u64) {
+        self.trace
+            .note(format_args!("{by} has run {run} declared dead"));
+        let members = self.members.lock();
+        let running = |member: &&Member| {
+            let process = member.running.as_ref().filter(|running| !running.paused);
+            let process = process.and_then(|running| running.process.as_ref());
+            process.is_some_and(|process| process.run == run && process.is_well())
+        };
+        let calm = |member: &Member| member.calm_from <= Instant::now();
+        if members.iter().find(running).is_some_and(calm) {
+            let what = format!("{by} kills run {run}, which lives and hears everybody");
+            self.trace.violated(what);
+        }
+    }
+
+    /// Ends everything.
+    pub fn end(&self) {
+        (0..self.count()).for_each(|number| self.kill(number, false));
+    }
+}

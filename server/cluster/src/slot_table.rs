@@ -1,0 +1,129 @@
+//! The slot table: the record in the Raft store that names the home of each slot.
+//!
+//! The entries for domain slots are encoded after everything else. Members of an older version stop reading before them, and omit
+//! them when they write the table.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use eider_base::slots::{ALL_SLOTS, DOMAIN_SLOTS, Run, SLOTS, Slot};
+use serde::{Deserialize, Serialize};
+
+/// The table's key in the Raft store.
+pub const KEY: &[u8] = b"slots";
+/// The entry for a slot that belongs to the current keeper. The keeper has all slots until they are spread, and while any member
+/// does not support slots.
+pub const KEEPERS: Run = 0;
+const VERSION: u8 = 1;
+
+/// Slots that an administrator has pinned, each with the member's id and the name that was given in the command.
+type Pins = BTreeMap<Slot, (u64, String)>;
+
+/// The homes of all slots, the pins, and the runs that must not get slots.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Table {
+    /// The home of each slot, indexed by slot.
+    pub homes: Vec<Run>,
+    pub pins: Pins,
+    /// Runs that are shutting down and take no slots.
+    pub leaving: BTreeSet<Run>,
+    /// Runs that are fenced or have shut down cleanly, but whose leases have not expired yet.
+    pub fenced: BTreeSet<Run>,
+}
+
+impl Default for Table {
+    fn default() -> Table {
+        Table {
+            homes: vec![KEEPERS; ALL_SLOTS],
+            pins: BTreeMap::new(),
+            leaving: BTreeSet::new(),
+            fenced: BTreeSet::new(),
+        }
+    }
+}
+
+impl Table {
+    /// Encodes the table for the Raft store.
+    pub fn encode(&self) -> Bytes {
+        let mut names = self.clone();
+        let homes = names.homes.split_off(SLOTS + 1);
+        names.homes.truncate(SLOTS);
+        let pins = names.pins.split_off(&Slot::KEEPER);
+        let bytes = postcard::to_extend(&(names, homes, pins), vec![VERSION]);
+        bytes.expect("lists know their lengths").into()
+    }
+
+    /// Decodes a table. `None` if a newer version wrote it.
+    pub fn decode(bytes: &[u8]) -> Option<Table> {
+        let bytes = bytes.strip_prefix(&[VERSION])?;
+        let (mut table, rest): (Table, _) = postcard::take_from_bytes(bytes).ok()?;
+        let (homes, pins): (Vec<Run>, Pins) = match rest {
+            [] => (vec![KEEPERS; DOMAIN_SLOTS], Pins::new()),
+            rest => postcard::from_bytes(rest).ok()?,
+        };
+        let is_whole = (table.homes.len(), homes.len()) == (SLOTS, DOMAIN_SLOTS);
+        table.homes.extend([KEEPERS].into_iter().chain(homes));
+        table.pins.extend(pins);
+        is_whole.then_some(table)
+    }
+
+    /// The distinct entries that appear as homes.
+    pub fn runs(&self) -> Vec<Run> {
+        let mut runs = Vec::new();
+        for run in &self.homes {
+            if !runs.contains(run) {
+                runs.push(*run);
+            }
+        }
+        runs
+    }
+
+    /// The entry for a slot: a run, or [`KEEPERS`].
+    pub fn entry(&self, slot: Slot) -> Run {
+        self.homes[slot.index()]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_older_member_reads_and_writes_it_without_domains() {
+        let (name, domain) = (Slot::of(1, "a@h"), Slot::of_domain(1, "far.example"));
+        let mut table = Table::default();
+        for slot in [name, domain] {
+            table.homes[slot.index()] = 7;
+            table.pins.insert(slot, (3, String::new()));
+        }
+        let stored = table.encode();
+        assert_eq!(Table::decode(&stored).as_ref(), Some(&table));
+        let older: Table = postcard::from_bytes(&stored[1..]).expect("it reads that");
+        assert_eq!((older.homes.len(), older.pins.len()), (SLOTS, 1));
+        let written = postcard::to_extend(&older, vec![VERSION]).expect("it writes that");
+        let read = Table::decode(&written).expect("it is read");
+        assert_eq!((read.entry(name), read.entry(domain)), (7, KEEPERS));
+    }
+
+    #[test]
+    fn the_table_keeps_its_bytes() {
+        let (name, domain) = (Slot::numbered(0), Slot::numbered(4097));
+        let mut table = Table::default();
+        for slot in [name, domain].map(|slot| slot.expect("a slot")) {
+            table.homes[slot.index()] = 7;
+            table.pins.insert(slot, (3, "x".into()));
+        }
+        table.leaving.insert(8);
+        table.fenced.insert(9);
+        let pinned: [&[u8]; 6] = [
+            b"\x01\x80\x20\x07",
+            &[0; 4095],
+            b"\x01\0\x03\x01x\x01\x08\x01\x09",
+            b"\x80\x02\x07",
+            &[0; 255],
+            b"\x01\x81\x20\x03\x01x",
+        ];
+        assert_eq!(table.encode(), pinned.concat());
+        assert_eq!(Table::decode(&pinned.concat()), Some(table));
+    }
+}

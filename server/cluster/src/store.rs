@@ -1,0 +1,477 @@
+//! Opens a member's Raft store and joins the cluster.
+//!
+//! This file provides what the store needs from Eider: its directory, its port, the discovery of other members, and the founding
+//! record in the database.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::ops::Deref;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_config::{Cluster, Config};
+use eider_storage::{Founded, Members, Run};
+use futures_util::future::join_all;
+use raft_store::clock::SystemClock;
+use raft_store::discovery::{self, Discovery, DiscoveryError};
+use raft_store::disk::FileDisk;
+use raft_store::founding::{Created, Founding, FoundingRecord, RecordError};
+use raft_store::gate::Tasks;
+use raft_store::ids::{ClusterId, Incarnation, MemberId};
+use raft_store::random::SystemRandom;
+use raft_store::spawner::Threads;
+use raft_store::transport::{BoxFuture, JoinSecret, TcpParts, TcpSettings, TcpTransport};
+use raft_store::{FatalWatch, Parts, Settings, Store};
+use tokio::net::TcpStream;
+use tokio::runtime::{Builder, Runtime};
+use tokio::time::{Instant, timeout};
+
+use crate::copies;
+
+/// The store's directory, inside the data directory.
+const DIRECTORY: &str = "cluster";
+/// The subdirectory with this member's identity and log.
+pub const MEMBER: &str = "member";
+/// Small, because the store holds only a few records. A new member writes two files of this size before it takes part, using the
+/// same disk and cores that serve clients.
+const SEGMENT_BYTES: u64 = 4 << 20;
+/// How often a starting member reports why it has not joined a cluster yet.
+const READY_POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// The timeout for connecting to a member's port.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// How often a member writes its address to the database.
+const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Why a member cannot start.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The join secret or another option is invalid.
+    #[error("cluster.{key}: {what}")]
+    Setting {
+        /// The option.
+        key: &'static str,
+        /// What is wrong with its value.
+        what: String,
+    },
+    /// The cluster port cannot be opened.
+    #[error("cannot open the cluster port (cluster.port): {0}")]
+    Port(#[from] raft_store::transport::tcp::Error),
+    /// The Raft store failed.
+    #[error("the cluster's Raft store failed: {0}")]
+    Store(#[from] raft_store::Error),
+    /// The Raft store's files cannot be read or written.
+    #[error("cannot access the cluster's Raft store: {0}")]
+    Files(#[from] std::io::Error),
+    /// A database query failed.
+    #[error(transparent)]
+    Database(#[from] eider_storage::Error),
+    /// A new cluster was created from another member, and this member still belongs to the old one.
+    #[error(
+        "the database belongs to another cluster ({0}). To join that cluster, move {1} out of the way and restart this member"
+    )]
+    Left(ClusterId, String),
+    /// The running members, at these addresses, are not connected to this member's database.
+    #[error(
+        "the running members ({0}) do not use this member's database. If storage.dsn names a copy, give the copy another \
+         cluster.join_secret. To move the cluster to this database, stop all members first"
+    )]
+    OtherDatabase(String),
+    /// A member with this member's identity runs at this address.
+    #[error(
+        "the data directory is a copy from the member running at {0}. Remove the directory `cluster` from the copy to \
+         join as a new member"
+    )]
+    CopiedDirectory(String),
+    /// The other members have removed this member permanently.
+    #[error(
+        "it was removed from the cluster. Its old cluster state was moved to {0}, and it will join as a new \
+         member when restarted"
+    )]
+    Removed(String),
+}
+
+/// A member whose run is registered in the Raft store and in the database.
+pub struct Joined {
+    /// The Raft store.
+    pub store: Store,
+    /// Reports a fatal failure of the store.
+    pub fatal: FatalWatch,
+    /// The identity under which this process writes to the database.
+    pub run: Run,
+    /// Raft has its own runtime, so that load from clients cannot delay heartbeats.
+    pub runtime: Background,
+}
+
+/// A runtime that shuts down without blocking when it is dropped, because a failed start drops it in an async context.
+pub struct Background(Option<Runtime>);
+
+impl Deref for Background {
+    type Target = Runtime;
+
+    fn deref(&self) -> &Runtime {
+        self.0.as_ref().expect("it is there until it is dropped")
+    }
+}
+
+impl Drop for Background {
+    fn drop(&mut self) {
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+/// A member whose store is open, but which may not have joined a cluster yet.
+pub struct Opened {
+    /// The Raft store.
+    pub store: Store,
+    /// This member's id.
+    pub member: MemberId,
+    fatal: FatalWatch,
+    members: Arc<Members>,
+    runtime: Background,
+}
+
+/// Opens the store, which then starts to search for its cluster.
+///
+/// # Errors
+/// If the store cannot be opened, for example because of an invalid option or a port that is in use.
+pub async fn open(config: &Config, members: Arc<Members>) -> Result<Opened, Error> {
+    // One thread is enough. A second one would wake for every frame between members and find nothing to do.
+    let runtime = Builder::new_multi_thread()
+        .worker_threads(1)
+        .thread_name("members")
+        .enable_all()
+        .build()?;
+    let runtime = Background(Some(runtime));
+    let opening = open_store(config.clone(), members.clone());
+    let opened = runtime.spawn(opening).await;
+    let (store, fatal, member, address) =
+        opened.map_err(|e| std::io::Error::other(e.to_string()))??;
+    runtime.spawn(announce(members.clone(), store.clone(), member, address));
+    Ok(Opened {
+        store,
+        member,
+        fatal,
+        members,
+        runtime,
+    })
+}
+
+impl Opened {
+    /// Waits until this run is registered in the store and in the database. `waits` receives progress reports.
+    ///
+    /// # Errors
+    /// If joining fails for a reason that waiting cannot fix.
+    pub async fn join(self, config: &Config, waits: impl Fn(String)) -> Result<Joined, Error> {
+        let incarnation = self.registered(config, &waits).await?;
+        let belonging = self.store.belonging();
+        let run = Run {
+            cluster: belonging.cluster.map_or([0; 16], |cluster| cluster.0),
+            incarnation: incarnation.0,
+        };
+        waits("checking that the other members use the same database".to_owned());
+        if let Err(error) = copies::check_database(&self.store, &self.members, run).await {
+            // If this member has become the leader, hand that over so that the others need not wait for an election.
+            let _ = self.store.drain(Instant::now() + CONNECT_TIMEOUT).await;
+            return Err(error);
+        }
+        self.members.register(run).await?;
+        // Check after registering: a recovery first replaces the founding row, and then fences all registered runs. The store
+        // checks the row too, but not before every start.
+        if let Some((other, _)) = self.members.founding().await?
+            && other != run.cluster
+        {
+            return Err(left(config, ClusterId(other)));
+        }
+        Ok(Joined {
+            store: self.store,
+            fatal: self.fatal,
+            run,
+            runtime: self.runtime,
+        })
+    }
+
+    async fn registered(
+        &self,
+        config: &Config,
+        waits: impl Fn(String),
+    ) -> Result<Incarnation, Error> {
+        let (store, members) = (&self.store, &self.members);
+        let mut known = Vec::new();
+        loop {
+            match store.ready(Instant::now() + READY_POLL_INTERVAL).await {
+                Ok(incarnation) => return Ok(incarnation),
+                Err(raft_store::Error::NoQuorum) => {
+                    let belonging = store.belonging();
+                    if let Some(other) = belonging.other {
+                        return Err(left(config, other));
+                    }
+                    let waiting = belonging.waiting;
+                    let what = waiting.map_or("other members".to_owned(), |waiting| waiting.what);
+                    let unreached = unreached(members).await;
+                    if !unreached.is_empty() && unreached != known {
+                        tracing::warn!(
+                            "this member cannot reach {}; check that those members are running and that the firewall \
+                             allows the cluster port",
+                            unreached.join(", ")
+                        );
+                    }
+                    known.clone_from(&unreached);
+                    waits(match unreached.is_empty() {
+                        true => format!("waiting for {what}"),
+                        false => {
+                            format!("waiting for {what}; cannot reach {}", unreached.join(", "))
+                        }
+                    });
+                }
+                Err(raft_store::Error::OtherCluster(other)) => return Err(left(config, other)),
+                Err(raft_store::Error::Removed) => return Err(removed(config, self.member)?),
+                Err(_) if store.is_removed() => return Err(removed(config, self.member)?),
+                Err(error) => return Err(error.into()),
+            }
+        }
+    }
+}
+
+fn left(config: &Config, other: ClusterId) -> Error {
+    let files = directory(&config.data_directory).display().to_string();
+    Error::Left(other, files)
+}
+
+/// Moves the store's directory away. A removed member's id is never accepted again, so the next start needs an empty directory.
+fn removed(config: &Config, member: MemberId) -> std::io::Result<Error> {
+    let files = directory(&config.data_directory);
+    let aside = files.with_file_name(format!("{DIRECTORY}-removed-{member}"));
+    std::fs::rename(&files, &aside)?;
+    Ok(Error::Removed(aside.display().to_string()))
+}
+
+/// The directory of a member's Raft store.
+pub fn directory(data_directory: &Path) -> PathBuf {
+    data_directory.join(DIRECTORY)
+}
+
+/// The address at which other members connect to this one.
+///
+/// # Errors
+/// If the configured address is invalid, or if none is configured and there is no route to the database.
+pub fn address(config: &Config) -> Result<SocketAddr, Error> {
+    Ok(SocketAddr::new(own_address(config)?, config.cluster.port))
+}
+
+async fn open_store(
+    config: Config,
+    members: Arc<Members>,
+) -> Result<(Store, FatalWatch, MemberId, String), Error> {
+    let cluster = &config.cluster;
+    let address = own_address(&config)?;
+    let disk = Arc::new(FileDisk::open(&directory(&config.data_directory))?);
+    let dir = PathBuf::from(MEMBER);
+    let listen = cluster.bind_ip(Some(address));
+    let tcp = TcpSettings {
+        listen: SocketAddr::new(listen.unwrap_or(Ipv6Addr::UNSPECIFIED.into()), cluster.port),
+        dir: dir.clone(),
+        secrets: vec![secret(cluster)?],
+    };
+    let parts = TcpParts {
+        disk: disk.clone(),
+        random: Arc::new(SystemRandom),
+        clock: Arc::new(SystemClock),
+        wall: Arc::new(SystemClock),
+        tasks: Tasks::system(),
+    };
+    let port = TcpTransport::bind(tcp, parts).await?;
+    let member = port.member();
+    let reachable = SocketAddr::new(address, port.local_address().port()).to_string();
+    copies::check_directory(&port, &members, &reachable).await?;
+    let mut settings = Settings::new(dir);
+    settings.segment_bytes = SEGMENT_BYTES;
+    // At least a second: a learner that is still catching up counts as steady for zero seconds.
+    let settle = Duration::from_secs(cluster.settle_seconds.max(1).into());
+    settings.rules.steady = settings.rules.steady.min(settle);
+    settings.failure_timeout = Duration::from_secs(cluster.failure_timeout_seconds.into());
+    settings.info.zone.clone_from(&cluster.zone);
+    settings.info.addresses = vec![reachable.clone()];
+    let parts = Parts {
+        disk,
+        random: Arc::new(SystemRandom),
+        clock: Arc::new(SystemClock),
+        transport: Arc::new(port),
+        founding: Arc::new(Record(members.clone())),
+        discovery: discoveries(cluster, members)?.into(),
+        spawner: Arc::new(Threads),
+        tasks: Tasks::system(),
+    };
+    let (store, fatal) = raft_store::open(settings, parts).await?;
+    Ok((store, fatal, member, reachable))
+}
+
+fn secret(cluster: &Cluster) -> Result<JoinSecret, Error> {
+    let text = cluster
+        .join_secret
+        .as_ref()
+        .map_or("", |secret| secret.reveal());
+    JoinSecret::parse(text).map_err(|error| Error::Setting {
+        key: "join_secret",
+        what: error.to_string(),
+    })
+}
+
+/// The configured address, or else the local address of the route to the database, whose network the other members share.
+fn own_address(config: &Config) -> Result<IpAddr, Error> {
+    let wrong = |what: String| Error::Setting {
+        key: "address",
+        what,
+    };
+    if let Some(address) = &config.cluster.address {
+        return address
+            .parse()
+            .map_err(|_| wrong(format!("{address} is not an IP address such as 10.0.0.5")));
+    }
+    if let Some(address) = config.cluster.listen_ip().filter(|ip| !ip.is_unspecified()) {
+        return Ok(address);
+    }
+    let databases = config.storage.hosts();
+    let is_local = |database: &String| database.is_empty() || database.starts_with('/');
+    if databases.iter().all(is_local) {
+        return Ok(IpAddr::V4(Ipv4Addr::LOCALHOST));
+    }
+    // Connecting a UDP socket sends nothing; it only makes the kernel choose the source address.
+    let socket = |any: IpAddr| std::net::UdpSocket::bind(SocketAddr::new(any, 0));
+    let towards = |database: &String| {
+        [
+            IpAddr::V4(Ipv4Addr::UNSPECIFIED),
+            IpAddr::V6(Ipv6Addr::UNSPECIFIED),
+        ]
+        .into_iter()
+        .find_map(|any| {
+            let socket = socket(any).ok()?;
+            socket.connect((database.as_str(), 5432)).ok()?;
+            Some(socket.local_addr().ok()?.ip())
+        })
+    };
+    let found = databases
+        .iter()
+        .filter(|database| !is_local(database))
+        .find_map(towards);
+    found.ok_or_else(|| {
+        let databases = databases.join(", ");
+        wrong(format!(
+            "is not set and cannot be detected, because there is no route to the database at {databases}. Set it to this \
+             machine's IP address"
+        ))
+    })
+}
+
+fn discoveries(cluster: &Cluster, members: Arc<Members>) -> Result<Vec<Box<dyn Discovery>>, Error> {
+    let mut all: Vec<Box<dyn Discovery>> = vec![Box::new(Table(members))];
+    if !cluster.members.is_empty() {
+        all.push(Box::new(discovery::Fixed(cluster.members.clone())));
+    }
+    if let Some(name) = &cluster.dns {
+        let dns = discovery::Dns::addresses(name, cluster.port);
+        all.push(Box::new(dns.map_err(|error| Error::Setting {
+            key: "dns",
+            what: error.to_string(),
+        })?));
+    }
+    if let Some(file) = &cluster.members_file {
+        all.push(Box::new(discovery::AddressFile::new(file.clone())));
+    }
+    if let [program, arguments @ ..] = &cluster.members_command[..] {
+        let command = discovery::Command::new(program, arguments.to_vec());
+        all.push(Box::new(command));
+    }
+    Ok(all)
+}
+
+/// The recently announced addresses of members that do not accept a connection from this one.
+async fn unreached(members: &Members) -> Vec<String> {
+    let probe = async |address: String| {
+        let reached = timeout(CONNECT_TIMEOUT, TcpStream::connect(&address)).await;
+        (!matches!(reached, Ok(Ok(_)))).then_some(address)
+    };
+    let addresses = members.addresses().await.unwrap_or_default();
+    let mut unreached: Vec<_> = join_all(addresses.into_iter().map(probe)).await;
+    // Sorted, because the caller logs the list only when it changes.
+    unreached.sort_unstable();
+    unreached.into_iter().flatten().collect()
+}
+
+/// Writes this member's address to the database periodically.
+async fn announce(members: Arc<Members>, store: Store, member: MemberId, address: String) {
+    loop {
+        let cluster = store.belonging().cluster.map(|cluster| cluster.0);
+        if let Err(error) = members.announce(member.0, &address, cluster).await {
+            tracing::debug!("the database does not know where this member is: {error}");
+        }
+        tokio::time::sleep(ANNOUNCE_INTERVAL).await;
+    }
+}
+
+/// Discovers members by the addresses that they have written to the database.
+struct Table(Arc<Members>);
+
+impl Discovery for Table {
+    fn name(&self) -> &str {
+        "the database"
+    }
+
+    fn find(&self) -> BoxFuture<'_, Result<Vec<String>, DiscoveryError>> {
+        Box::pin(async {
+            let found = self.0.addresses().await;
+            let mut found = found.map_err(|error| DiscoveryError(error.to_string()))?;
+            // Sorted, because changes of the list are reported.
+            found.sort_unstable();
+            Ok(found)
+        })
+    }
+
+    fn holds(&self) -> Duration {
+        Duration::from_secs(1)
+    }
+}
+
+/// The cluster's founding record, stored as a row in the shared database.
+pub struct Record(pub Arc<Members>);
+
+fn failed(error: eider_storage::Error) -> RecordError {
+    match error {
+        eider_storage::Error::Unknown(what) => RecordError::Unknown(what),
+        other => RecordError::Unavailable(other.to_string()),
+    }
+}
+
+fn founding((uuid, founder): ([u8; 16], u64)) -> Founding {
+    Founding {
+        uuid: ClusterId(uuid),
+        founder: MemberId(founder),
+    }
+}
+
+impl FoundingRecord for Record {
+    fn read(&self) -> BoxFuture<'_, Result<Option<Founding>, RecordError>> {
+        Box::pin(async {
+            let read = self.0.founding().await;
+            read.map(|row| row.map(founding)).map_err(failed)
+        })
+    }
+
+    fn create(&self, new: Founding) -> BoxFuture<'_, Result<Created, RecordError>> {
+        Box::pin(async move {
+            let found = self.0.found(new.uuid.0, new.founder.0).await;
+            Ok(match found.map_err(failed)? {
+                Founded::Created => Created::Yes,
+                Founded::Exists(uuid, founder) => Created::Exists(founding((uuid, founder))),
+            })
+        })
+    }
+
+    fn replace(&self, old: ClusterId, new: Founding) -> BoxFuture<'_, Result<bool, RecordError>> {
+        Box::pin(async move {
+            let replaced = self.0.refound(old.0, new.uuid.0, new.founder.0).await;
+            replaced.map_err(failed)
+        })
+    }
+}

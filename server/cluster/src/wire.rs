@@ -1,0 +1,363 @@
+//! A wire: one byte stream on a link, for example between a client's socket on one member and its session on another.
+//!
+//! The two ends are symmetric. Sending consumes credit, which the other end returns once it has passed the bytes on. A wire that
+//! nobody reads therefore buffers a bounded amount, and a completed flush means that everything has been passed on.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+
+use bytes::{Buf, Bytes, BytesMut};
+use eider_base::byte_stream::Relayed;
+use parking_lot::Mutex;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use crate::link::Outbox;
+use crate::wire_frame::{Frame, Name};
+
+/// The flow control window: the bytes per direction that may be sent but not passed on yet.
+pub const WINDOW_BYTES: usize = 32 * 1024;
+/// Credit is returned in portions of this size if the peer does not wait for flushes.
+const PART_BYTES: usize = WINDOW_BYTES / 2;
+
+/// How the other end has finished.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Ending {
+    /// It has closed its direction in an orderly way.
+    Closed,
+    /// It is gone, and data in transit may be lost.
+    Broken,
+}
+
+#[derive(Default)]
+struct State {
+    /// Received bytes. They are copied, because even a small slice of a frame would keep the whole receive buffer alive.
+    arrived: BytesMut,
+    /// Set if the peer has given the client back: the number of bytes in `arrived` that precede that.
+    back: Option<usize>,
+    /// The peer sends nothing after what has arrived.
+    closed: bool,
+    /// The peer's end is gone, so nothing more can be sent.
+    gone: bool,
+    /// Bytes that may still be sent.
+    credit: usize,
+    /// Bytes that were passed on, and whose credit has not been returned yet.
+    owed: usize,
+    /// The peer does not wait for flushes, because its data is acknowledged by other means.
+    peer_relaxed: bool,
+    /// This end does not wait for flushes.
+    relaxed: bool,
+    /// Written bytes may be held back until a flush.
+    corked: bool,
+    shut: bool,
+    reader: Option<Waker>,
+    writer: Option<Waker>,
+}
+
+/// The state of a wire that is shared between its link and its [`WireEnd`].
+pub struct Wire {
+    name: Name,
+    outbox: Outbox,
+    state: Mutex<State>,
+}
+
+impl State {
+    /// Polls for the other end to finish. Call it only when no received bytes are left.
+    fn poll_ending(&mut self, cx: &mut Context<'_>) -> Poll<Ending> {
+        if self.closed {
+            return Poll::Ready(Ending::Closed);
+        }
+        if self.gone {
+            return Poll::Ready(Ending::Broken);
+        }
+        self.reader = Some(cx.waker().clone());
+        Poll::Pending
+    }
+}
+
+impl Wire {
+    /// A wire that is open on both sides.
+    pub fn new(name: Name, outbox: Outbox) -> Arc<Wire> {
+        let state = State {
+            credit: WINDOW_BYTES,
+            ..State::default()
+        };
+        Arc::new(Wire {
+            name,
+            outbox,
+            state: Mutex::new(state),
+        })
+    }
+
+    /// Buffers received bytes. Returns false if the peer has exceeded its window.
+    pub fn arrived(&self, bytes: &[u8]) -> bool {
+        let mut state = self.state.lock();
+        if state.arrived.len() + state.owed + bytes.len() > WINDOW_BYTES {
+            return false;
+        }
+        state.arrived.extend_from_slice(bytes);
+        wake(&mut state.reader);
+        true
+    }
+
+    /// Adds the credit for bytes that the peer has passed on.
+    pub fn credited(&self, bytes: usize) {
+        let mut state = self.state.lock();
+        state.credit = (state.credit + bytes).min(WINDOW_BYTES);
+        wake(&mut state.writer);
+    }
+
+    /// Records whether the peer has stopped waiting for flushes.
+    pub fn relaxed(&self, relaxed: bool) {
+        let mut state = self.state.lock();
+        state.peer_relaxed = relaxed;
+        self.return_credit(&mut state);
+    }
+
+    /// Returns all credit, or half a window per frame if the peer does not wait for flushes.
+    fn return_credit(&self, state: &mut State) {
+        let least = if state.peer_relaxed { PART_BYTES } else { 1 };
+        if state.owed >= least {
+            let owed = std::mem::take(&mut state.owed);
+            self.outbox.send_soon(Frame::Credit(self.name, owed as u32));
+        }
+    }
+
+    /// Records that the peer has given the client back.
+    pub fn given_back(&self) {
+        let mut state = self.state.lock();
+        state.back = Some(state.arrived.len());
+        wake(&mut state.reader);
+    }
+
+    /// Records that the other end has finished.
+    pub fn ended(&self, how: Ending) {
+        let mut state = self.state.lock();
+        match how {
+            Ending::Closed => state.closed = true,
+            Ending::Broken => state.gone = true,
+        }
+        wake(&mut state.reader);
+        wake(&mut state.writer);
+    }
+}
+
+fn wake(waker: &mut Option<Waker>) {
+    if let Some(waker) = waker.take() {
+        waker.wake();
+    }
+}
+
+/// The result of [`WireEnd::poll_take`].
+pub enum Taken {
+    /// Received bytes. The caller returns their credit with [`WireEnd::passed_on`].
+    Bytes(BytesMut),
+    /// What follows is not for the client: see [`WireEnd::give_back`].
+    Back,
+    /// The other end has finished, and all its bytes have been taken.
+    End(Ending),
+}
+
+/// One end of a wire, usable as an async byte stream. Dropping it breaks the wire.
+pub struct WireEnd(Arc<Wire>);
+
+impl std::fmt::Debug for WireEnd {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "WireEnd({:?})", self.0.name)
+    }
+}
+
+impl WireEnd {
+    /// The end of a wire that is registered with its link.
+    pub fn of(wire: Arc<Wire>) -> WireEnd {
+        WireEnd(wire)
+    }
+
+    /// Takes the received bytes without returning their credit.
+    pub fn poll_take(&self, cx: &mut Context<'_>) -> Poll<Taken> {
+        let mut state = self.0.state.lock();
+        match state.back.take() {
+            Some(0) => return Poll::Ready(Taken::Back),
+            Some(before) => {
+                state.back = Some(0);
+                return Poll::Ready(Taken::Bytes(state.arrived.split_to(before)));
+            }
+            None => {}
+        }
+        if !state.arrived.is_empty() {
+            return Poll::Ready(Taken::Bytes(std::mem::take(&mut state.arrived)));
+        }
+        state.poll_ending(cx).map(Taken::End)
+    }
+
+    /// Ready once the other end is gone.
+    pub fn poll_broken(&self, cx: &mut Context<'_>) -> Poll<()> {
+        let mut state = self.0.state.lock();
+        if state.gone {
+            return Poll::Ready(());
+        }
+        state.reader = Some(cx.waker().clone());
+        Poll::Pending
+    }
+
+    /// Reports that taken bytes have been passed on, so that the peer may send as many again.
+    pub fn passed_on(&self, bytes: usize) {
+        let mut state = self.0.state.lock();
+        state.owed += bytes;
+        self.0.return_credit(&mut state);
+    }
+
+    /// Makes flushes complete at once, for data that needs no confirmation or is acknowledged by other means.
+    pub fn relax(&self) {
+        let mut state = self.0.state.lock();
+        if !std::mem::replace(&mut state.relaxed, true) {
+            self.0.outbox.send(Frame::Relax(self.0.name));
+        }
+    }
+
+    /// Undoes [`WireEnd::relax`]. The next flush also waits for the bytes that were written before.
+    pub fn hurry(&self) {
+        let mut state = self.0.state.lock();
+        if std::mem::take(&mut state.relaxed) {
+            self.0.outbox.send(Frame::Hurry(self.0.name));
+        }
+    }
+
+    /// Lets the link hold written bytes back briefly, unless they are flushed.
+    pub fn cork(&self) {
+        self.0.state.lock().corked = true;
+    }
+
+    /// Gives the client back to the member that has its socket. That member closes its direction, and reads everything that is
+    /// sent from now on itself instead of forwarding it.
+    pub fn give_back(&self) {
+        self.0.outbox.send(Frame::Back(self.0.name));
+    }
+
+    /// The number of bytes that may be sent now. Pending while there is no credit.
+    pub fn poll_credit(&self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
+        let mut state = self.0.state.lock();
+        if state.gone || state.shut {
+            return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
+        }
+        if state.credit == 0 {
+            state.writer = Some(cx.waker().clone());
+            return Poll::Pending;
+        }
+        Poll::Ready(Ok(state.credit))
+    }
+
+    /// The sent bytes whose credit has not been returned.
+    pub fn unconfirmed_bytes(&self) -> usize {
+        WINDOW_BYTES - self.0.state.lock().credit
+    }
+
+    /// Sends bytes. The caller must not exceed the credit.
+    pub fn send(&self, bytes: &[u8]) {
+        let mut state = self.0.state.lock();
+        state.credit = state.credit.saturating_sub(bytes.len());
+        let frame = Frame::Bytes(self.0.name, Bytes::copy_from_slice(bytes));
+        match state.corked {
+            true => self.0.outbox.send_soon(frame),
+            false => self.0.outbox.send(frame),
+        }
+    }
+
+    /// Closes the sending direction.
+    pub fn close(&self) {
+        let mut state = self.0.state.lock();
+        if !std::mem::replace(&mut state.shut, true) {
+            self.0.outbox.send(Frame::Close(self.0.name));
+        }
+    }
+}
+
+impl Drop for WireEnd {
+    fn drop(&mut self) {
+        let gone = self.0.state.lock().gone;
+        self.0.outbox.forget(self.0.name, !gone);
+    }
+}
+
+impl Relayed for WireEnd {
+    fn confirm_writes(&self, is_wanted: bool) {
+        if is_wanted {
+            self.hurry();
+        } else {
+            self.relax();
+        }
+    }
+
+    fn unconfirmed_bytes(&self) -> usize {
+        WireEnd::unconfirmed_bytes(self)
+    }
+
+    fn give_back(&self) {
+        WireEnd::give_back(self);
+    }
+}
+
+impl AsyncRead for WireEnd {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let mut state = self.0.state.lock();
+        if state.arrived.is_empty() {
+            return state.poll_ending(cx).map(|ending| match ending {
+                Ending::Closed => Ok(()),
+                Ending::Broken => Err(io::ErrorKind::ConnectionReset.into()),
+            });
+        }
+        let taken = state.arrived.len().min(buf.remaining());
+        buf.put_slice(&state.arrived[..taken]);
+        state.arrived.advance(taken);
+        if state.arrived.is_empty() {
+            // Free the buffer, so that an idle wire uses no memory for it.
+            state.arrived = BytesMut::new();
+        }
+        state.owed += taken;
+        self.0.return_credit(&mut state);
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncWrite for WireEnd {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        let credit = std::task::ready!(self.poll_credit(cx))?;
+        let sent = buf.len().min(credit);
+        self.send(&buf[..sent]);
+        Poll::Ready(Ok(sent))
+    }
+
+    /// Ready once the other end has passed everything on, so a delivery debt that is cleared by writing has reached the client's
+    /// socket. On a relaxed wire it is ready at once.
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let mut state = self.0.state.lock();
+        if state.gone {
+            return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
+        }
+        if state.corked {
+            self.0.outbox.flush();
+        }
+        if state.credit < WINDOW_BYTES && !state.relaxed {
+            state.writer = Some(cx.waker().clone());
+            return Poll::Pending;
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    /// Waits until the last bytes are passed on, even on a relaxed wire, so that dropping the end afterwards loses nothing.
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.hurry();
+        std::task::ready!(self.as_mut().poll_flush(cx))?;
+        self.close();
+        Poll::Ready(Ok(()))
+    }
+}

@@ -1,0 +1,47 @@
+//! The `[access]` section: rules that allow or deny actions by account, host and network.
+
+use ipnet::IpNet;
+
+use crate::schema::{choice, section};
+
+section! {
+    /// Access rules. For each action, the first matching rule decides.
+    pub struct Access {
+        /// The rules, in order. A rule matches if each selector that it sets (`accounts`, `hosts`, `networks`) has a matching
+        /// entry. A rule without selectors matches everyone.
+        pub rules: Vec<AccessRule> = Vec::new(),
+    }
+}
+
+section! {
+    /// One access rule. It matches if each selector that is set has a matching entry.
+    pub struct AccessRule {
+        /// The actions to which the rule applies.
+        pub actions: Vec<Action> = Vec::new(),
+        /// Whether the rule allows or denies the actions.
+        pub allow: bool = true,
+        /// Matches these accounts (bare JIDs).
+        pub accounts: Vec<String> = Vec::new(),
+        /// Matches the accounts of these hosts. A rule with `accounts` or `hosts` never matches `connect`, because the
+        /// account is not known yet.
+        pub hosts: Vec<String> = Vec::new(),
+        /// Matches clients that connect from these networks.
+        pub networks: Vec<IpNet> = Vec::new(),
+    }
+}
+
+choice! {
+    /// What can be allowed or refused.
+    pub enum Action {
+        /// Open a connection.
+        Connect = "connect",
+        /// Log in.
+        Login = "login",
+        /// Create an account from a client (XEP-0077).
+        Register = "register",
+        /// Use the administration commands (XEP-0133), the HTTP API or the web console.
+        Administer = "administer",
+        /// Send to domains that this server does not serve.
+        SendOutside = "send-outside",
+    }
+}

@@ -1,0 +1,38 @@
+//! The `[admin]` section: access to the HTTP API and the web console, and the audit log.
+
+use crate::Config;
+use crate::schema::section;
+use crate::validate::Findings;
+
+section! {
+    /// The HTTP API and the web console, which `listeners.http` serves, and the audit log.
+    pub struct Admin {
+        /// Additional DNS names, without a port, under which the API and the console are reached. IP addresses, `localhost`,
+        /// `public_name` and the names of the hosts are always accepted. Requests with any other `Host` header are refused.
+        pub host_names: Vec<String> = Vec::new(),
+        /// Hours after which a console session expires.
+        pub session_hours: u32 = 12,
+        /// Days for which entries of the audit log are kept.
+        pub audit_days: u32 = 365,
+        /// Maximum entries in the audit log. Maintenance deletes the oldest beyond this number.
+        pub audit_entries: u32 = 1_000_000,
+    }
+}
+
+pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
+    let section = &config.admin;
+    for name in &section.host_names {
+        let is_label = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
+        if name.is_empty() || !name.chars().all(is_label) {
+            let what = "must be a DNS name in ASCII, without a scheme or a port, for example admin.example.org";
+            found.add("admin.host_names", name, what);
+        }
+    }
+    found.range("admin.session_hours", section.session_hours, 1..=30 * 24);
+    found.range("admin.audit_days", section.audit_days, 1..=36_500);
+    found.range(
+        "admin.audit_entries",
+        section.audit_entries,
+        1_000..=100_000_000,
+    );
+}

@@ -1,0 +1,116 @@
+//! Computes a digest of each section that should be the same on all members, so that `eider check` can report differences.
+
+use std::collections::BTreeMap;
+
+use aws_lc_rs::digest::{SHA256, digest};
+use serde_json::Value;
+
+use crate::Config;
+
+/// What each machine has for itself: its size, and where its files, sockets and neighbours are. Secrets are shown all alike,
+/// so that they would tell nothing. Components that were added by command come to each member in its own time.
+const OWN: &[&str] = &[
+    "data_directory",
+    "worker_threads",
+    "listeners.http",
+    "listeners.plain",
+    "tls.certificate_directory",
+    "storage.dsn",
+    "storage.reader_dsn",
+    "uploads.directory",
+    "federation.authorities",
+    "calls.address",
+    "calls.name",
+    "calls.public_addresses",
+    "file_proxy.address",
+    "file_proxy.port",
+    "file_proxy.name",
+    "components",
+    "cluster",
+    "logging",
+];
+/// The same of each listener.
+const OF_LISTENERS: &[&str] = &["address", "port"];
+
+impl Config {
+    /// A digest of each section, the same on all members that are configured alike.
+    pub fn digests(&self) -> BTreeMap<String, String> {
+        // Stored hosts are the same for all members, but reach each in its own time.
+        let (of_file, _) = self.clone().with_stored_hosts(&[]);
+        let mut tree = serde_json::to_value(of_file).unwrap_or_default();
+        for key in OWN {
+            take_out(&mut tree, key);
+        }
+        for kind in ["c2s", "web", "s2s", "component"] {
+            let listeners = tree.pointer_mut(&format!("/listeners/{kind}"));
+            let listeners = listeners.and_then(Value::as_array_mut);
+            for listener in listeners.into_iter().flatten() {
+                OF_LISTENERS.iter().for_each(|key| take_out(listener, key));
+            }
+        }
+        let Value::Object(sections) = tree else {
+            return BTreeMap::new();
+        };
+        let short = |section: Value| {
+            let whole = digest(&SHA256, section.to_string().as_bytes());
+            // Enough to tell two configurations apart.
+            let beginning = whole.as_ref().first_chunk().expect("32 bytes");
+            format!("{:016x}", u64::from_be_bytes(*beginning))
+        };
+        let digests = sections.into_iter();
+        digests
+            .map(|(name, section)| (name, short(section)))
+            .collect()
+    }
+}
+
+/// Takes a key out; `a.b` is `b` of the section `a`.
+fn take_out(tree: &mut Value, key: &str) {
+    let (section, name) = match key.split_once('.') {
+        Some((section, name)) => (tree.get_mut(section), name),
+        None => (Some(tree), key),
+    };
+    if let Some(Value::Object(section)) = section {
+        section.remove(name);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::PathBuf;
+
+    use super::*;
+    use crate::{Level, Secret};
+
+    #[test]
+    fn machines_may_differ_in_what_is_their_own() {
+        let one = Config::default();
+        let mut other = one.clone();
+        other.data_directory = PathBuf::from("/srv/eider");
+        other.worker_threads = 9;
+        other.listeners.c2s[0].address = "192.0.2.7".to_owned();
+        other.listeners.http.port = 9_000;
+        other.storage.dsn = Some(Secret::new("postgres://eider:hunter2@db"));
+        other.cluster.zone = "west".to_owned();
+        other.logging.level = Level::Debug;
+        assert_eq!(one.digests(), other.digests());
+        other.hosts[0].registration = true;
+        other.listeners.c2s[0].max_connections = 7;
+        let (one, other) = (one.digests(), other.digests());
+        let differs = one.keys().filter(|name| one[*name] != other[*name]);
+        assert_eq!(differs.collect::<Vec<_>>(), ["hosts", "listeners"]);
+        assert!(one.len() > 10 && !one.contains_key("cluster"));
+    }
+
+    #[test]
+    fn keys_of_a_machine_exist() {
+        let config = serde_json::to_value(Config::default()).unwrap();
+        let listener = &config["listeners"]["c2s"][0];
+        let has = |tree: &Value, key: &str| {
+            tree.pointer(&format!("/{}", key.replace('.', "/")))
+                .is_some()
+        };
+        assert!(OWN.iter().all(|key| has(&config, key)));
+        assert!(OF_LISTENERS.iter().all(|key| has(listener, key)));
+    }
+}

@@ -1,0 +1,360 @@
+//! The `[federation]` section: how remote servers are found and authenticated, their timeouts and queues, and the rules that
+//! allow or deny them.
+
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use eider_xmpp::jid::prepare_domain;
+use ipnet::IpNet;
+
+use crate::schema::{choice, section};
+use crate::spelling::domain_fault;
+use crate::{Config, TlsMode, TlsVersion, ban_list};
+
+/// What is wrong with the name of a list.
+pub(crate) const BAN_LIST: &str =
+    "must be a pubsub service and a node, for example pubsub.example.org/muc_bans_sha256";
+
+section! {
+    /// Connections with remote XMPP servers.
+    pub struct Federation {
+        /// Whether the server federates. If `false`, `listeners.s2s` are not opened at startup, and stanzas to remote domains
+        /// are returned with an error.
+        pub enabled: bool = true,
+        /// Timeout for connecting to a remote server, in seconds, from the DNS lookup until both sides are authenticated. It
+        /// also applies to incoming connections.
+        pub attempt_seconds: u32 = 60,
+        /// Seconds for which delivery of a message is retried before it is returned to its sender with an error. IQ requests
+        /// and presence wait for only one connection attempt.
+        pub message_seconds: u32 = 3_600,
+        /// Seconds before the first retry after a failed connection attempt. The delay roughly doubles with each failure.
+        pub pause_seconds: u32 = 5,
+        /// Maximum seconds between connection attempts.
+        pub pause_max_seconds: u32 = 300,
+        /// Seconds without data from a remote server or a component before it is pinged.
+        pub ping_seconds: u32 = 120,
+        /// Seconds to wait for the response to a ping. After that, the stream is treated as broken, and unconfirmed stanzas
+        /// are sent again.
+        pub answer_seconds: u32 = 60,
+        /// Seconds after which an unused stream is closed.
+        pub idle_seconds: u32 = 600,
+        /// Seconds that clients have to reconnect after this server or a cluster member crashes. After that, their contacts
+        /// and rooms on remote servers are told that they are offline.
+        pub return_seconds: u32 = 20,
+        /// Maximum bytes queued in memory for one remote domain. Above the limit, messages wait in the database, and other
+        /// stanzas are returned to their senders.
+        pub domain_queue_bytes: u64 = 4 * 1024 * 1024,
+        /// Maximum stanzas queued in memory for one remote domain.
+        pub domain_queue_stanzas: u32 = 10_000,
+        /// Maximum bytes queued in memory for all remote domains together.
+        pub queue_bytes: u64 = 256 * 1024 * 1024,
+        /// Maximum messages and subscription requests per minute from one remote domain to accounts that do not have the
+        /// sender in their roster. Stanzas to rooms do not count.
+        pub strangers_per_domain: u32 = 300,
+        /// Maximum messages and subscription requests per minute to one account from remote users who are not in its roster.
+        pub strangers_per_account: u32 = 60,
+        /// Private networks in which remote servers may be. Other non-public addresses from DNS are refused, so that a remote
+        /// domain cannot direct this server to internal services.
+        pub networks: Vec<IpNet> = Vec::new(),
+        /// The DNS resolver for looking up remote servers, for example `192.0.2.53:53`. If unset, the system's resolvers are
+        /// used.
+        pub name_server: Option<String> = None,
+        /// A PEM file of CA certificates to trust for remote servers, in addition to the system's. It may also contain a
+        /// remote server's self-signed certificate. Each entry is trusted to certify any domain.
+        pub authorities: Option<PathBuf> = None,
+        /// Fixed addresses for remote domains whose DNS records are missing or wrong. An entry also applies to subdomains
+        /// that have no entry of their own.
+        pub domains: Vec<FederationDomain> = Vec::new(),
+        /// Maximum entries per ban list in `rules`. Additional entries are ignored.
+        pub ban_list_entries: u32 = 100_000,
+        /// Rules that allow or deny federation, and set requirements for remote servers. The first matching rule decides; if
+        /// none matches, federation is allowed. A rule matches if each selector that it sets has a matching entry.
+        pub rules: Vec<FederationRule> = Vec::new(),
+    }
+}
+
+section! {
+    /// The server of one domain, and of those below it that are not named themselves.
+    pub struct FederationDomain {
+        /// The remote domain.
+        pub name: String = String::new(),
+        /// The IP address or host name of its server, which may be in any network. If unset, the domain itself is used.
+        pub address: Option<String> = None,
+        /// The TCP port. If unset, it is 5269, or 5270 with direct TLS.
+        pub port: Option<u16> = None,
+        /// Whether to connect with STARTTLS or direct TLS.
+        pub tls: TlsMode = TlsMode::Starttls,
+    }
+}
+
+impl FederationDomain {
+    /// The port, named or not.
+    pub fn port(&self) -> u16 {
+        self.port.unwrap_or(match self.tls {
+            TlsMode::Starttls => 5269,
+            TlsMode::Direct => 5270,
+        })
+    }
+}
+
+section! {
+    /// One federation rule. It matches if each selector that is set has a matching entry.
+    pub struct FederationRule {
+        /// Matches these local hosts, including their rooms and services.
+        pub hosts: Vec<String> = Vec::new(),
+        /// Matches stanzas to and from these local accounts (bare JIDs). It cannot be combined with `authentication`,
+        /// `min_version` or `class`.
+        pub accounts: Vec<String> = Vec::new(),
+        /// Matches these remote domains and their subdomains.
+        pub domains: Vec<String> = Vec::new(),
+        /// Matches the remote accounts and domains listed in these pubsub nodes, for example
+        /// `pubsub.example.org/muc_bans_sha256`. Each item's ID is the hexadecimal SHA-256 of a bare JID or a domain, and a
+        /// domain includes its subdomains. The first host subscribes to the lists. While a list is unreachable, its last
+        /// known content applies.
+        pub ban_lists: Vec<String> = Vec::new(),
+        /// Matches only this direction. If unset, the rule applies to both.
+        pub direction: Option<Direction> = None,
+        /// Whether the rule allows or denies the traffic.
+        pub allow: bool = true,
+        /// The minimum authentication required of the remote server. If unset, it is "dialback".
+        pub proof: Option<ServerProof> = None,
+        /// The minimum TLS version for the remote server. If unset, `tls.min_version` applies.
+        pub min_version: Option<TlsVersion> = None,
+        /// The traffic class of the remote server's streams. If unset, it is "server".
+        pub class: Option<String> = None,
+    }
+}
+
+choice! {
+    /// Which way stanzas go.
+    pub enum Direction {
+        /// From remote servers to this server.
+        Incoming = "incoming",
+        /// From this server to remote servers.
+        Outgoing = "outgoing",
+    }
+}
+
+choice! {
+    /// How a remote server must authenticate for its domain.
+    pub enum ServerProof {
+        /// A certificate for the domain from a trusted CA.
+        Certificate = "certificate",
+        /// A trusted certificate, or dialback (XEP-0220) if the server that is called back presents one.
+        Dialback = "dialback",
+        /// Dialback is also accepted without a trusted certificate. Anyone who controls DNS or the network between the
+        /// servers can then impersonate the domain.
+        UnprovenDialback = "unproven-dialback",
+    }
+}
+
+impl Federation {
+    /// The option of that name, as an address.
+    pub fn name_server(&self) -> Option<SocketAddr> {
+        self.name_server.as_ref()?.parse().ok()
+    }
+
+    /// The pause after so many attempts have failed; `chance` is any share between 0 and 1.
+    pub fn pause(&self, failures: u32, chance: f64) -> Duration {
+        let seconds = (self.pause_seconds).saturating_mul(1 << failures.min(16).saturating_sub(1));
+        let longest = f64::from(seconds.min(self.pause_max_seconds));
+        Duration::from_secs_f64(longest * (0.5 + chance / 2.0))
+    }
+
+    /// What is set for a domain: by its own name, else by the nearest above it.
+    pub fn domain(&self, domain: &str) -> Option<&FederationDomain> {
+        let above = |one: &&FederationDomain| is_within(domain, &one.name);
+        let all = self.domains.iter().filter(above);
+        all.max_by_key(|one| one.name.len())
+    }
+}
+
+/// Whether a domain is another one, or below it. Both are prepared.
+pub fn is_within(domain: &str, other: &str) -> bool {
+    let before = domain.strip_suffix(other);
+    before.is_some_and(|before| before.is_empty() || before.ends_with('.'))
+}
+
+/// What is wrong with a key: its name, its value, and why.
+pub(crate) type Fault = (String, serde_json::Value, String);
+
+/// What no single key shows.
+pub(crate) fn faults(config: &Config) -> Vec<Fault> {
+    let federation = &config.federation;
+    let mut faults = Vec::new();
+    let mut fault = |key: &str, value: u64, what: String| {
+        faults.push((format!("federation.{key}"), value.into(), what));
+    };
+    for (key, value, most) in [
+        ("attempt_seconds", federation.attempt_seconds, 600),
+        ("message_seconds", federation.message_seconds, 7 * 86_400),
+        ("pause_seconds", federation.pause_seconds, 3_600),
+        ("pause_max_seconds", federation.pause_max_seconds, 86_400),
+        ("ping_seconds", federation.ping_seconds, 3_600),
+        ("answer_seconds", federation.answer_seconds, 600),
+        ("return_seconds", federation.return_seconds, 3_600),
+        ("idle_seconds", federation.idle_seconds, 86_400),
+        (
+            "domain_queue_stanzas",
+            federation.domain_queue_stanzas,
+            1_000_000,
+        ),
+    ] {
+        if !(1..=most).contains(&value) {
+            fault(key, value.into(), format!("must be between 1 and {most}"));
+        }
+    }
+    if federation.pause_seconds > federation.pause_max_seconds {
+        let what = "must not exceed federation.retry_max_seconds";
+        fault(
+            "pause_seconds",
+            federation.pause_seconds.into(),
+            what.to_owned(),
+        );
+    }
+    let (one, all) = (federation.domain_queue_bytes, federation.queue_bytes);
+    if one < u64::from(config.limits.stanza_bytes) {
+        let what = "must be at least limits.stanza_bytes, so that one stanza fits";
+        fault("domain_queue_bytes", one, what.to_owned());
+    }
+    if all < one {
+        let what =
+            "must be at least federation.domain_queue_bytes, so that one domain's queue fits";
+        fault("queue_bytes", all, what.to_owned());
+    }
+    if let (Some(text), None) = (&federation.name_server, federation.name_server()) {
+        let what = "must be an IP address with a port, for example 192.0.2.53:53".to_owned();
+        faults.push((
+            "federation.name_server".to_owned(),
+            text.as_str().into(),
+            what,
+        ));
+    }
+    for at in 0..federation.domains.len() {
+        domain_faults(&federation.domains[..=at], &mut faults);
+    }
+    rule_faults(config, &mut faults);
+    faults
+}
+
+/// Of the last one.
+fn domain_faults(domains: &[FederationDomain], faults: &mut Vec<Fault>) {
+    let Some((domain, others)) = domains.split_last() else {
+        return;
+    };
+    let mut fault = |key: &str, value: serde_json::Value, what: &str| {
+        let key = format!("federation.domains.{}.{key}", others.len());
+        faults.push((key, value, what.to_owned()));
+    };
+    let name = domain.name.as_str();
+    if prepare_domain(name).is_err() {
+        fault("name", name.into(), &domain_fault(name));
+    } else if others.iter().any(|other| other.name == name) {
+        fault("name", name.into(), "is listed twice: remove one entry");
+    }
+    if let Some(address) = &domain.address
+        && prepare_domain(address).is_err()
+        && address.parse::<IpAddr>().is_err()
+    {
+        let what = "must be an IP address or host name without a port, for example xmpp.example.org; set port separately";
+        fault("address", address.as_str().into(), what);
+    }
+    if domain.port == Some(0) {
+        fault(
+            "port",
+            0.into(),
+            "must be the remote server's port, between 1 and 65535",
+        );
+    }
+}
+
+fn rule_faults(config: &Config, faults: &mut Vec<Fault>) {
+    let classes = config.traffic.all_classes();
+    for (i, rule) in config.federation.rules.iter().enumerate() {
+        let mut fault = |key: &str, value: serde_json::Value, what: String| {
+            faults.push((format!("federation.rules.{i}.{key}"), value, what));
+        };
+        for domain in &rule.domains {
+            if prepare_domain(domain).is_err() {
+                fault("domains", domain.as_str().into(), domain_fault(domain));
+            }
+        }
+        for list in &rule.ban_lists {
+            if ban_list(list).is_none() {
+                fault("ban_lists", list.as_str().into(), BAN_LIST.to_owned());
+            }
+        }
+        let asks = rule.proof.is_some() || rule.min_version.is_some() || rule.class.is_some();
+        for (key, selects) in [("accounts", &rule.accounts), ("ban_lists", &rule.ban_lists)] {
+            if asks && !selects.is_empty() {
+                let what = "cannot be combined with authentication, min_version or class, which apply to streams: use two rules";
+                fault(key, selects.clone().into(), what.to_owned());
+            }
+        }
+        let known = |name: &String| classes.iter().any(|class| class.name == *name);
+        if let Some(class) = rule.class.as_ref().filter(|name| !known(name)) {
+            let names: Vec<_> = classes.iter().map(|one| one.name.as_str()).collect();
+            let what = format!("must be one of the traffic classes: {}", names.join(", "));
+            fault("class", class.as_str().into(), what);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::load::from_text;
+
+    fn problems(text: &str) -> Vec<String> {
+        match from_text(Path::new("eider.toml"), text) {
+            Ok(_) => Vec::new(),
+            Err(crate::Error::Problems(all)) => all.into_iter().map(|one| one.key).collect(),
+            Err(other) => panic!("{other}"),
+        }
+    }
+
+    #[test]
+    fn names_what_is_wrong() {
+        assert!(problems("").is_empty());
+        let wrong = "[federation]\nattempt_seconds = 0\nqueue_bytes = 1\n\
+                     [[federation.domains]]\nname = 'a b'\naddress = '192.0.2.7:5269'\nport = 0\n\
+                     [[federation.rules]]\ndomains = ['https://x.example']\nclass = 'fast'\n\
+                     [[federation.rules]]\naccounts = ['a@localhost']\nproof = 'certificate'\n\
+                     [[federation.rules]]\nhosts = ['elsewhere.example']\naccounts = ['nobody']\n\
+                     [[federation.rules]]\nban_lists = ['pubsub.x']\nproof = 'certificate'";
+        let mut found = problems(wrong);
+        found.sort();
+        let expected = [
+            "federation.connect_timeout_seconds",
+            "federation.domains.0.address",
+            "federation.domains.0.name",
+            "federation.domains.0.port",
+            "federation.queue_bytes",
+            "federation.rules.0.class",
+            "federation.rules.0.domains",
+            "federation.rules.1.accounts",
+            "federation.rules.2.accounts",
+            "federation.rules.2.hosts",
+            "federation.rules.3.ban_lists",
+            "federation.rules.3.ban_lists",
+        ];
+        assert_eq!(found, expected);
+    }
+
+    #[test]
+    fn the_nearest_name_counts() {
+        let text = "[[federation.domains]]\nname = 'Example.org'\naddress = '192.0.2.7'\n\
+                    [[federation.domains]]\nname = 'chat.example.org'\ntls = 'direct'";
+        let config = from_text(Path::new("eider.toml"), text).expect("valid");
+        let port = |domain| config.federation.domain(domain).map(FederationDomain::port);
+        assert_eq!(port("example.org"), Some(5269));
+        assert_eq!(port("rooms.example.org"), Some(5269));
+        assert_eq!(port("chat.example.org"), Some(5270));
+        assert_eq!(port("a.chat.example.org"), Some(5270));
+        assert_eq!(port("notexample.org"), None);
+        assert_eq!(port("org"), None);
+    }
+}

@@ -1,0 +1,337 @@
+//! The `[[hosts]]` sections: the domains that this server serves (virtual hosts), each with its own settings and services.
+
+use eider_xmpp::jid::BareJid;
+
+use crate::Inviters;
+use crate::schema::{choice, section};
+use crate::sources::SourceSettings;
+
+section! {
+    /// One domain that is served.
+    pub struct Host {
+        /// The domain, which is the part after the @ in its accounts' addresses.
+        pub name: String = String::new(),
+        /// Accounts (bare JIDs) that may administer this host with ad-hoc commands (XEP-0133).
+        pub admins: Vec<String> = Vec::new(),
+        /// Whether administrators also get the ad-hoc commands that list users, show their rosters and IP addresses, send
+        /// announcements, edit `admins`, `blocklist` and `allowlist` and, if they administer every host, restart or shut down the
+        /// service. Otherwise they can only change accounts, close sessions, and count registered and online users.
+        pub extended_admin_commands: bool = false,
+        /// Whether administrators can log in to the web console with their password. They then have every scope for this host,
+        /// except reading archives.
+        pub console_login: bool = false,
+        /// Features to disable. They are removed from service discovery, and requests for them get `service-unavailable`.
+        pub features_off: Vec<Feature> = Vec::new(),
+        /// Which messages are archived for accounts that have not set their own preference.
+        pub archive: ArchiveDefault = ArchiveDefault::Always,
+        /// Overrides the accounts' archiving preferences. Room owners still decide for their rooms, unless this is "off".
+        pub archive_force: ArchiveForce = ArchiveForce::None,
+        /// Days after which this host's archived messages are deleted. 0 keeps them forever. If unset,
+        /// `archive.retention_days` applies.
+        pub archive_retention_days: Option<u32> = None,
+        /// Maximum accounts, however they are created. Existing accounts stay if there are more. If unset, there is no limit.
+        pub max_accounts: Option<u32> = None,
+        /// Maximum total size of the files that the host's accounts have uploaded. If unset, only each account has a quota.
+        pub upload_quota_bytes: Option<u64> = None,
+        /// Maximum bytes that the file transfer proxy relays for the host's accounts per calendar month. 0 means no limit.
+        pub file_proxy_monthly_bytes: u64 = 0,
+        /// The traffic class of the host's sessions, including its administrators. A rule in `traffic.assign` takes precedence.
+        pub traffic_class: Option<String> = None,
+        /// Whether the host is cut off from this server's other hosts. No stanza passes between their accounts, rooms and pubsub
+        /// services, in either direction. Remote servers and gateways stay reachable.
+        pub isolated: bool = false,
+        /// Whether a cluster serves all the host's accounts, rooms and pubsub nodes on one member, which saves
+        /// traffic for a small host. Only `eider host add` can set this, for a new host, and it cannot be changed later.
+        pub keep_together: bool = false,
+        /// Addresses and domains outside the host with which its accounts and services cannot communicate. A domain includes its
+        /// subdomains. The list can have up to 1,000 entries.
+        pub blocklist: Vec<String> = Vec::new(),
+        /// If this list has entries, the host's accounts and services can communicate only with each other and with these
+        /// addresses and domains. It does not override `isolated`, `blocklist` or `federation.rules`.
+        pub allowlist: Vec<String> = Vec::new(),
+        /// Whether users can create accounts from a client (XEP-0077). The `registration` section has the limits.
+        pub registration: bool = false,
+        /// Whether registration without an invitation requires a CAPTCHA (XEP-0158).
+        pub registration_captcha: bool = false,
+        /// Whether an account that is registered without an invitation stays disabled until an administrator enables it. The
+        /// host's `admins` get a message about each.
+        pub registration_approval: bool = false,
+        /// Who may create invitation links. An invitation creates an account even if `registration` is false.
+        pub invitations: Inviters = Inviters::Admins,
+        /// Whether users may log in without an account (SASL ANONYMOUS). They reach only this host, with its rooms and its pubsub
+        /// service, and the `anonymous_domains`.
+        pub anonymous: bool = false,
+        /// Additional domains of this server that anonymous users may reach: other hosts, their services (for example
+        /// `conference.example.org`) and gateways. Remote servers are never reachable.
+        pub anonymous_domains: Vec<String> = Vec::new(),
+        /// Whether clients can log in with a certificate that names their account (SASL EXTERNAL). It needs
+        /// `tls.client_ca_file`.
+        pub external: bool = false,
+        /// Whether messages for an offline account are stored until it logs in (XEP-0160).
+        pub offline_messages: bool = true,
+        /// The base URL of this host's uploaded files, for example `https://upload.example.org`. It must reach a web
+        /// listener. If unset, `public_name` or the host's own name is used. If you change it, keep the old URL working for
+        /// links that were already sent.
+        pub upload_address: Option<String> = None,
+        /// The directory, database or service that has the host's users and their passwords. Only the configuration file can
+        /// set this, not `eider host`.
+        pub source: SourceSettings = SourceSettings::default(),
+        /// The host's group chat service (MUC, XEP-0045). Room owners cannot exceed these limits.
+        pub rooms: RoomService = RoomService::default(),
+        /// The host's publish-subscribe service (XEP-0060). Node owners cannot exceed these limits.
+        pub pubsub: PubsubService = PubsubService::default(),
+        /// Additional DNS names to include in the host's certificate, for example the targets of its SRV records.
+        pub further_names: Vec<String> = Vec::new(),
+        /// The host's published contact addresses (XEP-0157). Each is a `mailto:`, `xmpp:` or `https:` URI.
+        pub contact: Contact = Contact::default(),
+    }
+    derived {
+        /// Whether it comes from the database instead of the configuration file.
+        pub is_stored: bool,
+    }
+}
+
+impl Host {
+    /// A host of this name with every default.
+    pub fn named(name: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            ..Self::default()
+        }
+    }
+
+    /// The domain of its rooms.
+    pub fn rooms_domain(&self) -> String {
+        format!("{}.{}", self.rooms.label, self.name)
+    }
+
+    /// The domain of its publish-subscribe service.
+    pub fn pubsub_domain(&self) -> String {
+        format!("{}.{}", self.pubsub.label, self.name)
+    }
+
+    /// The domains of its services that people elsewhere reach too.
+    pub fn service_domains(&self) -> impl Iterator<Item = String> {
+        let rooms = self.has(Feature::Rooms).then(|| self.rooms_domain());
+        let pubsub = self.has(Feature::Pubsub).then(|| self.pubsub_domain());
+        rooms.into_iter().chain(pubsub)
+    }
+
+    /// Whether anything may be archived, whoever wants it.
+    pub fn archives(&self) -> bool {
+        self.has(Feature::Archive) && self.archive_force != ArchiveForce::Off
+    }
+
+    /// Whether the feature is on for this host.
+    pub fn has(&self, feature: Feature) -> bool {
+        !self.features_off.contains(&feature)
+    }
+}
+
+section! {
+    /// Group chats of a host (XEP-0045), and what no owner of one can exceed.
+    pub struct RoomService {
+        /// The subdomain of the service, as in `conference.example.org`. Rooms belong to their address, so after a change the
+        /// existing rooms are no longer reachable.
+        pub label: String = "conference".to_owned(),
+        /// Who may create rooms. Administrators of the host always may.
+        pub creators: RoomCreators = RoomCreators::Local,
+        /// Whether a new room admits nobody else until its creator has configured it (XEP-0045 §10.1). Set it to false for bots
+        /// and load generators that never configure their rooms.
+        pub lock_new: bool = true,
+        /// The initial settings of new rooms. Owners can change them, and existing rooms are not affected.
+        pub defaults: RoomDefaults = RoomDefaults::default(),
+        /// Maximum occupants per room. Up to 50 admins and owners can join a full room.
+        pub occupants: u32 = 5_000,
+        /// Maximum earlier messages sent to a user who joins a room.
+        pub history: u32 = 50,
+        /// Maximum rooms per account. An account that owns this many cannot create another.
+        pub per_account: u32 = 100,
+        /// Pubsub nodes whose items ban users from all rooms of the host, for example `pubsub.example.org/muc_bans_sha256`.
+        /// Each item's ID is the hexadecimal SHA-256 of a bare JID or a domain. While a list is unreachable, its last known
+        /// content applies.
+        pub ban_lists: Vec<String> = Vec::new(),
+        /// Maximum entries per ban list. Additional entries are ignored.
+        pub ban_list_entries: u32 = 100_000,
+        /// How often per minute an account may join one room, register, change its nickname or the subject, or invite
+        /// someone. A join does not count if the account sent a message during its previous visit. It also limits the rooms
+        /// that an account may create per minute, which each cluster member counts separately.
+        pub changes_per_minute: u32 = 60,
+    }
+}
+
+section! {
+    /// The settings with which a new room starts. Its owner can change them, and existing rooms are not affected.
+    pub struct RoomDefaults {
+        /// Whether the room is listed in service discovery and search.
+        pub public: bool = true,
+        /// Whether the room remains after its last occupant leaves.
+        pub persistent: bool = false,
+        /// Whether only members may join.
+        pub members_only: bool = false,
+        /// Whether non-members need a moderator's permission to send messages.
+        pub moderated: bool = false,
+        /// Whether every occupant sees real JIDs, instead of only moderators. End-to-end encryption needs this.
+        pub non_anonymous: bool = false,
+        /// Whether participants may change the subject.
+        pub change_subject: bool = false,
+        /// Whether members may invite others to a members-only room.
+        pub allow_invites: bool = false,
+        /// Whether messages are archived, if the host allows archives.
+        pub archive: bool = true,
+        /// Whether anyone may read the archive of an open room without joining it.
+        pub public_log: bool = true,
+    }
+}
+
+choice! {
+    /// Who may create rooms.
+    pub enum RoomCreators {
+        /// Only administrators of the host.
+        Admins = "admins",
+        /// Accounts of this host.
+        Accounts = "accounts",
+        /// Accounts of any host of this server.
+        Local = "local",
+        /// Anyone who can reach the service, including users of other servers.
+        Anyone = "anyone",
+    }
+}
+
+/// Where a ban list is: the address of its service, and its pubsub node.
+pub fn ban_list(text: &str) -> Option<(BareJid, &str)> {
+    let (service, node) = text.split_once('/')?;
+    let service = BareJid::parse(service).ok()?;
+    (!node.is_empty()).then_some((service, node))
+}
+
+section! {
+    /// Publish-subscribe at a domain of its own (XEP-0060), and what no owner of a node can exceed.
+    pub struct PubsubService {
+        /// The subdomain of the service, as in `pubsub.example.org`. Nodes belong to that address, so after a change the
+        /// existing nodes are no longer reachable.
+        pub label: String = "pubsub".to_owned(),
+        /// Who may create nodes. Administrators of the host always may.
+        pub makers: NodeMakers = NodeMakers::Accounts,
+        /// Maximum nodes that one account may create. Blogging clients create one for the comments on each post.
+        pub per_account: u32 = 10_000,
+        /// Maximum items per node.
+        pub items: u32 = 10_000,
+        /// Maximum total size of all items in the service. Additional items are refused with `resource-constraint`.
+        pub bytes: u64 = 4 * 1024 * 1024 * 1024,
+        /// Maximum subscriptions per node.
+        pub subscriptions: u32 = 1_000_000,
+    }
+}
+
+section! {
+    /// Contact addresses of a host (XEP-0157), each an address with its scheme.
+    pub struct Contact {
+        /// Addresses for abuse reports.
+        pub abuse: Vec<String> = Vec::new(),
+        /// Addresses of the administrators.
+        pub admin: Vec<String> = Vec::new(),
+        /// Addresses for feedback.
+        pub feedback: Vec<String> = Vec::new(),
+        /// Addresses for sales enquiries.
+        pub sales: Vec<String> = Vec::new(),
+        /// Addresses for security reports.
+        pub security: Vec<String> = Vec::new(),
+        /// Addresses for user support.
+        pub support: Vec<String> = Vec::new(),
+        /// Addresses of the service's status page.
+        pub status: Vec<String> = Vec::new(),
+    }
+}
+
+choice! {
+    /// The archive's default for accounts (XEP-0441).
+    pub enum ArchiveDefault {
+        /// All messages.
+        Always = "always",
+        /// Only messages exchanged with contacts in the roster.
+        Roster = "roster",
+        /// No messages.
+        Never = "never",
+    }
+}
+
+choice! {
+    /// Whether the host decides about archiving.
+    pub enum ArchiveForce {
+        /// Each account chooses.
+        None = "none",
+        /// All accounts' messages are archived, regardless of their preferences.
+        On = "on",
+        /// No messages are archived, regardless of account and room settings.
+        Off = "off",
+    }
+}
+
+choice! {
+    /// Who may make nodes of a publish-subscribe service.
+    pub enum NodeMakers {
+        /// Accounts of the host.
+        Accounts = "accounts",
+        /// Only administrators of the host.
+        Admins = "admins",
+        /// Anyone who can reach the service.
+        Anyone = "anyone",
+    }
+}
+
+choice! {
+    /// A feature that a host can be without.
+    pub enum Feature {
+        /// Rosters and subscriptions (RFC 6121 §2, §3).
+        Roster = "roster",
+        /// Presence (RFC 6121 §4).
+        Presence = "presence",
+        /// XEP-0313: Message Archive Management.
+        Archive = "archive",
+        /// XEP-0431: full text search in the archive.
+        FullText = "full-text",
+        /// XEP-0191: Blocking Command.
+        Blocking = "blocking",
+        /// XEP-0016: Privacy Lists, with XEP-0126.
+        PrivacyLists = "privacy-lists",
+        /// XEP-0186: Invisible Command.
+        Invisible = "invisible",
+        /// XEP-0280: Message Carbons.
+        Carbons = "carbons",
+        /// XEP-0198: Stream Management.
+        StreamManagement = "stream-management",
+        /// XEP-0352: Client State Indication.
+        ClientState = "client-state",
+        /// XEP-0163: Personal Eventing Protocol.
+        Pep = "pep",
+        /// XEP-0049: Private XML Storage.
+        Private = "private",
+        /// XEP-0054: vcard-temp, with XEP-0153.
+        Vcard = "vcard",
+        /// XEP-0012: Last Activity.
+        LastActivity = "last-activity",
+        /// XEP-0092: Software Version.
+        Version = "version",
+        /// XEP-0199: XMPP Ping.
+        Ping = "ping",
+        /// XEP-0045: Multi-User Chat.
+        Rooms = "rooms",
+        /// XEP-0060: the host's publish-subscribe service, which is separate from PEP.
+        Pubsub = "pubsub",
+        /// XEP-0363: HTTP File Upload.
+        Uploads = "uploads",
+        /// XEP-0065: the SOCKS5 proxy for file transfers, if `file_proxy.enabled` is set.
+        FileProxy = "file-proxy",
+        /// XEP-0202: Entity Time.
+        Time = "time",
+        /// XEP-0050: Ad-Hoc Commands.
+        Commands = "commands",
+        /// XEP-0077: In-Band Registration, including password changes and account removal.
+        Registration = "registration",
+        /// XEP-0357: Push Notifications.
+        Push = "push",
+        /// XEP-0055: the user search.
+        Search = "search",
+    }
+}

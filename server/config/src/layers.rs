@@ -1,0 +1,525 @@
+//! The sources of the configuration, called layers: credentials, file, environment and command line.
+//!
+//! Each layer is checked against the schema on its own, so that an error can name its source. The result is a tree that has
+//! only known keys, with secrets read from their files and relative paths resolved.
+
+use std::path::{Path, PathBuf};
+
+use eider_base::text;
+use figment::value::{Dict, Tag, Value};
+
+use crate::advice::{Writing, holds_secret, must_be_hidden};
+use crate::aliases::{current_key, fields};
+use crate::load::{Problem, shown};
+use crate::schema::{Field, Shape};
+use crate::secret::HIDDEN;
+use crate::{syntax, values};
+
+/// Reads the file of a secret: [`read_text`] or [`leave_unread`].
+pub(crate) type ReadSecret = fn(&Path) -> Result<String, String>;
+
+/// One layer: values and what is wrong with them.
+pub struct Layer {
+    /// What it is called in messages.
+    pub name: String,
+    /// The checked values. A renamed option is stored under its serialised (old) name, so that layers merge correctly.
+    pub values: Dict,
+    /// Everything wrong with it.
+    pub problems: Vec<Problem>,
+    /// The keys of secrets that it sets both directly and with `_file`.
+    pub overridden_secrets: Vec<String>,
+    writing: Writing,
+    read: ReadSecret,
+    /// The text of the file, to find lines in; empty for other layers.
+    text: String,
+    /// What relative paths are relative to.
+    base: Option<PathBuf>,
+}
+
+impl Layer {
+    fn new(name: &str, writing: Writing, read: ReadSecret) -> Self {
+        Self {
+            name: name.to_owned(),
+            writing,
+            read,
+            values: Dict::new(),
+            problems: Vec::new(),
+            overridden_secrets: Vec::new(),
+            text: String::new(),
+            base: None,
+        }
+    }
+
+    /// Whether the layer sets the key or something below it.
+    pub fn sets(&self, key: &str) -> bool {
+        find(&self.values, key)
+    }
+
+    /// The layer's name and, in a file, the line of the key under either of its names.
+    pub fn place(&self, key: &str) -> String {
+        let line = line_of(&self.text, key).or_else(|| line_of(&self.text, &current_key(key)));
+        match line {
+            Some(line) => format!("{}:{line}", self.name),
+            None => self.name.clone(),
+        }
+    }
+
+    fn problem(&mut self, key: &str, value: &str, what: String) {
+        let place = self.place(key);
+        self.problems.push(Problem {
+            place,
+            key: key.to_owned(),
+            value: value.to_owned(),
+            what,
+        });
+    }
+
+    /// Checks all keys of a section, reads secrets, makes paths absolute.
+    fn check(&mut self, prefix: &str, values: Dict, fields: &[Field]) -> Dict {
+        let mut checked = Dict::new();
+        for (name, value) in values {
+            let key = join(prefix, &name);
+            let Some(field) = fields.iter().find(|f| f.is_named(&name)) else {
+                match secret_of(&name, fields) {
+                    Some(secret) => self.read_secret(&key, &value, secret, &mut checked),
+                    None => self.unknown(&key, &name, &value, fields),
+                }
+                continue;
+            };
+            if checked.contains_key(field.serde_name()) {
+                self.problem(&key, "", set_twice(field));
+            }
+            let value = self.check_value(&key, value, &field.shape);
+            checked.insert(field.serde_name().to_owned(), value);
+        }
+        checked
+    }
+
+    fn check_value(&mut self, key: &str, value: Value, shape: &Shape) -> Value {
+        match (value, shape) {
+            (Value::Dict(tag, dict), Shape::Table(fields)) => {
+                Value::Dict(tag, self.check(key, dict, fields))
+            }
+            (Value::Dict(tag, dict), Shape::Map(of)) => {
+                let check = |(name, value): (String, Value)| {
+                    let value = self.check_value(&join(key, &name), value, of);
+                    (name, value)
+                };
+                Value::Dict(tag, dict.into_iter().map(check).collect())
+            }
+            (Value::Array(tag, items), Shape::Tables(fields)) => {
+                self.check_items(key, tag, items, &Shape::Table(fields.clone()))
+            }
+            (value, Shape::List(of)) => match values::entries(value) {
+                Ok(items) => self.check_items(key, Tag::Default, items, of),
+                Err(value) => self.check_single(key, value, shape),
+            },
+            (value, _) => self.check_single(key, value, shape),
+        }
+    }
+
+    fn check_items(&mut self, key: &str, tag: Tag, items: Vec<Value>, of: &Shape) -> Value {
+        let items = items.into_iter().enumerate();
+        let checked = items.map(|(i, item)| self.check_value(&format!("{key}.{i}"), item, of));
+        Value::Array(tag, checked.collect())
+    }
+
+    fn check_single(&mut self, key: &str, value: Value, shape: &Shape) -> Value {
+        match values::meant(key, value.clone(), shape) {
+            Ok(Value::String(tag, path)) if *shape == Shape::Path => {
+                Value::String(tag, self.path(&path).to_string_lossy().into_owned())
+            }
+            Ok(value) => value,
+            Err(what) => {
+                let what = self.writing.section(key, &value, shape).unwrap_or(what);
+                let written = match must_be_hidden(key, &value, shape) {
+                    true => HIDDEN.to_owned(),
+                    false => shown(key, &value),
+                };
+                self.problem(key, &written, what);
+                value
+            }
+        }
+    }
+
+    /// Puts secrets that are kept elsewhere in the place of what refers to them.
+    pub fn ask_for_secrets(&mut self) {
+        let mut failed = Vec::new();
+        for (key, text) in written_secrets("", &mut self.values, &fields()) {
+            let Some(reference) = text.strip_prefix(eider_aws::secrets::REFERENCE) else {
+                continue;
+            };
+            match eider_aws::secrets::read(reference) {
+                Ok(secret) => *text = secret,
+                Err(what) => failed.push((key, text.clone(), what)),
+            }
+        }
+        for (key, written, what) in failed {
+            self.problem(&key, &written, what);
+        }
+    }
+
+    /// A path, from the folder of the file, or from the user's own behind `~`.
+    fn path(&self, text: &str) -> PathBuf {
+        let from = |path: &str| match &self.base {
+            Some(base) => base.join(path),
+            None => PathBuf::from(path),
+        };
+        match (text.strip_prefix("~/"), std::env::home_dir()) {
+            // Where there is a folder of that name, it has been in use.
+            (Some(below), Some(home)) if !from("~").exists() => home.join(below),
+            _ => from(text),
+        }
+    }
+
+    fn read_secret(&mut self, key: &str, value: &Value, secret: &str, into: &mut Dict) {
+        let Some(path) = value.as_str() else {
+            return self.problem(
+                key,
+                &shown(key, value),
+                "must be a path, in quotes".to_owned(),
+            );
+        };
+        match (self.read)(&self.path(path)) {
+            Ok(text) => {
+                let direct = into.insert(secret.to_owned(), text.trim_end().into());
+                let key = direct.and(key.strip_suffix("_file"));
+                self.overridden_secrets.extend(key.map(str::to_owned));
+            }
+            Err(_) if path.contains("://") || path.contains('=') => {
+                let what =
+                    format!("must be the path of a file; to set the secret itself, use {secret}");
+                self.problem(key, HIDDEN, what);
+            }
+            Err(what) => self.problem(key, &self.path(path).display().to_string(), what),
+        }
+    }
+
+    fn unknown(&mut self, key: &str, name: &str, value: &Value, fields: &[Field]) {
+        let hint = self.writing.hint(name, fields, &self::fields());
+        // A text may be a secret whose key is mistyped.
+        let is_plain = matches!(value, Value::Num(..) | Value::Bool(..));
+        let written = match is_plain && !fields.iter().any(|f| holds_secret(&f.shape)) {
+            true => shown(key, value),
+            false => String::new(),
+        };
+        self.problem(key, &written, format!("unknown key{hint}"));
+    }
+}
+
+fn set_twice(field: &Field) -> String {
+    let name = field.name;
+    match field.old_name {
+        Some(old) => format!("is set twice, as {name} and under its old name {old}: remove {old}"),
+        None => format!("is set twice, as {name} and as {name}_file: remove one"),
+    }
+}
+
+/// The layer of a TOML file.
+pub(crate) fn file(path: &Path, text: &str, read: ReadSecret) -> Layer {
+    let mut layer = Layer::new(&path.display().to_string(), Writing::Toml, read);
+    layer.text = text.to_owned();
+    layer.base = path
+        .parent()
+        .map(Path::to_path_buf)
+        .filter(|p| !p.as_os_str().is_empty());
+    match toml::from_str::<Dict>(text) {
+        Ok(values) => layer.values = layer.check("", values, &fields()),
+        Err(e) => {
+            let before = e.span().map(|span| &text[..span.start.min(text.len())]);
+            let line = before.map_or(0, |before| before.matches('\n').count());
+            let written = text.lines().nth(line).unwrap_or_default();
+            let what = syntax::fault(written, e.message(), &fields());
+            layer.problems.push(Problem {
+                place: format!("{}:{}", layer.name, line + 1),
+                key: String::new(),
+                value: String::new(),
+                what,
+            });
+        }
+    }
+    layer
+}
+
+/// The layer of the environment. A variable counts where `__` parts section and key, or where it names
+/// a key of the root; others that begin with `EIDER_` (as Kubernetes sets for services) do not.
+pub(crate) fn environment(variables: &[(String, String)], read: ReadSecret) -> Layer {
+    let fields = fields();
+    let pairs = variables.iter().filter_map(|(name, value)| {
+        let key = name
+            .strip_prefix("EIDER_")?
+            .to_ascii_lowercase()
+            .replace("__", ".");
+        let counts = key.contains('.') || fields.iter().any(|f| f.name == key);
+        counts.then(|| (key, value.clone()))
+    });
+    from_pairs("environment", Writing::Environment, pairs, read)
+}
+
+/// The layer of `--set KEY=VALUE`.
+pub(crate) fn commandline(overrides: &[(String, String)], read: ReadSecret) -> Layer {
+    let pairs = overrides.iter().cloned();
+    from_pairs("command line", Writing::CommandLine, pairs, read)
+}
+
+/// The layer of a directory of credentials: files named as the keys of secrets.
+pub(crate) fn credentials(directory: &Path, read: ReadSecret) -> Layer {
+    let fields = fields();
+    let mut pairs = Vec::new();
+    let mut faults = Vec::new();
+    for key in secrets("", &fields) {
+        let file = directory.join(&key);
+        match file.exists().then(|| read(&file)) {
+            Some(Ok(text)) => pairs.push((key, text.trim_end().to_owned())),
+            Some(Err(what)) => faults.push((key, what)),
+            None => {}
+        }
+    }
+    let name = format!("credentials in {}", directory.display());
+    let mut layer = from_pairs(&name, Writing::Toml, pairs.into_iter(), read);
+    for (key, what) in faults {
+        layer.problem(&key, "", what);
+    }
+    layer
+}
+
+/// The text of a file.
+///
+/// # Errors
+/// Why there is none, for people.
+pub(crate) fn read_text(path: &Path) -> Result<String, String> {
+    let bytes = std::fs::read(path).map_err(|e| format!("cannot be read: {e}"))?;
+    text::decode(bytes).map_err(|e| format!("cannot be read: {e}"))
+}
+
+/// Stands in for [`read_text`]. It returns an unresolved reference, whose value no check looks at.
+pub(crate) fn leave_unread(_: &Path) -> Result<String, String> {
+    Ok(format!("{}unread", eider_aws::secrets::REFERENCE))
+}
+
+/// The layer of a stored host, whose keys are those of `fields`. It reads no file.
+pub(crate) fn host_options(
+    pairs: impl Iterator<Item = (String, String)>,
+    fields: &[Field],
+) -> Layer {
+    fill(
+        Layer::new("", Writing::CommandLine, leave_unread),
+        pairs,
+        fields,
+    )
+}
+
+fn from_pairs(
+    name: &str,
+    writing: Writing,
+    pairs: impl Iterator<Item = (String, String)>,
+    read: ReadSecret,
+) -> Layer {
+    fill(Layer::new(name, writing, read), pairs, &fields())
+}
+
+fn fill(
+    mut layer: Layer,
+    pairs: impl Iterator<Item = (String, String)>,
+    fields: &[Field],
+) -> Layer {
+    let mut values = Dict::new();
+    for (key, text) in pairs {
+        let value = match shape_of(&key, fields) {
+            Some(Shape::Secret | Shape::Path | Shape::Choice(_) | Shape::Text) => {
+                Value::String(Tag::Default, unquote(&text))
+            }
+            // Some files with variables keep the quotes around a value.
+            _ => match value_of(&text) {
+                Value::String(_, inner) => value_of(&inner),
+                value => value,
+            },
+        };
+        let path: Vec<_> = key.split('.').collect();
+        if !insert(&mut values, &path, value) {
+            layer.problem(
+                &key,
+                "",
+                "is set twice, or as both a section and a value".to_owned(),
+            );
+        }
+    }
+    layer.values = layer.check("", values, fields);
+    layer
+}
+
+/// The shape of a key from the root; a secret's `_file` is a path.
+fn shape_of(key: &str, fields: &[Field]) -> Option<Shape> {
+    let (first, rest) = match key.split_once('.') {
+        Some((first, rest)) => (first, Some(rest)),
+        None => (key, None),
+    };
+    let Some(field) = fields.iter().find(|f| f.is_named(first)) else {
+        return secret_of(first, fields).map(|_| Shape::Path);
+    };
+    match (rest, &field.shape) {
+        (None, shape) => Some(shape.clone()),
+        (Some(rest), Shape::Table(fields)) => shape_of(rest, fields),
+        (Some(_), Shape::Map(of)) => Some((**of).clone()),
+        _ => None,
+    }
+}
+
+/// The keys of all secrets.
+pub fn secret_keys() -> Vec<String> {
+    secrets("", &fields())
+}
+
+/// The keys of the secrets within a `[[hosts]]` section.
+pub fn host_secret_keys() -> Vec<String> {
+    match shape_of("hosts", &fields()) {
+        Some(Shape::Tables(fields)) => secrets("", &fields),
+        _ => Vec::new(),
+    }
+}
+
+/// The keys of all secrets that stand in sections (not in lists of them).
+fn secrets(prefix: &str, fields: &[Field]) -> Vec<String> {
+    let mut keys = Vec::new();
+    for field in fields {
+        let key = join(prefix, field.name);
+        match &field.shape {
+            Shape::Secret => keys.push(key),
+            Shape::Table(fields) => keys.extend(secrets(&key, fields)),
+            _ => {}
+        }
+    }
+    keys
+}
+
+/// The secrets that a layer holds, in lists of sections too, each with its key.
+fn written_secrets<'v>(
+    prefix: &str,
+    values: &'v mut Dict,
+    fields: &[Field],
+) -> Vec<(String, &'v mut String)> {
+    let mut found = Vec::new();
+    for (name, value) in values {
+        let Some(field) = fields.iter().find(|field| field.name == name) else {
+            continue;
+        };
+        let key = join(prefix, name);
+        match (value, &field.shape) {
+            (Value::String(_, text), Shape::Secret) => found.push((key, text)),
+            (Value::Dict(_, below), Shape::Table(fields)) => {
+                found.extend(written_secrets(&key, below, fields));
+            }
+            (Value::Array(_, items), Shape::Tables(fields)) => {
+                for (place, item) in items.iter_mut().enumerate() {
+                    if let Value::Dict(_, below) = item {
+                        found.extend(written_secrets(&format!("{key}.{place}"), below, fields));
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+    found
+}
+
+fn secret_of<'a>(name: &'a str, fields: &[Field]) -> Option<&'a str> {
+    let secret = name.strip_suffix("_file")?;
+    fields
+        .iter()
+        .any(|f| f.name == secret && f.shape == Shape::Secret)
+        .then_some(secret)
+}
+
+fn insert(values: &mut Dict, path: &[&str], value: Value) -> bool {
+    match path {
+        [] => false,
+        [name] => values.insert((*name).to_owned(), value).is_none(),
+        [name, rest @ ..] => {
+            let section = values.entry((*name).to_owned());
+            match section.or_insert_with(|| Value::Dict(Tag::Default, Dict::new())) {
+                Value::Dict(_, section) => insert(section, rest, value),
+                _ => false,
+            }
+        }
+    }
+}
+
+fn find(values: &Dict, key: &str) -> bool {
+    let (first, rest) = match key.split_once('.') {
+        Some((first, rest)) => (first, Some(rest)),
+        None => (key, None),
+    };
+    match (values.get(first), rest) {
+        (Some(_), None) | (Some(Value::Array(..)), _) => true,
+        (Some(Value::Dict(_, below)), Some(rest)) => find(below, rest),
+        _ => false,
+    }
+}
+
+pub(crate) fn join(prefix: &str, name: &str) -> String {
+    if prefix.is_empty() {
+        name.to_owned()
+    } else {
+        format!("{prefix}.{name}")
+    }
+}
+
+/// A value as in TOML; what is no TOML value is text.
+fn value_of(text: &str) -> Value {
+    let parsed = toml::from_str::<Dict>(&format!("value = {text}"));
+    match parsed
+        .ok()
+        .as_mut()
+        .and_then(|values| values.remove("value"))
+    {
+        Some(value) => value,
+        None => text.into(),
+    }
+}
+
+fn unquote(text: &str) -> String {
+    let within = |quote| text.strip_prefix(quote)?.strip_suffix(quote);
+    within('"').or(within('\'')).unwrap_or(text).to_owned()
+}
+
+/// The line of a key in a TOML text; where the key itself is not written, of the section around it.
+fn line_of(text: &str, key: &str) -> Option<usize> {
+    use toml::de::{DeTable, DeValue};
+    let root = DeTable::parse(text).ok()?;
+    let mut at = None;
+    let mut value = DeValue::Table(root.into_inner());
+    for part in key.split('.') {
+        let next = match value {
+            DeValue::Table(mut table) => {
+                let name = table.keys().find(|k| k.get_ref() == part)?.clone();
+                let found = table.remove(&name)?;
+                at = Some(name.span().start);
+                found
+            }
+            DeValue::Array(array) => {
+                let found = array.into_iter().nth(part.parse().ok()?)?;
+                at = Some(found.span().start);
+                found
+            }
+            _ => break,
+        };
+        value = next.into_inner();
+    }
+    at.map(|at| text[..at].matches('\n').count() + 1)
+}
+
+/// How many letters must change to make one word of the other (Levenshtein).
+pub fn distance(a: &str, b: &str) -> usize {
+    let b: Vec<char> = b.chars().collect();
+    let mut row: Vec<usize> = (0..=b.len()).collect();
+    for (i, x) in a.chars().enumerate() {
+        let mut diagonal = row[0];
+        row[0] = i + 1;
+        for (j, y) in b.iter().enumerate() {
+            let cost = usize::from(x != *y);
+            let best = (diagonal + cost).min(row[j] + 1).min(row[j + 1] + 1);
+            diagonal = std::mem::replace(&mut row[j + 1], best);
+        }
+    }
+    row[b.len()]
+}

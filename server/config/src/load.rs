@@ -1,0 +1,295 @@
+//! Loads the configuration: reads and checks each layer, merges the layers and validates the result. All problems of a step
+//! are reported together, each with its location, key and value.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use eider_base::text;
+use figment::value::{Dict, Map, Value};
+use figment::{Figment, Metadata, Profile, Provider};
+
+use crate::aliases::current_key;
+use crate::layers::{
+    Layer, ReadSecret, commandline, credentials, environment, file, leave_unread, read_text,
+};
+use crate::{Config, validate};
+
+/// What is wrong with one key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Problem {
+    /// Where it stands: `eider.toml:12`, `environment`, `command line`.
+    pub place: String,
+    /// The key from the root, as `storage.login_connections`.
+    pub key: String,
+    /// The value as written; empty where there is none or it must not be seen.
+    pub value: String,
+    /// What is wrong, and what would be right.
+    pub what: String,
+}
+
+impl fmt::Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            place,
+            key,
+            value,
+            what,
+        } = self;
+        if !place.is_empty() {
+            write!(f, "{place}: ")?;
+        }
+        if !key.is_empty() {
+            write!(f, "{key}")?;
+            if !value.is_empty() {
+                write!(f, " = {value}")?;
+            }
+            write!(f, ": ")?;
+        }
+        write!(f, "{what}")
+    }
+}
+
+/// Why a configuration cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The file cannot be read.
+    #[error("{}: {source}", path.display())]
+    Read {
+        /// The file.
+        path: PathBuf,
+        /// What the system said.
+        source: std::io::Error,
+    },
+    /// Keys or values are wrong.
+    #[error("{}", lines(.0))]
+    Problems(Vec<Problem>),
+}
+
+fn lines(problems: &[Problem]) -> String {
+    let lines: Vec<_> = problems.iter().map(Problem::to_string).collect();
+    lines.join("\n")
+}
+
+/// Where the configuration comes from.
+#[derive(Debug, Clone, Default)]
+pub struct Sources {
+    /// The TOML file.
+    pub file: Option<PathBuf>,
+    /// Variables, those that begin with `EIDER_` count: `EIDER_STORAGE__DSN` is `storage.dsn`.
+    pub environment: Vec<(String, String)>,
+    /// Directory of credentials (systemd): a file `storage.dsn` there is the value of that key.
+    pub credentials: Option<PathBuf>,
+    /// Keys and values of the command line, as `("storage.engine", "postgres")`.
+    pub overrides: Vec<(String, String)>,
+    /// Which secrets are read.
+    pub secrets: Secrets,
+}
+
+/// Which secrets are read along with the configuration. The others keep their references.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Secrets {
+    /// Including those that are stored externally (`aws-secret:`).
+    #[default]
+    All,
+    /// Only those in files and credentials.
+    Local,
+    /// Not even those, so that a configuration can be checked on another machine.
+    None,
+}
+
+impl Sources {
+    /// The process's own environment, with a file and overrides from the command line.
+    pub fn of_process(file: Option<PathBuf>, overrides: Vec<(String, String)>) -> Self {
+        let text = |s: std::ffi::OsString| s.to_string_lossy().into_owned();
+        Self {
+            file,
+            environment: std::env::vars_os()
+                .map(|(k, v)| (text(k), text(v)))
+                .collect(),
+            credentials: std::env::var_os("CREDENTIALS_DIRECTORY").map(PathBuf::from),
+            overrides,
+            ..Self::default()
+        }
+    }
+
+    /// Whether a file, the environment or the command line says where the server's data is.
+    pub fn locate_data(&self) -> bool {
+        let layers = [
+            environment(&self.environment, leave_unread),
+            commandline(&self.overrides, leave_unread),
+        ];
+        let locates = |layer: &Layer| layer.sets("data_directory") || layer.sets("storage.engine");
+        self.file.is_some() || layers.iter().any(locates)
+    }
+
+    /// Reads all layers again and makes the configuration of them.
+    ///
+    /// # Errors
+    /// [`Error::Read`] where the file cannot be read, else every problem found.
+    pub fn load(&self) -> Result<Config, Error> {
+        let read: ReadSecret = match self.secrets {
+            Secrets::None => leave_unread,
+            Secrets::All | Secrets::Local => read_text,
+        };
+        merge(self.layers(read)?, self.credentials.as_deref(), read)
+    }
+
+    /// The data directory alone, even if other options are invalid or secrets are missing.
+    pub fn data_directory(&self) -> Option<PathBuf> {
+        let sources = Sources {
+            secrets: Secrets::None,
+            ..self.clone()
+        };
+        let layers = sources.layers(leave_unread).ok()?;
+        let last = layers
+            .iter()
+            .rev()
+            .find_map(|layer| layer.values.get("data_directory"));
+        match last {
+            Some(value) => value.as_str().map(PathBuf::from),
+            None => Some(Config::default().data_directory),
+        }
+    }
+
+    fn layers(&self, read: ReadSecret) -> Result<Vec<Layer>, Error> {
+        let mut layers = Vec::new();
+        let directory = self.credentials.as_deref();
+        layers.extend(directory.map(|directory| credentials(directory, read)));
+        if let Some(path) = &self.file {
+            let bytes = std::fs::read(path).map_err(|source| Error::Read {
+                path: path.clone(),
+                source,
+            })?;
+            let text = text::decode(bytes).map_err(|what| {
+                Error::Problems(vec![Problem {
+                    place: path.display().to_string(),
+                    key: String::new(),
+                    value: String::new(),
+                    what,
+                }])
+            })?;
+            layers.push(file(path, &text, read));
+        }
+        layers.push(environment(&self.environment, read));
+        layers.push(commandline(&self.overrides, read));
+        if self.secrets == Secrets::All {
+            layers.iter_mut().for_each(Layer::ask_for_secrets);
+        }
+        Ok(layers)
+    }
+}
+
+/// Loads a configuration from the text of a file alone, for tests and tools.
+///
+/// # Errors
+/// Every problem found.
+pub fn from_text(path: &Path, text: &str) -> Result<Config, Error> {
+    merge(vec![file(path, text, read_text)], None, read_text)
+}
+
+fn merge(
+    layers: Vec<Layer>,
+    credentials: Option<&Path>,
+    read: ReadSecret,
+) -> Result<Config, Error> {
+    let problems: Vec<_> = layers
+        .iter()
+        .flat_map(|l| l.problems.iter().cloned())
+        .collect();
+    if !problems.is_empty() {
+        return Err(Error::Problems(problems));
+    }
+    let mut figment = Figment::new();
+    for layer in &layers {
+        figment = figment.merge(Values(layer));
+    }
+    // `Figment::extract` would compile every section for six deserializers, and `Value` needs only one.
+    let merged = figment.find_value("").expect("checked layers always merge");
+    let mut config: Config = merged.deserialize().map_err(|e| {
+        let problems = e
+            .into_iter()
+            .map(|e| type_problem(&e, &figment, &layers))
+            .collect();
+        Error::Problems(problems)
+    })?;
+    config.spell();
+    let overridden = layers.iter().flat_map(|layer| &layer.overridden_secrets);
+    config.overridden_secrets = overridden.cloned().collect();
+    if let Some(directory) = credentials {
+        config.read_component_secrets(directory, read);
+        config.read_source_secrets(directory, read);
+    }
+    let problems = validate::problems(&config, |key| place(&layers, key));
+    if problems.is_empty() {
+        Ok(config)
+    } else {
+        Err(Error::Problems(problems))
+    }
+}
+
+/// A checked layer as figment takes it.
+struct Values<'a>(&'a Layer);
+
+impl Provider for Values<'_> {
+    fn metadata(&self) -> Metadata {
+        Metadata::named(self.0.name.clone())
+    }
+
+    fn data(&self) -> Result<Map<Profile, Dict>, figment::Error> {
+        Ok(Map::from([(Profile::Default, self.0.values.clone())]))
+    }
+}
+
+fn type_problem(error: &figment::Error, figment: &Figment, layers: &[Layer]) -> Problem {
+    let key = error.path.join(".");
+    let value = figment
+        .find_value(&key)
+        .ok()
+        .map(|v| shown(&key, &v))
+        .unwrap_or_default();
+    let what = match &error.kind {
+        figment::error::Kind::InvalidType(_, expected) => format!("must be {expected}"),
+        figment::error::Kind::InvalidValue(_, expected) => format!("must be {expected}"),
+        figment::error::Kind::UnknownVariant(_, words) => {
+            format!("must be one of {}", words.join(", "))
+        }
+        other => other.to_string(),
+    };
+    Problem {
+        place: place(layers, &key),
+        key: current_key(&key),
+        value,
+        what,
+    }
+}
+
+/// Where a key was set last.
+fn place(layers: &[Layer], key: &str) -> String {
+    let set = layers.iter().rev().find(|l| l.sets(key));
+    set.map(|l| l.place(key)).unwrap_or_default()
+}
+
+/// A value as written, hidden where it may hold a secret. Sections are not shown: anything may stand in them, below
+/// whatever key.
+pub(crate) fn shown(key: &str, value: &Value) -> String {
+    let is_section = |value: &Value| matches!(value, Value::Dict(..) | Value::Array(..));
+    let text = match value {
+        Value::Dict(..) => return String::new(),
+        Value::Array(_, items) if items.iter().any(is_section) => return String::new(),
+        Value::String(_, text) => format!("{text:?}"),
+        other => match serde_json::to_string(other) {
+            Ok(text) => text,
+            Err(_) => return String::new(),
+        },
+    };
+    let is_secret = ["dsn", "dns", "secret", "password", "token", "key"]
+        .iter()
+        .any(|word| key.contains(word));
+    if is_secret || text.contains("password") || (text.contains("://") && text.contains('@')) {
+        return crate::secret::HIDDEN.to_owned();
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests;

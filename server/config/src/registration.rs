@@ -1,0 +1,49 @@
+//! The `[registration]` section: limits for in-band registration (XEP-0077) on the hosts that allow it.
+
+use crate::schema::section;
+
+section! {
+    /// In-band registration. Each host enables it separately.
+    pub struct Registration {
+        /// Whether registration without an invitation is possible at all. `false` disables it on every host.
+        pub enabled: bool = true,
+        /// Maximum accounts registered per hour from one IP address (IPv6: one /64). 0 means no limit.
+        pub accounts_per_address_per_hour: u32 = 5,
+        /// Maximum accounts registered per hour on each host, from all addresses together. 0 means no limit.
+        pub accounts_per_hour: u32 = 1_000,
+        /// Deprecated form of `accounts_per_address_per_hour`, in which 0 allows no registrations.
+        pub per_address_per_hour: Option<u32> = None,
+        /// Deprecated form of `accounts_per_hour`, in which 0 allows no registrations.
+        pub per_hour: Option<u32> = None,
+        /// Maximum accounts per host that await approval (`hosts.registration_approval`). Further registrations are refused.
+        pub pending_accounts: u32 = 100,
+        /// Days after which an account that still awaits approval is removed.
+        pub pending_days: u32 = 7,
+        /// Minimum password length, in characters.
+        pub password_min_characters: u32 = 8,
+        /// User names that cannot be registered.
+        pub reserved: Vec<String> = ["abuse", "admin", "administrator", "hostmaster", "info", "operator",
+            "postmaster", "root", "security", "support", "webmaster", "xmpp"].map(str::to_owned).to_vec(),
+        /// The text that clients show in the registration form.
+        pub instructions: String = "Choose a user name and a password.".to_owned(),
+    }
+}
+
+impl Registration {
+    /// How many accounts may be made from one address in an hour; `None` for any number.
+    pub fn from_address(&self) -> Option<u32> {
+        limit(
+            self.per_address_per_hour,
+            self.accounts_per_address_per_hour,
+        )
+    }
+
+    /// How many accounts may be made in an hour; `None` for any number.
+    pub fn from_all(&self) -> Option<u32> {
+        limit(self.per_hour, self.accounts_per_hour)
+    }
+}
+
+fn limit(by_older_name: Option<u32>, by_name: u32) -> Option<u32> {
+    by_older_name.or((by_name != 0).then_some(by_name))
+}

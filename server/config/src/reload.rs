@@ -1,0 +1,394 @@
+//! Compares two configurations on reload, and separates the changes that apply at once from those that need a restart.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Map, Value};
+
+use crate::{
+    Accepting, C2sListener, ComponentListener, Config, Limits, Listeners, Logging, S2sListener,
+    Secret, Tls, Uploads, WebListener,
+};
+
+/// Serialised keys that are read only at startup, when files, sockets and connections are opened.
+const AT_START: &[&str] = &[
+    "data_directory",
+    "worker_threads",
+    "listeners",
+    "storage",
+    "cluster",
+    "tls.certificate_directory",
+    "tls.local_authority",
+    "tls.min_version",
+    "tls.session_cache_entries",
+    "tls.client_authorities",
+    "limits.archive_queue_bytes",
+    "limits.archive_queue_stanzas",
+    "limits.caps_cache_entries",
+    "limits.facts_cache_entries",
+    "federation.name_server",
+    "logging.format",
+    "uploads.directory",
+    "uploads.bucket",
+    "calls.enabled",
+    "calls.external_server",
+    "calls.address",
+    "calls.port",
+    "calls.tls_port",
+    "file_proxy.enabled",
+    "file_proxy.address",
+    "file_proxy.port",
+];
+
+/// The options of an open listener that a reload applies.
+const OF_OPEN_LISTENERS: &[&str] = &[
+    "proxy_networks",
+    "http_proxy_networks",
+    "http_proxy_header",
+    "max_connections",
+    "max_connections_per_address",
+    "connections_per_second",
+    "connections_per_second_per_address",
+];
+
+impl Config {
+    /// This configuration as far as a running server can follow it: what is read only at the start stays as
+    /// `running` has it.
+    pub fn followed_by(self, running: &Config) -> Config {
+        Config {
+            data_directory: running.data_directory.clone(),
+            worker_threads: running.worker_threads,
+            listeners: Listeners {
+                c2s: open_listeners(
+                    (&running.listeners.c2s, &self.listeners.c2s),
+                    C2sListener::accepting,
+                    C2sListener::following,
+                ),
+                web: open_listeners(
+                    (&running.listeners.web, &self.listeners.web),
+                    WebListener::accepting,
+                    WebListener::following,
+                ),
+                s2s: open_listeners(
+                    (&running.listeners.s2s, &self.listeners.s2s),
+                    S2sListener::accepting,
+                    S2sListener::following,
+                ),
+                component: open_listeners(
+                    (&running.listeners.component, &self.listeners.component),
+                    ComponentListener::accepting,
+                    ComponentListener::following,
+                ),
+                plain: self.listeners.plain.clone(),
+                http: running.listeners.http.clone(),
+                health: running.listeners.health.clone(),
+            },
+            storage: running.storage.clone(),
+            cluster: running.cluster.clone(),
+            tls: Tls {
+                default_host: self.tls.default_host.clone(),
+                ..running.tls.clone()
+            },
+            limits: Limits {
+                archive_queue_bytes: running.limits.archive_queue_bytes,
+                archive_queue_stanzas: running.limits.archive_queue_stanzas,
+                caps_cache_entries: running.limits.caps_cache_entries,
+                facts_cache_entries: running.limits.facts_cache_entries,
+                ..self.limits
+            },
+            federation: crate::Federation {
+                name_server: running.federation.name_server.clone(),
+                ..self.federation
+            },
+            logging: Logging {
+                format: running.logging.format,
+                ..self.logging
+            },
+            uploads: Uploads {
+                directory: running.uploads.directory.clone(),
+                bucket: running.uploads.bucket.clone(),
+                ..self.uploads
+            },
+            calls: crate::Calls {
+                enabled: running.calls.enabled,
+                external_server: running.calls.external_server.clone(),
+                address: running.calls.address.clone(),
+                port: running.calls.port,
+                tls_port: running.calls.tls_port,
+                ..self.calls
+            },
+            file_proxy: self.file_proxy.followed_by(&running.file_proxy),
+            ..self
+        }
+    }
+}
+
+/// The listeners that are open, in their order, with the limits they shall have now.
+fn open_listeners<L>(
+    (open, now): (&[L], &[L]),
+    accepting: fn(&L) -> Accepting,
+    following: fn(&L, &L) -> L,
+) -> Vec<L> {
+    let names = listener_names(now.iter().map(accepting));
+    let follow = |(name, open): (String, &L)| {
+        let same = names.iter().position(|other| *other == name);
+        following(open, same.map_or(open, |at| &now[at]))
+    };
+    listener_names(open.iter().map(accepting))
+        .into_iter()
+        .zip(open)
+        .map(follow)
+        .collect()
+}
+
+/// What tells listeners apart: address and port; those whose port the system chooses are counted.
+fn listener_names(listeners: impl Iterator<Item = Accepting>) -> Vec<String> {
+    let mut names: Vec<String> = Vec::new();
+    for listener in listeners {
+        let name = format!("{}:{}", listener.address, listener.port);
+        let earlier = names
+            .iter()
+            .filter(|other| other.starts_with(&name))
+            .count();
+        names.push(match (listener.port, earlier) {
+            (0, 1..) => format!("{name}#{earlier}"),
+            _ => name,
+        });
+    }
+    names
+}
+
+/// The options that a reload changes, by their serialised keys. Use [`key_list`](crate::key_list) to show them.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Changes {
+    /// Keys whose new value is valid at once.
+    pub applied: Vec<String>,
+    /// Keys whose new value waits for a restart.
+    pub restart: Vec<String>,
+}
+
+impl Changes {
+    /// Compares two configurations, key by key; lists count as one key, except that of listeners.
+    pub fn between(old: &Config, new: &Config) -> Self {
+        let mut keys = BTreeSet::new();
+        compare("", &tree(old), &tree(new), &mut keys);
+        // Secrets are all shown alike, so they are compared by themselves.
+        for ((key, old), (_, new)) in secrets(old).into_iter().zip(secrets(new)) {
+            if old != new {
+                keys.insert(key.to_owned());
+            }
+        }
+        let mut hosts = old.hosts.iter().zip(&new.hosts);
+        if hosts.any(|(old, new)| old.source != new.source) {
+            keys.insert("hosts".to_owned());
+        }
+        if old.components != new.components {
+            keys.insert("components".to_owned());
+        }
+        if old.hooks != new.hooks {
+            keys.insert("hooks".to_owned());
+        }
+        let (restart, applied) = keys.into_iter().partition(|key| needs_restart(key));
+        Self { applied, restart }
+    }
+
+    /// Whether nothing changed.
+    pub fn is_empty(&self) -> bool {
+        self.applied.is_empty() && self.restart.is_empty()
+    }
+}
+
+/// Every secret, by its key.
+fn secrets(config: &Config) -> [(&'static str, &Option<Secret>); 9] {
+    let (storage, bucket) = (&config.storage, &config.uploads.bucket);
+    let external = &config.acme.external_account_key;
+    [
+        ("storage.dsn", &storage.dsn),
+        ("storage.password", &storage.password),
+        ("storage.reader_dsn", &storage.reader_dsn),
+        ("first_account.password", &config.first_account.password),
+        ("cluster.join_secret", &config.cluster.join_secret),
+        ("acme.external_account_key", external),
+        ("uploads.bucket.access_key", &bucket.access_key),
+        ("uploads.bucket.secret_key", &bucket.secret_key),
+        ("calls.secret", &config.calls.secret),
+    ]
+}
+
+/// A configuration as a tree, its listeners by what tells them apart.
+fn tree(config: &Config) -> Value {
+    let mut tree = serde_json::to_value(config).unwrap_or_default();
+    let listeners = &config.listeners;
+    let (c2s, web) = (listeners.c2s.iter(), listeners.web.iter());
+    let (s2s, component) = (listeners.s2s.iter(), listeners.component.iter());
+    let component = component.map(ComponentListener::accepting);
+    for (kind, names) in [
+        ("c2s", listener_names(c2s.map(C2sListener::accepting))),
+        ("web", listener_names(web.map(WebListener::accepting))),
+        ("s2s", listener_names(s2s.map(S2sListener::accepting))),
+        ("component", listener_names(component)),
+    ] {
+        if let Value::Array(listeners) = tree["listeners"][kind].take() {
+            let named: Map<String, Value> = names.into_iter().zip(listeners).collect();
+            tree["listeners"][kind] = Value::Object(named);
+        }
+    }
+    tree
+}
+
+/// Whether a change of this serialised key takes effect only after a restart.
+pub(crate) fn needs_restart(key: &str) -> bool {
+    let of_open = |key: &str| OF_OPEN_LISTENERS.contains(&key);
+    // It opens and closes while the server runs.
+    if key.starts_with("listeners.plain.") {
+        return false;
+    }
+    let of_listener = [
+        "listeners.c2s.",
+        "listeners.web.",
+        "listeners.s2s.",
+        "listeners.component.",
+    ];
+    if let Some(key) = of_listener.iter().find_map(|kind| key.strip_prefix(kind))
+        && key.rsplit_once('.').is_some_and(|(_, last)| of_open(last))
+    {
+        return false;
+    }
+    AT_START.iter().any(|at_start| {
+        key.strip_prefix(at_start)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+    })
+}
+
+fn compare(key: &str, old: &Value, new: &Value, keys: &mut BTreeSet<String>) {
+    match (old, new) {
+        (Value::Object(old), Value::Object(new)) => {
+            for name in old.keys().chain(new.keys()) {
+                let key = if key.is_empty() {
+                    name.clone()
+                } else {
+                    format!("{key}.{name}")
+                };
+                let null = Value::Null;
+                compare(
+                    &key,
+                    old.get(name).unwrap_or(&null),
+                    new.get(name).unwrap_or(&null),
+                    keys,
+                );
+            }
+        }
+        (old, new) if old != new => {
+            keys.insert(key.to_owned());
+        }
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tells_what_waits() {
+        let old = Config::default();
+        assert!(Changes::between(&old, &old).is_empty());
+        let mut new = old.clone();
+        new.hosts.push(crate::Host::named("example.org"));
+        new.logging.level = crate::Level::Debug;
+        new.listeners.http.port = 9000;
+        new.storage.dsn = Some(Secret::new("postgres://a"));
+        let changes = Changes::between(&old, &new);
+        assert_eq!(changes.applied, ["hosts", "logging.level"]);
+        assert_eq!(changes.restart, ["listeners.http.port", "storage.dsn"]);
+        let mut newer = new.clone();
+        newer.storage.dsn = Some(Secret::new("postgres://b"));
+        assert_eq!(Changes::between(&new, &newer).restart, ["storage.dsn"]);
+    }
+
+    #[test]
+    fn a_listener_follows_its_limits_alone() {
+        let old = Config::default();
+        let mut new = old.clone();
+        new.listeners.c2s.reverse();
+        new.listeners.c2s[1].max_connections = 7;
+        new.listeners.c2s[0].tls = crate::TlsMode::Starttls;
+        new.listeners.c2s.push(C2sListener {
+            port: 5269,
+            ..C2sListener::default()
+        });
+        let changes = Changes::between(&old, &new);
+        assert_eq!(changes.applied, ["listeners.c2s.*:5222.max_connections"]);
+        let restart = ["listeners.c2s.*:5223.tls", "listeners.c2s.*:5269"];
+        assert_eq!(changes.restart, restart);
+        let followed = new.clone().followed_by(&old);
+        assert_eq!(Changes::between(&followed, &new).restart, restart);
+        assert_eq!(Changes::between(&old, &followed).applied, changes.applied);
+        assert!(Changes::between(&old, &followed).restart.is_empty());
+    }
+
+    /// Every key whose value is a number, a switch or a text, with another value.
+    fn changed_keys(tree: &Value, pointer: &str, changed: &mut Vec<Config>) {
+        let Value::Object(section) = tree.pointer(pointer).unwrap() else {
+            return;
+        };
+        for (name, value) in section {
+            let pointer = format!("{pointer}/{name}");
+            let mut other = tree.clone();
+            *other.pointer_mut(&pointer).unwrap() = match value {
+                Value::Bool(on) => Value::Bool(!on),
+                Value::Number(number) => (number.as_u64().unwrap() + 1).into(),
+                Value::String(_) if name == "format" => "json".into(),
+                Value::String(_) if name == "min_version" => "1.3".into(),
+                Value::String(_) => "other".into(),
+                Value::Null => "other".into(),
+                Value::Object(_) => {
+                    changed_keys(tree, &pointer, changed);
+                    continue;
+                }
+                Value::Array(_) => continue,
+            };
+            let other = figment::value::Value::serialize(other).unwrap();
+            changed.extend(other.deserialize::<Config>());
+        }
+    }
+
+    #[test]
+    fn what_waits_stays_whole_as_it_was() {
+        let old = Config::default();
+        let mut changed = Vec::new();
+        changed_keys(&serde_json::to_value(&old).unwrap(), "", &mut changed);
+        let (mut applied, mut waiting) = (0, 0);
+        for new in changed {
+            let told = Changes::between(&old, &new);
+            let done = Changes::between(&old, &new.followed_by(&old));
+            assert_eq!(done.applied, told.applied);
+            assert!(done.restart.is_empty(), "{:?}", told.restart);
+            applied += told.applied.len();
+            waiting += told.restart.len();
+        }
+        assert!(applied > 60 && waiting > 15, "{applied}, {waiting}");
+    }
+
+    #[test]
+    fn every_secret_is_compared() {
+        let config = Config::default();
+        let mut compared: Vec<_> = secrets(&config).map(|(key, _)| key.to_owned()).into();
+        let mut all = crate::secret_keys();
+        compared.sort();
+        all.sort();
+        assert_eq!(compared, all);
+    }
+
+    #[test]
+    fn keys_read_at_the_start_exist() {
+        let tree = serde_json::to_value(Config::default()).unwrap();
+        for key in AT_START {
+            let found = key.split('.').try_fold(&tree, |tree, name| tree.get(name));
+            assert!(found.is_some(), "{key} is no key");
+        }
+        let listener = serde_json::to_value(WebListener::default()).unwrap();
+        for key in OF_OPEN_LISTENERS {
+            assert!(listener.get(key).is_some(), "{key} is no key");
+        }
+    }
+}

@@ -1,0 +1,11 @@
+//! The `[shutdown]` section: the time limit of a graceful shutdown.
+
+use crate::schema::section;
+
+section! {
+    /// What happens on SIGTERM.
+    pub struct Shutdown {
+        /// Seconds allowed for closing all streams and finishing all writes. After that, the process exits anyway.
+        pub grace_seconds: u32 = 20,
+    }
+}

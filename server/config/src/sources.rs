@@ -1,0 +1,198 @@
+//! The `[hosts.source]` section: the directory, database or service that has a host's accounts and passwords.
+
+mod command;
+mod http;
+mod ldap;
+mod oidc;
+mod sql;
+
+use std::path::Path;
+
+use axum::http::Uri;
+
+pub use self::command::CommandSettings;
+pub use self::http::HttpSettings;
+pub use self::ldap::LdapSettings;
+pub use self::oidc::OidcSettings;
+pub use self::sql::{SqlSettings, StoredScram};
+use crate::layers::ReadSecret;
+use crate::schema::{choice, section};
+use crate::validate::Findings;
+use crate::{Config, Host, Secret};
+
+/// The checks of a subsection: an option, whether it is wrong, and what it must be.
+type Mistakes = Vec<(&'static str, bool, &'static str)>;
+
+section! {
+    /// Where a host's accounts come from.
+    pub struct SourceSettings {
+        /// The kind of source, whose settings are in the subsection of the same name. If unset, the server keeps the
+        /// passwords itself.
+        pub kind: Option<SourceKind> = None,
+        /// User names that keep a password on this server, for example bots. The source is never asked about them.
+        pub local_accounts: Vec<String> = Vec::new(),
+        /// Which clients are offered SCRAM if the source can only check a password that is sent with PLAIN.
+        pub offer_scram: OfferScram = OfferScram::Auto,
+        /// How long to wait for an answer. A timeout counts as an outage, never as a wrong password.
+        pub timeout_ms: u32 = 5_000,
+        /// Maximum queries that each server sends to the source at the same time. Additional queries wait.
+        pub concurrent_queries: u32 = 16,
+        /// Maximum queries per minute and server for recipients that have no account yet and that the source does not know.
+        /// Beyond it, stanzas for such recipients get a temporary error.
+        pub unknown_names_per_minute: u32 = 120,
+        /// Maximum wrong passwords in a row for one user that each server sends to a directory, program or web service within an
+        /// hour. Additional logins are refused, with the time to wait. Set it below the source's lockout threshold. 0 means no
+        /// limit.
+        pub wrong_passwords_per_hour: u32 = 0,
+        /// The time within which somebody who is disabled in the source, or removed from it, is logged out. 0 turns this
+        /// check off.
+        pub recheck_seconds: u32 = 900,
+        /// The settings for `kind = "ldap"`.
+        pub ldap: LdapSettings = LdapSettings::default(),
+        /// The settings for `kind = "sql"`.
+        pub sql: SqlSettings = SqlSettings::default(),
+        /// The settings for `kind = "command"`.
+        pub command: CommandSettings = CommandSettings::default(),
+        /// The settings for `kind = "http"`.
+        pub http: HttpSettings = HttpSettings::default(),
+        /// The settings for `kind = "oidc"`.
+        pub oidc: OidcSettings = OidcSettings::default(),
+    }
+}
+
+choice! {
+    /// A kind of account source.
+    pub enum SourceKind {
+        /// An LDAP directory, including Active Directory.
+        Ldap = "ldap",
+        /// A table in a PostgreSQL or SQLite database.
+        Sql = "sql",
+        /// A program that speaks ejabberd's extauth protocol.
+        Command = "command",
+        /// A web service.
+        Http = "http",
+        /// An OpenID Connect provider.
+        Oidc = "oidc",
+    }
+}
+
+choice! {
+    /// When SCRAM is offered although the source has no keys for it.
+    pub enum OfferScram {
+        /// Only if the client's stream header names a local account, or one that has a device password.
+        Auto = "auto",
+        /// To every client. Most clients then need a device password, because they do not fall back to PLAIN.
+        Always = "always",
+        /// To no client. Device passwords and local accounts then use PLAIN too.
+        Never = "never",
+    }
+}
+
+impl Host {
+    /// Whether the host's source decides about this user name, instead of a password on this server.
+    pub fn is_from_source(&self, localpart: &str) -> bool {
+        let source = &self.source;
+        source.kind.is_some() && !source.local_accounts.iter().any(|name| name == localpart)
+    }
+}
+
+impl Config {
+    /// Fills the secrets of sources from credentials that are named after the host, as in `hosts.example.org.source.sql.dsn`.
+    pub(crate) fn read_source_secrets(&mut self, directory: &Path, read: ReadSecret) {
+        for Host { name, source, .. } in &mut self.hosts {
+            for (key, secret) in [
+                ("ldap.bind_password", &mut source.ldap.bind_password),
+                ("sql.dsn", &mut source.sql.dsn),
+                ("http.lookup_token", &mut source.http.lookup_token),
+                ("oidc.client_secret", &mut source.oidc.client_secret),
+            ] {
+                let file = directory.join(format!("hosts.{name}.source.{key}"));
+                if secret.is_none() && file.exists() {
+                    *secret = read(&file).ok().map(|text| Secret::new(text.trim_end()));
+                }
+            }
+        }
+    }
+}
+
+/// Whether a text is a URL with one of these schemes, a host, and no user name or password.
+fn is_url(text: &str, schemes: [&str; 2]) -> bool {
+    let url = text.parse::<Uri>().unwrap_or_default();
+    let authority = url.authority().map_or("", |authority| authority.as_str());
+    let host = url.host().unwrap_or_default();
+    schemes.contains(&url.scheme_str().unwrap_or_default())
+        && !host.is_empty()
+        && !authority.contains('@')
+        && (url.port_u16().is_some() || authority == host)
+}
+
+/// Checks the subsection of the source's kind.
+fn validate_kind<P: Fn(&str) -> String>(
+    at: usize,
+    source: &SourceSettings,
+    found: &mut Findings<P>,
+) {
+    let (kind, mistakes) = match source.kind {
+        Some(SourceKind::Ldap) => ("ldap", source.ldap.mistakes()),
+        Some(SourceKind::Sql) => ("sql", source.sql.mistakes()),
+        Some(SourceKind::Command) => ("command", source.command.mistakes()),
+        Some(SourceKind::Http) => ("http", source.http.mistakes()),
+        Some(SourceKind::Oidc) => ("oidc", source.oidc.mistakes()),
+        None => return,
+    };
+    let values = serde_json::to_value(source).unwrap_or_default();
+    for (key, _, what) in mistakes.into_iter().filter(|mistake| mistake.1) {
+        found.add(
+            &format!("hosts.{at}.source.{kind}.{key}"),
+            &values[kind][key],
+            what,
+        );
+    }
+}
+
+pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
+    for (i, host) in config.hosts.iter().enumerate() {
+        let (source, key) = (&host.source, |name| format!("hosts.{i}.source.{name}"));
+        if source.kind.is_none() {
+            // Otherwise a forgotten line would leave the local passwords in force.
+            if *source != SourceSettings::default() {
+                let what = "must be set if other options of the section are";
+                found.add(&key("kind"), "", what);
+            }
+            continue;
+        }
+        for (option, is_on) in [
+            ("registration", host.registration),
+            ("anonymous", host.anonymous),
+        ] {
+            if is_on {
+                let what =
+                    "must be false on a host with an account source; use another host for guests";
+                found.add(&format!("hosts.{i}.{option}"), true, what);
+            }
+        }
+        let has_keys = source.kind == Some(SourceKind::Oidc)
+            || (source.kind == Some(SourceKind::Sql) && source.sql.scram.is_some());
+        if !config.login.plain && (!has_keys || source.offer_scram == OfferScram::Never) {
+            let what = format!(
+                "must be true, because the account source of {} needs it",
+                host.name
+            );
+            found.add("login.plain", false, what);
+        }
+        for name in &source.local_accounts {
+            if eider_xmpp::jid::prepare_localpart(name).is_err() {
+                let what = "must be a user name without the domain, for example bot";
+                found.add(&key("local_accounts"), name, what);
+            }
+        }
+        validate_kind(i, source, found);
+        found.range(&key("timeout_ms"), source.timeout_ms, 100..=60_000);
+        let queries = source.concurrent_queries;
+        found.range(&key("concurrent_queries"), queries, 1..=1_000);
+        let unknown = source.unknown_names_per_minute;
+        found.range(&key("unknown_names_per_minute"), unknown, 1..=100_000);
+        let wrong = source.wrong_passwords_per_hour;
+        found.range(&key("wrong_passwords_per_hour"), wrong, 0..=1_000);
+    }
+}

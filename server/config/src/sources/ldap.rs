@@ -1,0 +1,95 @@
+//! The `[hosts.source.ldap]` section.
+
+use std::path::PathBuf;
+
+use super::{Mistakes, is_url};
+use crate::Secret;
+use crate::schema::section;
+
+section! {
+    /// An LDAP directory, including Active Directory. The server searches for the user's entry, and then binds as it.
+    pub struct LdapSettings {
+        /// The `ldaps://` or `ldap://` URLs of servers with the same entries. If one fails, the next is used.
+        pub urls: Vec<String> = Vec::new(),
+        /// Whether `ldap://` connections must use StartTLS. If false, they carry passwords unencrypted.
+        pub starttls: bool = true,
+        /// A PEM file with the CAs that may issue the servers' certificates. If unset, the system's and public CAs are trusted.
+        pub ca_file: Option<PathBuf> = None,
+        /// The content of such a file, for machines on which it is hard to place one.
+        pub ca_pem: Option<String> = None,
+        /// The service account that searches. If unset, searches are anonymous.
+        pub bind_dn: Option<String> = None,
+        /// The password of the service account.
+        pub bind_password: Option<Secret> = None,
+        /// The DN below which users are searched for.
+        pub base: String = String::new(),
+        /// The filter that every user's entry matches. The server adds the condition on the name.
+        pub user_filter: String = "(objectClass=person)".to_owned(),
+        /// The attribute with the user name, which may be followed by `@` and the host.
+        pub name_attribute: String = "uid".to_owned(),
+        /// The attribute with the user's full name.
+        pub display_name_attribute: String = "cn".to_owned(),
+        /// The DN below which shared groups are searched for. If unset, the directory provides no groups.
+        pub group_base: Option<String> = None,
+        /// The filter that selects the shared groups.
+        pub group_filter: String = "(|(objectClass=group)(objectClass=groupOfNames)(objectClass=groupOfUniqueNames)\
+            (objectClass=posixGroup))".to_owned(),
+        /// The attribute with a group's name.
+        pub group_name_attribute: String = "cn".to_owned(),
+        /// Whether a group includes the members of the groups that it contains. Those must be below `group_base` too.
+        pub nested_groups: bool = false,
+    }
+}
+
+impl LdapSettings {
+    pub(super) fn mistakes(&self) -> Mistakes {
+        const FILTER: &str =
+            "must be an LDAP filter in parentheses, for example (objectClass=person)";
+        const ATTRIBUTE: &str = "must be the name of an attribute, for example uid";
+        let is_filter = |text: &str| text.starts_with('(') && ldap3::parse_filter(text).is_ok();
+        let is_attribute = |text: &str| {
+            !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
+        };
+        let are_urls = self.urls.iter().all(|url| is_url(url, ["ldap", "ldaps"]));
+        let has_password = self.bind_password.as_ref().is_some_and(|p| !p.is_empty());
+        vec![
+            (
+                "urls",
+                !are_urls || !(1..=8).contains(&self.urls.len()),
+                "must be 1 to 8 URLs, for example ldaps://ldap.example.org",
+            ),
+            (
+                "ca_pem",
+                self.ca_pem.is_some() && self.ca_file.is_some(),
+                "cannot be set together with ca_file",
+            ),
+            (
+                "bind_password",
+                self.bind_dn.is_some() != has_password,
+                "must be set together with bind_dn, and not be empty",
+            ),
+            (
+                "base",
+                !self.base.contains('='),
+                "must be a DN, for example ou=people,dc=example,dc=org",
+            ),
+            ("user_filter", !is_filter(&self.user_filter), FILTER),
+            ("group_filter", !is_filter(&self.group_filter), FILTER),
+            (
+                "name_attribute",
+                !is_attribute(&self.name_attribute),
+                ATTRIBUTE,
+            ),
+            (
+                "display_name_attribute",
+                !is_attribute(&self.display_name_attribute),
+                ATTRIBUTE,
+            ),
+            (
+                "group_name_attribute",
+                !is_attribute(&self.group_name_attribute),
+                ATTRIBUTE,
+            ),
+        ]
+    }
+}

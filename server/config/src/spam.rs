@@ -1,0 +1,32 @@
+//! The `[spam]` section: limits on what local accounts send to people who are not their contacts.
+
+use eider_storage::Timestamp;
+
+use crate::schema::section;
+
+section! {
+    /// Limits for accounts that are not trusted. A stranger is neither a contact of the account nor has written to it.
+    pub struct Spam {
+        /// Days for which a self-registered account is new. After that it is ordinary.
+        pub new_account_days: u32 = 7,
+        /// Maximum strangers that a new account writes to within 24 hours. 0 means no limit.
+        pub new_strangers_per_day: u32 = 20,
+        /// Maximum messages, subscription requests and invitations from a new account to one stranger within 24 hours.
+        /// 0 means no limit.
+        pub new_messages_per_stranger: u32 = 10,
+        /// Maximum strangers that all new accounts of a host together write to within 24 hours. 0 means no limit.
+        pub all_new_strangers_per_day: u32 = 200,
+        /// Like `new_strangers_per_day`, for an ordinary account.
+        pub strangers_per_day: u32 = 100,
+        /// Like `new_messages_per_stranger`, for an ordinary account.
+        pub messages_per_stranger: u32 = 100,
+    }
+}
+
+impl Spam {
+    /// Whether an account that became new at `since` still is.
+    pub fn is_new(&self, since: Timestamp, now: Timestamp) -> bool {
+        self.new_account_days > 0
+            && since > now.minus_seconds(u64::from(self.new_account_days) * 86_400)
+    }
+}

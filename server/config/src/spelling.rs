@@ -1,0 +1,122 @@
+//! Normalises the domains and JIDs in the configuration, so that they can be compared as strings, and explains why an invalid
+//! one is invalid.
+
+use eider_xmpp::jid::{BareJid, Jid, prepare_domain, prepare_localpart};
+
+use crate::{Config, Host};
+
+impl Host {
+    pub(crate) fn spell(&mut self) {
+        domain(&mut self.name);
+        self.anonymous_domains.iter_mut().for_each(domain);
+        self.admins.iter_mut().for_each(account);
+        self.source.local_accounts.iter_mut().for_each(localpart);
+        for entry in self.blocklist.iter_mut().chain(&mut self.allowlist) {
+            if let Ok(prepared) = Jid::parse(entry.trim()) {
+                *entry = prepared.as_str().to_owned();
+            }
+        }
+    }
+}
+
+impl Config {
+    /// Prepares every domain, JID and localpart; what is none stays as it is, to be named by who checks them.
+    pub(crate) fn spell(&mut self) {
+        self.hosts.iter_mut().for_each(Host::spell);
+        self.alerts.recipients.iter_mut().for_each(account);
+        self.public_name.iter_mut().for_each(domain);
+        self.tls.default_host.iter_mut().for_each(domain);
+        for rule in &mut self.access.rules {
+            rule.accounts.iter_mut().for_each(account);
+            rule.hosts.iter_mut().for_each(domain);
+        }
+        for assignment in &mut self.traffic.assign {
+            assignment.accounts.iter_mut().for_each(account);
+            assignment.hosts.iter_mut().for_each(domain);
+        }
+        for component in &mut self.components {
+            domain(&mut component.name);
+            component.upload_account.iter_mut().for_each(account);
+            let others = component.further_names.iter_mut();
+            others
+                .chain(component.hosts.iter_mut().flatten())
+                .for_each(domain);
+        }
+        for hook in &mut self.hooks {
+            hook.hosts.iter_mut().for_each(domain);
+            hook.jid.iter_mut().for_each(account);
+        }
+        for command in &mut self.commands {
+            command.hosts.iter_mut().for_each(domain);
+        }
+        let federation = &mut self.federation;
+        for one in &mut federation.domains {
+            domain(&mut one.name);
+        }
+        for rule in &mut federation.rules {
+            rule.accounts.iter_mut().for_each(account);
+            let domains = rule.hosts.iter_mut().chain(&mut rule.domains);
+            domains.for_each(domain);
+        }
+        self.registration.reserved.iter_mut().for_each(localpart);
+    }
+}
+
+fn localpart(name: &mut String) {
+    if let Ok(prepared) = prepare_localpart(name.trim()).map(String::from) {
+        *name = prepared;
+    }
+}
+
+fn domain(name: &mut String) {
+    if let Ok(prepared) = prepare_domain(name.trim()).map(String::from) {
+        *name = prepared;
+    }
+}
+
+fn account(jid: &mut String) {
+    let text = jid.trim();
+    if let Ok(prepared) = BareJid::parse(text.strip_prefix("xmpp:").unwrap_or(text)) {
+        *jid = prepared.as_str().to_owned();
+    }
+}
+
+/// Why a text is no domain.
+pub(crate) fn domain_fault(name: &str) -> String {
+    let bare = name.split_once("://").map_or(name, |(_, rest)| rest);
+    let bare = bare
+        .split(['/', ':', '@'])
+        .find(|part| part.contains('.'))
+        .unwrap_or(bare);
+    let is_domain = bare != name && prepare_domain(bare).is_ok();
+    let stranger = name
+        .chars()
+        .find(|c| !c.is_alphanumeric() && !matches!(c, '-' | '.'));
+    match stranger {
+        _ if name.is_empty() => "is missing: set a domain, for example example.org".to_owned(),
+        _ if is_domain => format!("must be only the domain: {bare}"),
+        Some(c) => format!("must be a domain, for example example.org: {c:?} is not allowed"),
+        None => "must be a domain, for example example.org".to_owned(),
+    }
+}
+
+/// Why a text is no bare JID of an account.
+pub(crate) fn account_fault(jid: &str) -> String {
+    const STRANGERS: &[char] = &['"', '&', '\'', ':', '<', '>', ' '];
+    let (local, rest) = jid.split_once('@').unwrap_or((jid, ""));
+    match (
+        rest.split_once('/'),
+        local.chars().find(|c| STRANGERS.contains(c)),
+    ) {
+        (_, Some(c)) => {
+            format!(
+                "must be a bare JID, for example user@example.org: {c:?} is not allowed before the @"
+            )
+        }
+        (Some((host, _)), _) => format!("must be a bare JID, without a resource: {local}@{host}"),
+        _ if rest.is_empty() => {
+            "must be a bare JID with a domain, for example user@example.org".to_owned()
+        }
+        _ => "must be a bare JID, for example user@example.org".to_owned(),
+    }
+}

@@ -1,0 +1,137 @@
+//! The `[storage]` section: the database engine, its address, connection pools and the request timeout.
+
+use std::time::Duration;
+
+use eider_base::fault;
+use eider_storage::{Password, PostgresConfig, Run, SqliteConfig, Synchronous};
+
+use crate::Config;
+use crate::schema::{choice, section};
+use crate::secret::Secret;
+
+section! {
+    /// The database.
+    pub struct Storage {
+        /// The database engine. SQLite needs no setup.
+        pub engine: Engine = Engine::Sqlite,
+        /// The PostgreSQL connection URL: `postgres://user:password@host/database`. Connect directly or through a pooler in
+        /// session mode (PgBouncer: `pool_mode = session`), because the server holds a lock on the connection. For failover,
+        /// list the primary and its standbys in any order: `postgres://user:password@one:5432,two:5432/database`. The server
+        /// finds the primary, and after a promotion leaves the old one even if that is still running.
+        pub dsn: Option<Secret> = None,
+        /// The database password, if `dsn` has none. It also applies to `reader_dsn`. It is read again when PostgreSQL
+        /// rejects it, because managed services rotate passwords.
+        pub password: Option<Secret> = None,
+        /// Tells `eider check` where to expect a synchronous standby, which has every commit before clients see it.
+        pub standby: Standby = Standby::Visible,
+        /// The connection URL of a PostgreSQL read replica for archive queries. If unset, they go to `dsn`.
+        pub reader_dsn: Option<Secret> = None,
+        /// Maximum replication lag of the read replica, in milliseconds. If it lags more, archive queries go to `dsn`.
+        pub reader_staleness_ms: u32 = 1_000,
+        /// Size of the connection pool for logins and other requests that a client waits for.
+        pub login_connections: u32 = 4,
+        /// Size of the connection pool for archive queries. It is separate so that they cannot delay logins.
+        pub archive_connections: u32 = 4,
+        /// Size of the PostgreSQL connection pool for administration commands. With SQLite, each command opens its own
+        /// connection.
+        pub console_connections: u32 = 1,
+        /// Timeout of a database request, in milliseconds. After it, the client gets `resource-constraint`.
+        pub deadline_ms: u32 = 4_000,
+    }
+}
+
+impl Storage {
+    /// The deadline of one request.
+    pub fn deadline(&self) -> Duration {
+        Duration::from_millis(self.deadline_ms.into())
+    }
+
+    /// The machines that PostgreSQL is on, as `dsn` names them.
+    pub fn hosts(&self) -> Vec<String> {
+        let dsn = self.dsn.as_ref().map(Secret::reveal).unwrap_or_default();
+        let each = eider_storage::split_dsn(dsn).unwrap_or_default();
+        each.iter().filter_map(|dsn| host(dsn)).collect()
+    }
+}
+
+fn host(dsn: &str) -> Option<String> {
+    let behind = dsn.split_once("://")?.1;
+    let authority = behind.split(['/', '?']).next()?;
+    let host = authority.rsplit('@').next()?;
+    let host = match host.strip_prefix('[') {
+        Some(literal) => literal.split(']').next()?,
+        None => host.split(':').next()?,
+    };
+    Some(host.to_owned())
+}
+
+impl Config {
+    /// The same for a run of a cluster's member.
+    pub fn storage_config_of(&self, run: Run) -> eider_storage::Config {
+        match self.storage_config() {
+            eider_storage::Config::Postgres(config) => {
+                eider_storage::Config::Postgres(PostgresConfig {
+                    run: Some(run),
+                    ..config
+                })
+            }
+            sqlite => sqlite,
+        }
+    }
+
+    /// What the storage is opened with.
+    pub fn storage_config(&self) -> eider_storage::Config {
+        let storage = &self.storage;
+        match storage.engine {
+            Engine::Sqlite => eider_storage::Config::Sqlite(SqliteConfig {
+                login_readers: storage.login_connections as usize,
+                archive_readers: storage.archive_connections as usize,
+                deadline: storage.deadline(),
+                synchronous: if fault::no_sync() {
+                    Synchronous::Off
+                } else {
+                    Synchronous::Full
+                },
+                ..SqliteConfig::new(self.sqlite_file())
+            }),
+            Engine::Postgres => {
+                let dsn = storage.dsn.as_ref().map(Secret::reveal).unwrap_or_default();
+                let password = storage.password.as_ref().map(Secret::reveal);
+                eider_storage::Config::Postgres(PostgresConfig {
+                    password: password.map(|known| Password::new(known, || None)),
+                    reader_url: storage
+                        .reader_dsn
+                        .as_ref()
+                        .map(|dsn| dsn.reveal().to_owned()),
+                    reader_staleness_max: Duration::from_millis(storage.reader_staleness_ms.into()),
+                    login_connections: storage.login_connections,
+                    archive_connections: storage.archive_connections,
+                    console_connections: storage.console_connections,
+                    deadline: storage.deadline(),
+                    synchronous_commit: fault::no_sync().then(|| "off".to_owned()),
+                    ..PostgresConfig::new(dsn)
+                })
+            }
+        }
+    }
+}
+
+choice! {
+    /// Where the synchronous standby is.
+    pub enum Standby {
+        /// PostgreSQL lists the standby, and `eider check` reports if there is none.
+        Visible = "visible",
+        /// A managed database service provides the standby, and PostgreSQL does not list it.
+        Managed = "managed",
+    }
+}
+
+choice! {
+    /// A database engine.
+    pub enum Engine {
+        /// One file in the data directory.
+        Sqlite = "sqlite",
+        /// PostgreSQL 15 or newer.
+        Postgres = "postgres",
+    }
+}

@@ -1,0 +1,176 @@
+//! The `[uploads]` section (XEP-0363): where uploaded files are stored, their quotas and their retention.
+
+use std::path::PathBuf;
+
+use crate::schema::{choice, section};
+use crate::secret::Secret;
+use crate::{Config, Feature, Host};
+
+section! {
+    /// File uploads (XEP-0363).
+    pub struct Uploads {
+        /// The directory for uploaded files. If unset, a single server uses `uploads` in its data directory. A cluster
+        /// accepts uploads only with a bucket, or with a directory that all members share.
+        pub directory: Option<PathBuf> = None,
+        /// Maximum size of one file.
+        pub file_max_bytes: u64 = 100 << 20,
+        /// Maximum total size of an account's files. The oldest files sent in messages are deleted to make room for new ones.
+        pub quota_bytes: u64 = 1 << 30,
+        /// Maximum total size of an account's profile files and permanent files, which are never deleted to make room.
+        pub lasting_quota_bytes: u64 = 50 << 20,
+        /// Maximum files that an account may upload in 24 hours.
+        pub files_per_day: u32 = 1_000,
+        /// Days after which files sent in messages are deleted. 0 keeps them until the quota needs the space.
+        pub message_days: u32 = 0,
+        /// Days after which profile files, such as avatars, are deleted. 0 keeps them as long as the account exists.
+        pub profile_days: u32 = 0,
+        /// Maximum days to keep a file for which the client sets an expiry time. 0 means no limit.
+        pub ephemeral_days: u32 = 30,
+        /// Days after which files uploaded as permanent are deleted. 0 keeps them as long as the account exists.
+        pub permanent_days: u32 = 0,
+        /// An S3-compatible bucket for uploaded files, instead of a directory. Clients transfer files directly, using
+        /// presigned URLs that are valid for minutes. All members of a cluster share one bucket.
+        pub bucket: Bucket = Bucket::default(),
+    }
+}
+
+section! {
+    /// An S3-compatible bucket and its credentials.
+    pub struct Bucket {
+        /// The name of the bucket. If unset, files are stored in a directory.
+        pub name: Option<String> = None,
+        /// The region of the bucket.
+        pub region: String = "us-east-1".to_owned(),
+        /// The URL of the S3 service, if it is not AWS, for example `https://s3.example.org`. Clients must be able to reach
+        /// it too.
+        pub endpoint: Option<String> = None,
+        /// Where the bucket's name appears in URLs. If unset, it is "path" when `endpoint` is set, and otherwise
+        /// "virtual-hosted".
+        pub addressing: Option<Addressing> = None,
+        /// A prefix for all object keys, for example `eider/`, so that the bucket can hold other data too.
+        pub prefix: String = String::new(),
+        /// The access key ID. If unset on AWS, this machine's AWS credentials are used.
+        pub access_key: Option<Secret> = None,
+        /// The secret access key.
+        pub secret_key: Option<Secret> = None,
+    }
+}
+
+choice! {
+    /// Where a bucket's name appears in URLs.
+    pub enum Addressing {
+        /// `https://s3.example.org/bucket/key`
+        Path = "path",
+        /// `https://bucket.s3.example.org/key`
+        VirtualHosted = "virtual-hosted",
+    }
+}
+
+/// Where the bytes of files are.
+pub enum UploadPlace<'a> {
+    /// A folder that this machine sees.
+    Folder(PathBuf),
+    /// A bucket, of this name.
+    Bucket(&'a str, &'a Bucket),
+}
+
+impl Config {
+    /// Where files are; `None` where members of a cluster have not been told.
+    pub fn upload_place(&self) -> Option<UploadPlace<'_>> {
+        let (directory, bucket) = (&self.uploads.directory, &self.uploads.bucket);
+        match (&bucket.name, directory) {
+            (Some(name), _) => Some(UploadPlace::Bucket(name, bucket)),
+            (None, Some(directory)) => Some(UploadPlace::Folder(directory.clone())),
+            (None, None) if self.cluster.is_on() => None,
+            (None, None) => Some(UploadPlace::Folder(self.data_directory.join("uploads"))),
+        }
+    }
+
+    /// Whether accounts of this host may upload files: there has to be a place for them, and a way there.
+    pub fn takes_uploads(&self, host: &Host) -> bool {
+        let is_served = !self.listeners.web.is_empty() && self.upload_place().is_some();
+        host.has(Feature::Uploads) && is_served
+    }
+}
+
+/// What a bucket takes at once.
+const PUT_BYTES_MAX: u64 = 5 << 30;
+
+/// What is wrong with a bucket: key, value, and what would be right.
+pub(crate) fn faults(uploads: &Uploads) -> Vec<(&'static str, String, &'static str)> {
+    let bucket = &uploads.bucket;
+    let Some(name) = &bucket.name else {
+        return Vec::new();
+    };
+    let mut found = Vec::new();
+    if let Some(directory) = &uploads.directory {
+        let what = "cannot be combined with uploads.bucket.name: remove one of them";
+        let directory = directory.display().to_string();
+        found.push(("uploads.directory", directory, what));
+    }
+    if name.is_empty() || name.contains(['/', ':']) {
+        let what = "must be only the bucket's name, for example eider-files; put the URL in uploads.bucket.endpoint";
+        found.push(("uploads.bucket.name", name.clone(), what));
+    }
+    let endpoint = bucket.endpoint.as_ref();
+    if let Some(endpoint) = endpoint.filter(|endpoint| !endpoint.starts_with("https://")) {
+        let what = "must begin with https://, because clients upload to it directly (XEP-0363 §4)";
+        found.push(("uploads.bucket.endpoint", endpoint.clone(), what));
+    }
+    let keys = [
+        ("uploads.bucket.access_key", &bucket.access_key),
+        ("uploads.bucket.secret_key", &bucket.secret_key),
+    ];
+    let has_own = bucket.endpoint.is_none() && keys.iter().all(|(_, value)| value.is_none());
+    for (key, value) in keys {
+        if value.is_none() && !has_own {
+            let what = "is missing: set it, or add _file to the key to read it from a file";
+            found.push((key, String::new(), what));
+        }
+    }
+    if uploads.file_max_bytes > PUT_BYTES_MAX {
+        let what = "must be at most 5368709120 (5 GiB), the largest single upload that S3 accepts";
+        let bytes = uploads.file_max_bytes.to_string();
+        found.push(("uploads.file_max_bytes", bytes, what));
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bucket_needs_a_key_and_an_address_for_clients() {
+        let keys = |uploads: &Uploads| {
+            let faults = faults(uploads).into_iter();
+            faults.map(|(key, ..)| key).collect::<Vec<_>>()
+        };
+        let mut uploads = Uploads::default();
+        uploads.bucket.endpoint = Some("http://s3.example.org".to_owned());
+        assert!(keys(&uploads).is_empty(), "files are in a folder");
+        uploads.bucket.name = Some("s3://files".to_owned());
+        uploads.directory = Some(PathBuf::from("files"));
+        uploads.file_max_bytes = PUT_BYTES_MAX + 1;
+        let all = [
+            "uploads.directory",
+            "uploads.bucket.name",
+            "uploads.bucket.endpoint",
+            "uploads.bucket.access_key",
+            "uploads.bucket.secret_key",
+            "uploads.file_max_bytes",
+        ];
+        assert_eq!(keys(&uploads), all);
+        let key = Some(Secret::new("key"));
+        let uploads = Uploads {
+            bucket: Bucket {
+                name: Some("files".to_owned()),
+                access_key: key.clone(),
+                secret_key: key,
+                ..Bucket::default()
+            },
+            ..Uploads::default()
+        };
+        assert!(keys(&uploads).is_empty());
+    }
+}

@@ -1,0 +1,418 @@
+//! Validates a configuration whose types are correct: ranges, names, and options that depend on each other.
+
+mod cluster;
+mod hosts;
+mod storage;
+
+use std::collections::BTreeSet;
+
+use crate::aliases::current_key;
+use crate::load::Problem;
+use crate::{Config, acme, components, federation, first_account, spelling, uploads};
+
+/// Every problem of a configuration whose types are right. `place` says where a key was set.
+pub(crate) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<Problem> {
+    let mut found = Findings {
+        problems: Vec::new(),
+        place,
+    };
+    hosts::validate(config, &mut found);
+    hosts::names(config, &mut found);
+    listeners(config, &mut found);
+    crate::calls::validate(config, &mut found);
+    crate::file_proxy::validate(config, &mut found);
+    login(config, &mut found);
+    crate::admin::validate(config, &mut found);
+    crate::invitations::validate(config, &mut found);
+    crate::push::validate(config, &mut found);
+    crate::sources::validate(config, &mut found);
+    crate::hooks::validate(config, &mut found);
+    crate::commands::validate(config, &mut found);
+    crate::alerts::validate(config, &mut found);
+    limits(config, &mut found);
+    streams(config, &mut found);
+    access(config, &mut found);
+    storage::validate(config, &mut found);
+    cluster::validate(config, &mut found);
+    for (i, rule) in config.federation.rules.iter().enumerate() {
+        let key = format!("federation.rules.{i}");
+        found.accounts(&format!("{key}.accounts"), &rule.accounts);
+        found.known_hosts(&format!("{key}.hosts"), &rule.hosts, config);
+    }
+    for (i, component) in config.components.iter().enumerate() {
+        let hosts = component.hosts.as_deref().unwrap_or_default();
+        found.known_hosts(&format!("components.{i}.hosts"), hosts, config);
+    }
+    let faults = federation::faults(config).into_iter();
+    for (key, value, what) in faults.chain(components::faults(config)) {
+        found.add(&key, value, what);
+    }
+    let sections = acme::faults(config)
+        .into_iter()
+        .chain(first_account::faults(config))
+        .chain(uploads::faults(&config.uploads));
+    for (key, value, what) in sections {
+        found.add(key, value, what);
+    }
+    found.problems
+}
+
+/// The problems of a host that is to be added to a valid configuration. Their keys start with `hosts.0`.
+pub(crate) fn host_problems(config: &Config, host: &crate::Host) -> Vec<Problem> {
+    let mut found = Findings {
+        problems: Vec::new(),
+        place: |_: &str| String::new(),
+    };
+    hosts::one(config, 0, host, &mut found);
+    found.problems
+}
+
+pub(crate) struct Findings<P> {
+    problems: Vec<Problem>,
+    place: P,
+}
+
+impl<P: Fn(&str) -> String> Findings<P> {
+    pub fn add(&mut self, key: &str, value: impl serde::Serialize, what: impl Into<String>) {
+        let value = serde_json::to_string(&value).unwrap_or_default();
+        let place = (self.place)(key);
+        self.problems.push(Problem {
+            place,
+            key: current_key(key),
+            value,
+            what: what.into(),
+        });
+    }
+
+    /// The value must lie in the range.
+    pub fn range(&mut self, key: &str, value: u32, range: std::ops::RangeInclusive<u32>) {
+        if !range.contains(&value) {
+            let (low, high) = (range.start(), range.end());
+            let what = match *high {
+                u32::MAX => format!("must be {low} or more"),
+                high => format!("must be between {low} and {high}"),
+            };
+            self.add(key, value, what);
+        }
+    }
+
+    pub fn accounts(&mut self, key: &str, accounts: &[String]) {
+        for account in accounts {
+            let jid = eider_xmpp::jid::BareJid::parse(account);
+            if !jid.is_ok_and(|jid| jid.localpart().is_some()) {
+                self.add(key, account, spelling::account_fault(account));
+            }
+        }
+    }
+
+    pub fn known_hosts(&mut self, key: &str, names: &[String], config: &Config) {
+        for name in names {
+            if config.host(name).is_none() {
+                let hosts: Vec<_> = config.hosts.iter().map(|host| host.name.as_str()).collect();
+                self.add(
+                    key,
+                    name,
+                    format!("is not one of the configured hosts: {}", hosts.join(", ")),
+                );
+            }
+        }
+    }
+}
+
+fn listeners<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
+    let all = config.listeners.all();
+    for (i, (key, listener)) in all.iter().enumerate() {
+        if listener.socket_addresses().is_none() {
+            let what = address_fault(&listener.address);
+            found.add(&format!("{key}.address"), &listener.address, what);
+        }
+        let other = all[..i].iter().find(|(_, other)| other.meets(listener));
+        if let Some((_, other)) = other.filter(|_| !config.listeners.is_unnamed(*key)) {
+            let what = format!(
+                "is already used by another listener, on {:?}: choose another port",
+                other.address
+            );
+            found.add(&format!("{key}.port"), listener.port, what);
+        }
+        found.range(
+            &format!("{key}.max_connections"),
+            listener.max_connections,
+            1..=u32::MAX,
+        );
+        let key = format!("{key}.connections_per_second");
+        found.range(&key, listener.connections_per_second, 1..=u32::MAX);
+    }
+    let (http, plain) = (&config.listeners.http, &config.listeners.plain);
+    let health = &config.listeners.health;
+    for (key, address, parsed) in [
+        (
+            "listeners.http.address",
+            &http.address,
+            http.socket_addresses(),
+        ),
+        (
+            "listeners.health.address",
+            &health.address,
+            health.socket_addresses(),
+        ),
+        (
+            "listeners.plain.address",
+            &plain.address,
+            plain.socket_addresses(),
+        ),
+    ] {
+        if parsed.is_none() {
+            found.add(key, address, address_fault(address));
+        }
+    }
+}
+
+/// Why a text is nothing to listen on.
+pub(crate) fn address_fault(address: &str) -> String {
+    match address.parse::<std::net::SocketAddr>() {
+        Ok(both) => format!(
+            "must not include the port: write \"{}\", and set port = {}",
+            both.ip(),
+            both.port()
+        ),
+        Err(_) => "must be an IP address of this machine, for example 192.0.2.7, or \"*\" for all addresses".to_owned(),
+    }
+}
+
+fn login<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
+    let login = &config.login;
+    // RFC 7677 §4 asks for 4096 at least; the top keeps one login from occupying a core for seconds.
+    found.range("login.iterations", login.iterations, 4_096..=1_000_000);
+    found.range("login.client_days", login.client_days, 2..=3_650);
+    found.range("login.deadline_seconds", login.deadline_seconds, 1..=600);
+    found.range(
+        "login.attempts_per_stream",
+        login.attempts_per_stream,
+        1..=100,
+    );
+    found.range(
+        "login.attempts_window_seconds",
+        login.attempts_window_seconds,
+        1..=86_400,
+    );
+    let other = config.hosts.iter().any(|h| h.anonymous || h.external);
+    if login.mechanisms.is_empty() && !login.plain && !other {
+        found.add(
+            "login.mechanisms",
+            &login.mechanisms,
+            "leaves no way to log in: list a mechanism, or set login.plain = true",
+        );
+    }
+    found.range(
+        "spam.new_account_days",
+        config.spam.new_account_days,
+        0..=3_650,
+    );
+    let registration = &config.registration;
+    let key = "registration.password_min_characters";
+    found.range(key, registration.password_min_characters, 1..=128);
+    found.range(
+        "registration.pending_accounts",
+        registration.pending_accounts,
+        1..=10_000,
+    );
+    found.range(
+        "registration.pending_days",
+        registration.pending_days,
+        1..=365,
+    );
+    for (older, name) in [
+        (registration.per_address_per_hour, "per_address_per_hour"),
+        (registration.per_hour, "per_hour"),
+    ] {
+        let newer = format!("registration.accounts_{name}");
+        if older.is_some() && !(found.place)(&newer).is_empty() {
+            let what =
+                format!("is the older name of {newer}, which is also set: remove one of them");
+            found.add(&format!("registration.{name}"), older, what);
+        }
+    }
+}
+
+fn limits<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
+    let limits = &config.limits;
+    // RFC 6120 §13.12: no maximum below 10,000 bytes.
+    found.range(
+        "limits.stanza_bytes_before_login",
+        limits.stanza_bytes_before_login,
+        10_000..=1 << 20,
+    );
+    found.range(
+        "limits.stanza_bytes",
+        limits.stanza_bytes,
+        10_000..=16 << 20,
+    );
+    found.range("limits.element_depth", limits.element_depth, 8..=1_000);
+    found.range(
+        "limits.elements_per_stanza",
+        limits.elements_per_stanza,
+        64..=1 << 20,
+    );
+    found.range(
+        "limits.attributes_per_element",
+        limits.attributes_per_element,
+        16..=4_096,
+    );
+    for (key, bytes) in [
+        ("limits.session_inbox_bytes", limits.session_inbox_bytes),
+        ("limits.session_queue_bytes", limits.session_queue_bytes),
+    ] {
+        if bytes < limits.stanza_bytes {
+            found.add(
+                key,
+                bytes,
+                "must be at least limits.stanza_bytes, so that one stanza fits",
+            );
+        }
+    }
+    if limits.archive_queue_bytes < 2 * u64::from(limits.stanza_bytes) {
+        let what = "must be at least twice limits.stanza_bytes, so that two stanzas fit";
+        found.add(
+            "limits.archive_queue_bytes",
+            limits.archive_queue_bytes,
+            what,
+        );
+    }
+    if limits.bytes_before_login < limits.stanza_bytes_before_login {
+        let what = "must be at least limits.stanza_bytes_before_login, so that one stanza fits";
+        found.add("limits.bytes_before_login", limits.bytes_before_login, what);
+    }
+    for (key, value) in [
+        (
+            "limits.connections_before_login",
+            limits.connections_before_login,
+        ),
+        ("limits.sessions_per_account", limits.sessions_per_account),
+        ("limits.session_inbox_stanzas", limits.session_inbox_stanzas),
+        ("limits.write_timeout_seconds", limits.write_timeout_seconds),
+        ("limits.caps_cache_entries", limits.caps_cache_entries),
+        ("limits.facts_cache_entries", limits.facts_cache_entries),
+        ("limits.archive_queue_stanzas", limits.archive_queue_stanzas),
+    ] {
+        found.range(key, value, 1..=u32::MAX);
+    }
+}
+
+fn streams<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
+    let sm = &config.stream_management;
+    found.range(
+        "stream_management.resume_seconds",
+        sm.resume_seconds,
+        1..=3_600,
+    );
+    found.range(
+        "stream_management.resume_max_seconds",
+        sm.resume_max_seconds,
+        60..=3_600,
+    );
+    found.range(
+        "stream_management.request_stanzas",
+        sm.request_stanzas,
+        1..=1_000,
+    );
+    found.range(
+        "stream_management.request_bytes",
+        sm.request_bytes,
+        1..=u32::MAX,
+    );
+    if sm.resume_seconds > sm.resume_max_seconds {
+        let what = "must not exceed stream_management.resume_max_seconds";
+        found.add("stream_management.resume_seconds", sm.resume_seconds, what);
+    }
+    found.range(
+        "keepalive.timeout_seconds",
+        config.keepalive.timeout_seconds,
+        1..=3_600,
+    );
+    found.range(
+        "shutdown.grace_seconds",
+        config.shutdown.grace_seconds,
+        1..=3_600,
+    );
+    let archive = &config.archive;
+    found.range(
+        "archive.page_max_messages",
+        archive.page_max_messages,
+        1..=5_000,
+    );
+    found.range(
+        "archive.page_messages",
+        archive.page_messages,
+        1..=archive.page_max_messages.max(1),
+    );
+    found.range(
+        "archive.queries_per_account",
+        archive.queries_per_account,
+        1..=64,
+    );
+    found.range(
+        "archive.cleaning_interval_hours",
+        archive.cleaning_interval_hours,
+        1..=168,
+    );
+}
+
+fn access<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
+    for (i, rule) in config.access.rules.iter().enumerate() {
+        if rule.actions.is_empty() {
+            let what = "must list at least one action, for example actions = [\"login\"]";
+            found.add(&format!("access.rules.{i}.actions"), &rule.actions, what);
+        }
+        found.accounts(&format!("access.rules.{i}.accounts"), &rule.accounts);
+        found.known_hosts(&format!("access.rules.{i}.hosts"), &rule.hosts, config);
+    }
+    let mut seen = BTreeSet::new();
+    for (i, class) in config.traffic.classes.iter().enumerate() {
+        let key = format!("traffic.classes.{i}");
+        if class.name.is_empty() || !seen.insert(&class.name) {
+            found.add(
+                &format!("{key}.name"),
+                &class.name,
+                "must be a unique name and not empty",
+            );
+        }
+        found.range(
+            &format!("{key}.window_seconds"),
+            class.window_seconds,
+            1..=3_600,
+        );
+        found.range(&format!("{key}.weight"), class.weight, 1..=1_000);
+        if class.bytes_per_window != 0
+            && class.bytes_per_window < u64::from(config.limits.stanza_bytes)
+        {
+            let what =
+                "must be at least limits.stanza_bytes, so that one stanza fits, or 0 for no limit";
+            found.add(
+                &format!("{key}.bytes_per_window"),
+                class.bytes_per_window,
+                what,
+            );
+        }
+    }
+    let classes = config.traffic.all_classes();
+    for (i, assignment) in config.traffic.assign.iter().enumerate() {
+        if !classes.iter().any(|c| c.name == assignment.class) {
+            let names: Vec<_> = classes.iter().map(|c| c.name.as_str()).collect();
+            let what = format!("must be one of the traffic classes: {}", names.join(", "));
+            found.add(
+                &format!("traffic.assign.{i}.class"),
+                &assignment.class,
+                what,
+            );
+        }
+        found.accounts(
+            &format!("traffic.assign.{i}.accounts"),
+            &assignment.accounts,
+        );
+        found.known_hosts(
+            &format!("traffic.assign.{i}.hosts"),
+            &assignment.hosts,
+            config,
+        );
+    }
+}

@@ -1,0 +1,63 @@
+//! Validates `[cluster]`.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use raft_store::transport::JoinSecret;
+
+use super::Findings;
+use crate::Config;
+use crate::listeners::meet;
+
+pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
+    let cluster = &config.cluster;
+    let Some(secret) = &cluster.join_secret else {
+        return;
+    };
+    if let Err(error) = JoinSecret::parse(secret.reveal())
+        && !secret.is_reference()
+    {
+        let what = format!("is invalid: {error}; generate one with `eider cluster secret`");
+        found.add("cluster.join_secret", secret, what);
+    }
+    let seconds = cluster.failure_timeout_seconds;
+    found.range("cluster.failure_timeout_seconds", seconds, 2..=6);
+    if cluster.machine.is_some() && cluster.machine_group.is_none() {
+        let what = "needs cluster.autoscaling_group, the name of this instance's autoscaling group";
+        found.add("cluster.machine", cluster.machine, what);
+    }
+    let own = cluster.address.as_ref().map(|own| own.parse::<IpAddr>());
+    if let Some(Err(_)) = own {
+        let what =
+            "must be the IP address at which other members reach this one, for example 10.0.0.5";
+        found.add("cluster.address", &cluster.address, what);
+    }
+    if cluster.listen_address.is_some() && cluster.listen_ip().is_none() {
+        let what = "must be an IP address of this machine, for example 10.0.0.5";
+        found.add("cluster.listen_address", &cluster.listen_address, what);
+    }
+    if let Some(Err(what)) = cluster
+        .client_address
+        .as_deref()
+        .map(crate::cluster::client_port)
+    {
+        found.add("cluster.client_address", &cluster.client_address, what);
+    }
+    let listens = match cluster.bind_ip(own.and_then(Result::ok)) {
+        Some(one) => vec![one],
+        None => vec![Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()],
+    };
+    let listens = listens.into_iter();
+    let listens: Vec<_> = listens
+        .map(|own| SocketAddr::new(own, cluster.port))
+        .collect();
+    let http = &config.listeners.http;
+    let named = config.listeners.all().into_iter();
+    let named = named.filter(|(listener, _)| !config.listeners.is_unnamed(*listener));
+    let others = named
+        .map(|(_, listener)| listener.socket_addresses())
+        .chain(http.enabled.then(|| http.socket_addresses()));
+    if others.flatten().any(|addresses| meet(&listens, &addresses)) {
+        let what = "is already used by another listener: choose another port";
+        found.add("cluster.port", cluster.port, what);
+    }
+}

@@ -1,0 +1,66 @@
+//! Validates `[storage]`.
+
+use super::Findings;
+use crate::{Config, Engine};
+
+pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
+    let storage = &config.storage;
+    if storage.engine == Engine::Postgres && storage.dsn.is_none() {
+        let what = "is missing: PostgreSQL needs storage.dsn, storage.dsn_file or a credential storage.dsn";
+        found.add("storage.dsn", "", what);
+    }
+    let addresses = [
+        ("storage.dsn", &storage.dsn),
+        ("storage.reader_dsn", &storage.reader_dsn),
+    ];
+    for (key, dsn) in addresses {
+        let dsn = dsn
+            .as_ref()
+            .filter(|dsn| storage.engine == Engine::Postgres && !dsn.is_reference());
+        if let Some(what) = dsn.and_then(|dsn| dsn_fault(dsn.reveal())) {
+            found.add(key, dsn, what);
+        }
+    }
+    if storage.engine == Engine::Sqlite && config.cluster.is_on() {
+        let what = "cannot be used in a cluster, whose members share PostgreSQL: set storage.engine = \"postgres\"";
+        found.add("storage.engine", "sqlite", what);
+    }
+    for (key, value) in [
+        ("storage.login_connections", storage.login_connections),
+        ("storage.archive_connections", storage.archive_connections),
+        ("storage.console_connections", storage.console_connections),
+    ] {
+        found.range(key, value, 1..=1_000);
+    }
+    // Clients are told within 5 s whatever happens to the database.
+    found.range("storage.deadline_ms", storage.deadline_ms, 100..=4_500);
+}
+
+/// Why a text is no address of a database; it is not repeated.
+fn dsn_fault(dsn: &str) -> Option<&'static str> {
+    let scheme = dsn.trim().split_once("://").filter(|(scheme, _)| {
+        scheme.starts_with(|first: char| first.is_ascii_alphabetic())
+            && scheme
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || "+-.".contains(c))
+    });
+    let Some((_, rest)) = scheme else {
+        return Some(
+            "must be written as postgres://user:password@host/database, without quotes in it",
+        );
+    };
+    let (server, behind) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    let addresses = server.rsplit('@').next().unwrap_or(server);
+    let is_port = addresses.split(',').all(|address| {
+        let end = address.rsplit(']').next().unwrap_or(address);
+        let port = end.split_once(':').map_or("", |(_, port)| port);
+        port.is_empty() || port.parse::<u16>().is_ok()
+    });
+    match behind.contains('@') && !server.contains('@') {
+        true if !is_port || behind.starts_with('#') => Some(
+            "has a special character in its password that must be percent-encoded: write %23 for #, %2F for /, %3F for ?",
+        ),
+        _ if !is_port => Some("has an invalid port after the host: use a number up to 65535"),
+        _ => eider_storage::split_dsn(dsn).err(),
+    }
+}

@@ -1,0 +1,275 @@
+//! Converts a value to its option's type if the meaning is clear, for example "10 minutes" to seconds. Otherwise it says what
+//! is expected.
+
+use std::net::IpAddr;
+
+use figment::value::{Num, Value};
+use ipnet::{IpNet, Ipv4Net};
+
+use crate::layers::distance;
+use crate::schema::Shape;
+
+/// A single value as its shape wants it: a number or switch in quotes, "10 minutes" for seconds, an address for a
+/// network, a word in capitals.
+///
+/// # Errors
+/// What would be right.
+pub(crate) fn meant(key: &str, value: Value, shape: &Shape) -> Result<Value, String> {
+    match shape {
+        Shape::Switch => switch(value),
+        Shape::Number(max) => number(key, value, *max),
+        Shape::Choice(choices) => choice(value, choices.iter().map(|(word, _)| *word)),
+        Shape::Network => network(&value),
+        Shape::Text | Shape::Path => text(value),
+        Shape::Secret => text(value).map_err(|_| "must be a string, in quotes".to_owned()),
+        Shape::List(of) => Err(format!("must be a list of {}, in [ ]", of.words())),
+        Shape::Map(of) => Err(format!(
+            "must be a section: write [{key}], followed by lines of the form NAME = {}",
+            of.words()
+        )),
+        Shape::Table(fields) | Shape::Tables(fields) => Err(match (value, shape) {
+            (Value::Dict(..), _) => {
+                format!("is a list of sections: write [[{key}]], in double brackets")
+            }
+            (Value::Array(..), Shape::Table(_)) => {
+                format!("is one section: write [{key}], in single brackets")
+            }
+            _ => {
+                let header = match key.rsplit_once('.') {
+                    Some((list, place)) if place.parse::<usize>().is_ok() => format!("[[{list}]]"),
+                    _ if matches!(shape, Shape::Tables(_)) => format!("[[{key}]]"),
+                    _ => format!("[{key}]"),
+                };
+                let first = fields.first().map_or("", |field| field.name);
+                format!(
+                    "must be a section: write {header}, followed by one key per line, for example {first} = …"
+                )
+            }
+        }),
+    }
+}
+
+/// The entries of a list that is written as a text: one, or several with commas between them.
+pub(crate) fn entries(value: Value) -> Result<Vec<Value>, Value> {
+    match value {
+        Value::Array(_, items) => Ok(items),
+        Value::String(tag, text) => {
+            let entries = text
+                .split(',')
+                .map(str::trim)
+                .filter(|entry| !entry.is_empty());
+            Ok(entries
+                .map(|entry| Value::String(tag, entry.to_owned()))
+                .collect())
+        }
+        other => Err(other),
+    }
+}
+
+fn switch(value: Value) -> Result<Value, String> {
+    let word = value.as_str().map(|text| text.trim().to_ascii_lowercase());
+    match (value, word.as_deref()) {
+        (Value::Bool(tag, on), _) => Ok(Value::Bool(tag, on)),
+        (Value::String(tag, _), Some("true")) => Ok(Value::Bool(tag, true)),
+        (Value::String(tag, _), Some("false")) => Ok(Value::Bool(tag, false)),
+        _ => Err("must be true or false".to_owned()),
+    }
+}
+
+fn text(value: Value) -> Result<Value, String> {
+    match value {
+        Value::String(..) => Ok(value),
+        Value::Dict(..) | Value::Array(..) => Err("must be a single string, in quotes".to_owned()),
+        other => Err(format!(
+            "must be a string: write \"{}\", in quotes",
+            plain(&other)
+        )),
+    }
+}
+
+fn choice<'a>(value: Value, words: impl Iterator<Item = &'a str> + Clone) -> Result<Value, String> {
+    let written = plain(&value);
+    if let Some(word) = words
+        .clone()
+        .find(|word| word.eq_ignore_ascii_case(written.trim()))
+    {
+        return Ok(Value::String(value.tag(), word.to_owned()));
+    }
+    let near = words
+        .clone()
+        .map(|word| {
+            (
+                distance(&word.to_lowercase(), &written.to_lowercase()),
+                word,
+            )
+        })
+        .min();
+    let hint = match near {
+        Some((changes, word)) if changes <= 2 => format!("; did you mean \"{word}\"?"),
+        _ => String::new(),
+    };
+    let words: Vec<_> = words.map(|word| format!("\"{word}\"")).collect();
+    Err(format!("must be one of {}{hint}", words.join(", ")))
+}
+
+/// A value without quotes.
+fn plain(value: &Value) -> String {
+    use figment::error::Actual;
+    match value {
+        Value::String(_, text) => text.clone(),
+        Value::Bool(_, on) => on.to_string(),
+        Value::Num(_, number) => match number.to_actual() {
+            Actual::Unsigned(number) => number.to_string(),
+            Actual::Signed(number) => number.to_string(),
+            Actual::Float(number) => number.to_string(),
+            _ => String::new(),
+        },
+        _ => String::new(),
+    }
+}
+
+/// An address is the network of itself; IPv4 in IPv6 form is what clients are compared as.
+fn network(value: &Value) -> Result<Value, String> {
+    let text = value.as_str().unwrap_or_default().trim();
+    let address = || {
+        text.trim_matches(['[', ']'])
+            .parse::<IpAddr>()
+            .ok()
+            .map(IpNet::from)
+    };
+    let with_mask = || {
+        let (address, mask) = text.split_once('/')?;
+        Ipv4Net::with_netmask(address.parse().ok()?, mask.parse().ok()?)
+            .ok()
+            .map(IpNet::V4)
+    };
+    let network = text
+        .parse::<IpNet>()
+        .ok()
+        .or_else(address)
+        .or_else(with_mask);
+    let what =
+        "must be an IP address or a network, for example 192.0.2.7, 192.0.2.0/24 or 2001:db8::/32";
+    let network = network.ok_or(what)?;
+    let inner = match network {
+        IpNet::V6(six) => six
+            .addr()
+            .to_ipv4_mapped()
+            .zip(six.prefix_len().checked_sub(96)),
+        IpNet::V4(_) => None,
+    };
+    let inner = inner.and_then(|(address, prefix)| Ipv4Net::new(address, prefix).ok());
+    Ok(inner.map_or(network, IpNet::V4).to_string().into())
+}
+
+fn number(key: &str, value: Value, max: u64) -> Result<Value, String> {
+    let name = key.rsplit('.').next().unwrap_or(key);
+    let unit = Unit::ALL
+        .iter()
+        .find(|unit| name.split('_').any(|word| word == unit.name));
+    let number = match &value {
+        Value::Num(_, Num::F32(_) | Num::F64(_)) => {
+            return Err(format!("must be a whole number, not {}", plain(&value)));
+        }
+        Value::Num(_, number) => number.to_u128_lossy().ok_or("must be 0 or more")?,
+        Value::String(_, text) => quantity(text, unit)?,
+        _ => return Err(expected(unit)),
+    };
+    match u64::try_from(number) {
+        Ok(number) if number <= max => Ok(number.into()),
+        _ => Err(format!("must be at most {max}")),
+    }
+}
+
+/// A unit that the names of keys state, and the others that may be written instead.
+struct Unit {
+    name: &'static str,
+    /// How many of the smallest unit it is.
+    size: u128,
+    example: &'static str,
+    others: &'static [(&'static [&'static str], u128)],
+}
+
+const TIMES: &[(&[&str], u128)] = &[
+    (&["ms", "millisecond", "milliseconds"], 1),
+    (&["s", "sec", "second", "seconds"], 1_000),
+    (&["m", "min", "minute", "minutes"], 60_000),
+    (&["h", "hour", "hours"], 3_600_000),
+    (&["d", "day", "days"], 86_400_000),
+    (&["w", "week", "weeks"], 604_800_000),
+];
+
+/// Those that mean the same to everybody: `M` is a thousand here and 1024 there.
+const SIZES: &[(&[&str], u128)] = &[
+    (&["b", "byte", "bytes"], 1),
+    (&["kb"], 1_000),
+    (&["mb"], 1_000_000),
+    (&["gb"], 1_000_000_000),
+    (&["kib"], 1 << 10),
+    (&["mib"], 1 << 20),
+    (&["gib"], 1 << 30),
+];
+
+impl Unit {
+    const ALL: &'static [Unit] = &[
+        Unit::new("ms", 1, "\"2 seconds\"", TIMES),
+        Unit::new("seconds", 1_000, "\"10 minutes\"", TIMES),
+        Unit::new("hours", 3_600_000, "\"2 days\"", TIMES),
+        Unit::new("days", 86_400_000, "\"2 weeks\"", TIMES),
+        Unit::new("bytes", 1, "\"16 MiB\" or \"16 MB\"", SIZES),
+    ];
+
+    const fn new(
+        name: &'static str,
+        size: u128,
+        example: &'static str,
+        others: &'static [(&'static [&'static str], u128)],
+    ) -> Self {
+        Unit {
+            name,
+            size,
+            example,
+            others,
+        }
+    }
+}
+
+fn expected(unit: Option<&Unit>) -> String {
+    match unit {
+        Some(unit) => format!(
+            "must be a number of {}, or have a unit, for example {}",
+            unit.name, unit.example
+        ),
+        None => "must be a number".to_owned(),
+    }
+}
+
+/// A number in quotes, with or without a unit.
+fn quantity(text: &str, unit: Option<&Unit>) -> Result<u128, String> {
+    let text = text.trim();
+    let end = text
+        .find(|c: char| !c.is_ascii_digit() && c != '_')
+        .unwrap_or(text.len());
+    let (digits, written) = text.split_at(end);
+    let number: u128 = digits
+        .replace('_', "")
+        .parse()
+        .map_err(|_| expected(unit))?;
+    let written = written.trim().to_ascii_lowercase();
+    if written.is_empty() {
+        return Ok(number);
+    }
+    let unit = unit.ok_or_else(|| expected(unit))?;
+    let other = unit
+        .others
+        .iter()
+        .find(|(names, _)| names.contains(&written.as_str()));
+    let (_, size) = other.ok_or_else(|| expected(Some(unit)))?;
+    let all = number
+        .checked_mul(*size)
+        .ok_or_else(|| expected(Some(unit)))?;
+    match all % unit.size {
+        0 => Ok(all / unit.size),
+        _ => Err(format!("must be a whole number of {}", unit.name)),
+    }
+}

@@ -1,0 +1,170 @@
+//! The one route that runs any operation: `GET` shows its form, which is also the confirmation, and `POST` runs it.
+//!
+//! Arguments in the query are fixed, and the form shows them. The parameter `back` is the page to return to.
+
+use askama::Template;
+use axum::body::Bytes;
+use axum::extract::Path;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use eider_admin::operations::{Entry, Request};
+use eider_admin::protocol::{Failure, FailureKind, Reply};
+use eider_base::tasks;
+use serde_json::{Value, json};
+use tokio::sync::mpsc;
+
+use crate::cell::{Action, Prose};
+use crate::field::Field;
+use crate::inputs::{Input, Kind};
+use crate::view::{Details, Notice, Page, Section};
+use crate::visit::{Pairs, Visit};
+use crate::{cell, layout, result, tailor, visit, wording};
+
+#[derive(Template)]
+#[template(path = "console/form.html")]
+struct Form {
+    action: String,
+    problem: Prose,
+    fixed: Details,
+    fields: Vec<Field>,
+    warning: &'static str,
+    back: String,
+    submit: String,
+}
+
+/// An operation that the caller may run, with its inputs.
+struct Offer {
+    entry: &'static Entry,
+    inputs: Vec<Input>,
+    /// Its key in [`wording`].
+    key: &'static str,
+}
+
+impl Offer {
+    async fn find(visit: &Visit, name: &str) -> Result<Self, Failure> {
+        let Some(entry) = visit::entry(name).filter(|entry| !entry.declaration.streams) else {
+            let what = format!("there is no form for the operation {name}");
+            return Err(Failure::new(FailureKind::NotFound, what));
+        };
+        if !visit.may(name) {
+            return Err(layout::forbidden(name));
+        }
+        let inputs = crate::inputs(visit, entry).await?;
+        let key = wording::key(entry.declaration.name, &visit.query);
+        Ok(Self { entry, inputs, key })
+    }
+
+    fn page(&self, visit: &Visit, entered: Option<&Pairs>, problem: Prose) -> Page {
+        let (mut fixed, mut fields) = (Vec::new(), Vec::new());
+        for input in self.inputs.iter().filter(|input| !input.is_hidden) {
+            match (fixed_value(visit, input), entered) {
+                (Some(value), _) if input.kind == Kind::Boolean => {
+                    fixed.push((input.label.clone(), cell::yes_no(value == "true")));
+                }
+                (Some(value), _) => fixed.push((input.label.clone(), cell::text(value))),
+                (None, Some(form)) => fields.push(input.field(&form.all(&input.path).join("\n"))),
+                (None, None) => fields.push(input.field(&input.initial)),
+            }
+        }
+        let title = wording::title(self.key);
+        let form = Form {
+            action: visit.url_with("done", ""),
+            problem,
+            fixed: Details::new(fixed),
+            fields,
+            warning: wording::warning(self.key),
+            back: back(visit).to_owned(),
+            submit: title.clone(),
+        };
+        let summary = self.entry.summary.split(", and returns").next();
+        let summary = format!("{}.", summary.unwrap_or_default().trim_end_matches('.'));
+        Page::new(&title, &summary).section(Section::new("", form).class("card narrow"))
+    }
+
+    fn arguments(&self, visit: &Visit, form: &Pairs) -> Result<Value, String> {
+        let mut arguments = json!({});
+        for input in &self.inputs {
+            let posted = form.all(&input.path).join("\n");
+            let entered = fixed_value(visit, input).unwrap_or(&posted);
+            input.apply(entered, &mut arguments)?;
+        }
+        Ok(arguments)
+    }
+
+    async fn run(&self, visit: &Visit, form: &Pairs) -> Result<Value, Failure> {
+        let usage = |what: String| Failure::new(FailureKind::Usage, what);
+        let arguments = self.arguments(visit, form).map_err(usage)?;
+        let request = (self.entry.parse)(arguments).map_err(|e| usage(e.to_string()))?;
+        let mut replies = start(visit, request);
+        while let Some(reply) = replies.recv().await {
+            match reply {
+                Reply::Done { result } => return Ok(result),
+                Reply::Failed { failure } => return Err(failure),
+                reply => visit.note(reply),
+            }
+        }
+        let what = "the operation ended without a result, so it may or may not have been done";
+        Err(Failure::new(FailureKind::Failed, what))
+    }
+}
+
+/// Runs a request in its own task, so that a change is completed and recorded even if the browser leaves.
+pub fn start(visit: &Visit, request: Request) -> mpsc::Receiver<Reply> {
+    let (sender, replies) = mpsc::channel(16);
+    let (commands, caller) = (visit.commands.clone(), visit.caller.clone());
+    tasks::spawn(async move { commands.run(caller, request, &sender).await });
+    replies
+}
+
+/// A link must not choose a password, nor anything that the form does not show.
+fn fixed_value<'a>(visit: &'a Visit, input: &Input) -> Option<&'a str> {
+    let value = visit.query.get(&input.path);
+    value.filter(|_| input.kind != Kind::Password && !input.is_hidden)
+}
+
+/// The page to return to, which is always one of the console's.
+fn back(visit: &Visit) -> &str {
+    let is_ours = |url: &&str| {
+        let is_plain = url.bytes().all(|byte| byte.is_ascii_graphic());
+        is_plain && url.starts_with("/console") && !url.contains('#')
+    };
+    visit
+        .query
+        .get("back")
+        .filter(is_ours)
+        .unwrap_or("/console")
+}
+
+pub async fn show(visit: Visit, Path(name): Path<String>) -> Response {
+    let offer = Offer::find(&visit, &name).await;
+    let page = offer.map(|offer| offer.page(&visit, None, Prose::default()));
+    layout::show(&visit, page).await
+}
+
+pub async fn submit(visit: Visit, Path(name): Path<String>, body: Bytes) -> Response {
+    let offer = match Offer::find(&visit, &name).await {
+        Ok(offer) => offer,
+        Err(failure) => return layout::show(&visit, Err(failure)).await,
+    };
+    let form = Pairs::parse(&body);
+    let value = match offer.run(&visit, &form).await {
+        Ok(value) => value,
+        Err(failure) => {
+            let page = offer.page(&visit, Some(&form), Notice::failed(&failure).text);
+            return layout::render(&visit, layout::status_of(&failure), page).await;
+        }
+    };
+    let back = back(&visit);
+    let is_complete = visit.silent.lock().is_empty() && value["pending_members"][0].is_null();
+    let separator = if back.contains('?') { '&' } else { '?' };
+    if is_complete
+        && !wording::done(offer.key).is_empty()
+        && let Ok(target) = HeaderValue::try_from(format!("{back}{separator}done={}", offer.key))
+    {
+        return (StatusCode::SEE_OTHER, [(header::LOCATION, target)]).into_response();
+    }
+    let mut page = Page::new(&wording::title(offer.key), "This is the result.")
+        .action(Some(Action::link("Back", back.to_owned())));
+    page.sections = result::sections(&name, value);
+    layout::show(&visit, Ok(page)).await
+}

@@ -1,0 +1,112 @@
+//! Authenticates API requests by their bearer token (RFC 6750 §2.1).
+//!
+//! Every request reads its token from the database, so a revocation takes effect on all members at once.
+
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::extract::{Request, State};
+use axum::http::header;
+use axum::middleware::Next;
+use axum::response::Response;
+use eider_admin::accounts::date;
+use eider_admin::grant::{Grant, hash};
+use eider_admin::operations::{Caller, Identity};
+use eider_admin::protocol::{Failure, FailureKind};
+use eider_admin::{api, audit};
+use eider_base::clock;
+use eider_net::stream::StreamParts;
+use eider_storage::ApiToken;
+use serde_json::Value;
+
+use super::{Internal, Peer, check_address, unauthenticated};
+
+/// The middleware in front of the API.
+pub(super) async fn require(
+    State(internal): State<Arc<Internal>>,
+    Extension(peer): Extension<Peer>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let Some(id) = token_id(&request) else {
+        let failure = unauthenticated("this request needs the header Authorization: Bearer TOKEN");
+        return api::problem(&failure.hint("create a token with `eider token add`"));
+    };
+    let caller = match authenticate(&internal, &id, peer).await {
+        Ok(caller) => caller,
+        Err(failure) => return api::problem(&failure),
+    };
+    let checker = internal.clone();
+    let is_valid = move || {
+        let (internal, id) = (checker.clone(), id.clone());
+        async move { authenticate(&internal, &id, peer).await.is_ok() }
+    };
+    let response = internal.pass_on(caller, (request, next), is_valid).await;
+    response.unwrap_or_else(|failure| api::problem(&failure))
+}
+
+fn token_id(request: &Request) -> Option<String> {
+    let value = request
+        .headers()
+        .get(header::AUTHORIZATION)?
+        .to_str()
+        .ok()?;
+    let (scheme, token) = value.split_once(' ')?;
+    scheme
+        .eq_ignore_ascii_case("bearer")
+        .then(|| hash(token.trim()))
+}
+
+async fn authenticate(internal: &Internal, id: &str, peer: Peer) -> Result<Caller, Failure> {
+    let parts = internal.parts()?;
+    if !internal.failures.was_valid(id) {
+        internal.check_failures(peer)?;
+    }
+    let token = parts.storage.token_get(id).await.map_err(|error| {
+        // The details are not for someone who has not been authenticated.
+        tracing::warn!(%error, "cannot read an API token from the database");
+        Failure::new(
+            FailureKind::Database,
+            "the token cannot be checked, because the database is unavailable",
+        )
+    })?;
+    let name = token.as_ref().map_or_else(
+        || "unknown".to_owned(),
+        |token| format!("token {}", token.name),
+    );
+    let caller = caller_of(token, &parts, peer);
+    internal.failures.set_valid(id, caller.is_ok());
+    if let Err(failure) = &caller {
+        let entry = audit::entry(
+            name,
+            "api",
+            Some(peer.address.ip()),
+            "api-login",
+            Value::Null,
+        );
+        internal.count_failure(&parts, peer, entry, failure).await;
+    }
+    caller
+}
+
+fn caller_of(token: Option<ApiToken>, parts: &StreamParts, peer: Peer) -> Result<Caller, Failure> {
+    check_address(parts, peer)?;
+    let token = token.ok_or_else(|| unauthenticated("the token is unknown or has been revoked"))?;
+    let ApiToken {
+        id,
+        name,
+        scopes,
+        hosts,
+        expires_at,
+        ..
+    } = token;
+    if expires_at <= clock::timestamp() {
+        return Err(unauthenticated(&format!(
+            "the token expired at {}",
+            date(expires_at)
+        )));
+    }
+    let mut caller = Grant { scopes, hosts }.caller(Identity::Token { id, name });
+    caller.peer = Some(peer.address.ip());
+    Ok(caller)
+}

@@ -1,0 +1,300 @@
+//! Logs browsers in to the console, with a link or an administrator's password, and out again.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::{Body, Bytes, to_bytes};
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, StatusCode, Uri, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse as _, Redirect, Response};
+use axum::routing::{get, post};
+use axum::{Extension, Router};
+use eider_admin::audit;
+use eider_admin::operations::{Caller, Limit};
+use eider_admin::protocol::{Failure, FailureKind};
+use eider_base::clock;
+use eider_net::stream::{StreamParts, WebLogin, WebRefusal, password_fingerprint};
+use eider_storage::AuditEntry;
+use eider_xmpp::jid::BareJid;
+use serde_json::{Value, json};
+use tokio::time::timeout;
+
+use super::failures::throttled;
+use super::session::{Basis, Ticket, grant_of};
+use super::{Internal, Peer, check_address, unauthenticated};
+use crate::{LoginPage, login_page};
+
+/// The console's first page.
+pub(super) const HOME: &str = "/console";
+/// The login page.
+pub(super) const PATH: &str = "/console/login";
+const LOGIN_FORM_BYTES: usize = 16 * 1024;
+const PAGE_FORM_BYTES: usize = 1024 * 1024;
+const FORM_TIMEOUT: Duration = Duration::from_secs(30);
+
+type Form = HashMap<String, String>;
+
+pub(super) fn routes(internal: Arc<Internal>) -> Router {
+    Router::new()
+        .route(PATH, get(show).post(log_in))
+        .route("/console/logout", post(log_out))
+        .with_state(internal)
+}
+
+/// The middleware in front of the console's pages.
+pub(super) async fn require(
+    State(internal): State<Arc<Internal>>,
+    Extension(peer): Extension<Peer>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let Some(ticket) = internal.sessions.ticket(request.headers()) else {
+        return Redirect::to(PATH).into_response();
+    };
+    let caller = match internal.session_caller(&ticket, peer).await {
+        Ok(caller) => caller,
+        Err(failure) => return refusal(&internal, &failure, String::new()),
+    };
+    let (head, body) = request.into_parts();
+    let request = match read_form(body, PAGE_FORM_BYTES).await {
+        Ok(form) => Request::from_parts(head, Body::from(form)),
+        Err(failure) => return (StatusCode::BAD_REQUEST, failure.what).into_response(),
+    };
+    let checker = internal.clone();
+    let is_valid = move || {
+        let (internal, ticket) = (checker.clone(), ticket.clone());
+        async move { internal.session_caller(&ticket, peer).await.is_ok() }
+    };
+    let response = internal.pass_on(caller, (request, next), is_valid).await;
+    response.unwrap_or_else(|failure| refusal(&internal, &failure, String::new()))
+}
+
+fn allows_accounts(internal: &Internal) -> bool {
+    internal
+        .config
+        .borrow()
+        .hosts
+        .iter()
+        .any(|host| host.console_login)
+}
+
+async fn read_form(body: Body, limit: usize) -> Result<Bytes, Failure> {
+    let read = timeout(FORM_TIMEOUT, to_bytes(body, limit)).await;
+    read.ok().and_then(Result::ok).ok_or_else(|| {
+        let what = format!("the form is incomplete or larger than {} KiB", limit / 1024);
+        Failure::new(FailureKind::Usage, what)
+    })
+}
+
+fn parse(form: &[u8]) -> Form {
+    form_urlencoded::parse(form).into_owned().collect()
+}
+
+/// Leaves a link unused, because chat programs and mail filters fetch links for previews.
+async fn show(State(internal): State<Arc<Internal>>, uri: Uri) -> Response {
+    login_page(LoginPage {
+        link: parse(uri.query().unwrap_or_default().as_bytes()).remove("link"),
+        accounts: allows_accounts(&internal),
+        ..LoginPage::default()
+    })
+}
+
+fn refusal(internal: &Internal, failure: &Failure, account: String) -> Response {
+    let mut letters = failure.what.chars();
+    let first = letters.next().unwrap_or_default().to_ascii_uppercase();
+    login_page(LoginPage {
+        status: match failure.kind {
+            FailureKind::Usage => StatusCode::BAD_REQUEST,
+            FailureKind::Throttled => StatusCode::TOO_MANY_REQUESTS,
+            FailureKind::Database | FailureKind::NotRunning => StatusCode::SERVICE_UNAVAILABLE,
+            _ => StatusCode::FORBIDDEN,
+        },
+        problem: Some(format!("{first}{}.", letters.as_str())),
+        link: None,
+        accounts: allows_accounts(internal),
+        account,
+    })
+}
+
+/// Sets or deletes the cookie, and sends the browser on.
+fn redirect(
+    internal: &Internal,
+    ticket: Option<&Ticket>,
+    peer: Peer,
+    headers: &HeaderMap,
+) -> Response {
+    // A local reverse proxy may have terminated TLS.
+    let origin = headers.get(header::ORIGIN);
+    let is_secure =
+        peer.has_tls || origin.is_some_and(|origin| origin.as_bytes().starts_with(b"https:"));
+    let cookie = [(
+        header::SET_COOKIE,
+        internal.sessions.cookie(ticket, is_secure),
+    )];
+    (
+        cookie,
+        Redirect::to(if ticket.is_some() { HOME } else { PATH }),
+    )
+        .into_response()
+}
+
+async fn log_in(
+    State(internal): State<Arc<Internal>>,
+    Extension(peer): Extension<Peer>,
+    headers: HeaderMap,
+    body: Body,
+) -> Response {
+    let mut form = match read_form(body, LOGIN_FORM_BYTES).await {
+        Ok(form) => parse(&form),
+        Err(failure) => return refusal(&internal, &failure, String::new()),
+    };
+    match begin_session(&internal, &form, peer).await {
+        Ok(ticket) => redirect(&internal, Some(&ticket), peer, &headers),
+        Err(failure) => refusal(
+            &internal,
+            &failure,
+            form.remove("account").unwrap_or_default(),
+        ),
+    }
+}
+
+/// Checks a login form, and records the outcome.
+async fn begin_session(internal: &Internal, form: &Form, peer: Peer) -> Result<Ticket, Failure> {
+    let parts = internal.parts()?;
+    let config = parts.config.borrow().clone();
+    let field = |name: &str| form.get(name).map_or("", String::as_str);
+    // Anything else might be a password in the wrong field, and must not be recorded.
+    let account = BareJid::parse(field("account").trim()).ok();
+    let account =
+        account.filter(|jid| jid.localpart().is_some() && config.host(jid.domain()).is_some());
+    let attempt = async {
+        let (basis, arguments) = match form.get("link") {
+            Some(secret) => use_link(internal, &parts, secret, peer)?,
+            None => (
+                use_password(internal, &parts, account.as_ref(), field("password"), peer).await?,
+                Value::Null,
+            ),
+        };
+        let ticket = Ticket::new(basis, &config, clock::timestamp());
+        // This also finds out whether the token that created a link has been revoked since.
+        let caller = internal.session_caller(&ticket, peer).await?;
+        Ok::<_, Failure>((ticket, entry_of(&caller, "console-login", arguments)))
+    };
+    match attempt.await {
+        Ok((ticket, entry)) => {
+            internal.audit.record(&parts.storage, entry).await;
+            Ok(ticket)
+        }
+        Err(failure) => {
+            let name = account
+                .as_ref()
+                .map_or("unknown", BareJid::as_str)
+                .to_owned();
+            let mut entry = audit::entry(
+                name,
+                "console",
+                Some(peer.address.ip()),
+                "console-login",
+                Value::Null,
+            );
+            entry.host = account.map(|account| account.domain().to_owned());
+            internal.count_failure(&parts, peer, entry, &failure).await;
+            Err(failure)
+        }
+    }
+}
+
+/// The entry for a login or a logout. It belongs to a host if the session has only that host.
+fn entry_of(caller: &Caller, operation: &str, arguments: Value) -> AuditEntry {
+    let mut entry = audit::entry(caller.name(), "console", caller.peer, operation, arguments);
+    if let Limit::Only(hosts) = &caller.hosts
+        && let [host] = &hosts[..]
+    {
+        entry.host = Some(host.clone());
+    }
+    audit::finish(&mut entry, None);
+    entry
+}
+
+/// Returns the basis of the session, and the arguments for the audit log.
+fn use_link(
+    internal: &Internal,
+    parts: &StreamParts,
+    secret: &str,
+    peer: Peer,
+) -> Result<(Basis, Value), Failure> {
+    check_address(parts, peer)?;
+    let link = internal.links.take(secret, clock::timestamp()).ok_or_else(|| {
+        unauthenticated("this link has already been used, has expired, or is for another cluster member. Run eider console for a new one")
+    })?;
+    let arguments = json!({ "created_by": link.created_by, "scopes": link.grant.scopes, "hosts": link.grant.hosts });
+    Ok((
+        Basis::Link {
+            since: link.created().0,
+            grant: link.grant,
+            token: link.token,
+        },
+        arguments,
+    ))
+}
+
+async fn use_password(
+    internal: &Internal,
+    parts: &StreamParts,
+    account: Option<&BareJid>,
+    password: &str,
+    peer: Peer,
+) -> Result<Basis, Failure> {
+    let forbidden = |what: &str| Failure::new(FailureKind::Forbidden, what);
+    if !allows_accounts(internal) {
+        return Err(forbidden(
+            "logins with an account are disabled, because no host has console_login = true",
+        ));
+    }
+    let wrong = || unauthenticated("wrong address or password");
+    let account = account.ok_or_else(wrong)?;
+    let login = WebLogin {
+        parts,
+        account,
+        peer: peer.address,
+    };
+    let record = login.verify(password).await.map_err(|refusal| match refusal {
+        WebRefusal::Wrong => wrong(),
+        WebRefusal::Throttled { seconds } => throttled(seconds),
+        WebRefusal::Forbidden(reason) => forbidden(&reason),
+        WebRefusal::Unavailable(_) => Failure::new(
+            FailureKind::Database,
+            "passwords cannot be checked right now. A link from eider console works without the database or an account source",
+        ),
+    })?;
+    if grant_of(parts, account, peer).is_none() {
+        return Err(forbidden(
+            "this account does not administer a host that has console_login = true, or not from your address",
+        ));
+    }
+    let fingerprint = password_fingerprint(&record.credentials);
+    Ok(Basis::Account {
+        account: account.clone(),
+        fingerprint,
+        id: Some(record.id.0),
+        since: clock::timestamp().0,
+    })
+}
+
+async fn log_out(
+    State(internal): State<Arc<Internal>>,
+    Extension(peer): Extension<Peer>,
+    headers: HeaderMap,
+) -> Response {
+    if let Some(ticket) = internal.sessions.ticket(&headers)
+        && let Ok(parts) = internal.parts()
+        && let Ok(caller) = internal.session_caller(&ticket, peer).await
+    {
+        internal.end_session(&parts, &ticket).await;
+        let entry = entry_of(&caller, "console-logout", Value::Null);
+        internal.audit.record(&parts.storage, entry).await;
+    }
+    redirect(&internal, None, peer, &headers)
+}

@@ -1,0 +1,86 @@
+//! An account's archived messages. Nothing is read until a reason is given, and the audit log records each page that is read.
+
+use eider_admin::operations::archive::{ArchiveConversations, ArchiveMessages};
+use eider_admin::protocol::Failure;
+use serde_json::json;
+
+use crate::cell::{Action, text};
+use crate::format::url;
+use crate::view::{Notice, Page, Section, Table};
+use crate::visit::{LIMIT, ROWS, Visit};
+use crate::{cell, layout};
+
+/// The filters for messages, with their labels.
+const FILTERS: [(&str, &str); 3] = [("with", "With"), ("text", "Words"), ("thread", "Thread")];
+
+pub async fn show(visit: Visit) -> Result<Page, Failure> {
+    if !visit.may("archive-messages") {
+        return Err(layout::forbidden("archive-messages"));
+    }
+    let account = visit.require("account")?;
+    let summary = "These are private messages. Each page that you read is recorded in the audit log, with your reason.";
+    let mut why = visit.filter("reason", "Reason");
+    why.is_required = true;
+    let mut page = Page::new(&format!("Archive of {account}"), summary)
+        .filter(Some(visit.filter("account", "").control("hidden")))
+        .filter(Some(why));
+    let Some(reason) = visit.query.get("reason") else {
+        let notice = Notice::new("", "State why you need to read this archive.");
+        return Ok(page.section(Section::new("", notice).class("")));
+    };
+    page.filters
+        .extend(FILTERS.map(|(name, label)| visit.filter(name, label)));
+    let is_filtered = FILTERS
+        .iter()
+        .any(|(name, _)| visit.query.get(name).is_some());
+    let section = match is_filtered {
+        true => messages(&visit, account, reason).await?,
+        false => conversations(&visit, account, reason).await?,
+    };
+    Ok(page.section(section))
+}
+
+async fn conversations(visit: &Visit, account: &str, reason: &str) -> Result<Section, Failure> {
+    let after = visit.query.get("after");
+    let arguments = json!({ "account": account, "reason": reason, "after": after, "limit": LIMIT });
+    let mut found = visit.ask::<ArchiveConversations>(arguments).await?;
+    let pages = visit.pages(&mut found, |one| one.with.clone());
+    let rows = found.iter().map(|one| {
+        let query = [
+            ("account", account),
+            ("reason", reason),
+            ("with", &one.with),
+        ];
+        [
+            text(&one.with).link(Some(url(&visit.path, &query))),
+            cell::time(&one.last_message),
+        ]
+    });
+    let table = Table::new(&["With", "Last message"], rows, "The archive is empty.");
+    Ok(Section::new("Conversations", table.pages(pages)))
+}
+
+async fn messages(visit: &Visit, account: &str, reason: &str) -> Result<Section, Failure> {
+    let after: Option<i64> = visit.query.get("after").and_then(|text| text.parse().ok());
+    let mut arguments =
+        json!({ "account": account, "reason": reason, "after": after, "limit": ROWS });
+    for (name, _) in FILTERS {
+        arguments[name] = json!(visit.query.get(name));
+    }
+    let found = visit.ask::<ArchiveMessages>(arguments).await?;
+    let next = found
+        .next
+        .map(|next| visit.url_with("after", &next.to_string()));
+    let rows = found.messages.into_iter().map(|one| {
+        [
+            cell::optional(one.body),
+            text(one.with).note(if one.outgoing { "sent" } else { "received" }),
+            cell::optional(one.thread),
+            cell::exact_time(&one.at),
+        ]
+    });
+    let columns = ["Message", "With", "Thread", "When"];
+    let table = Table::new(&columns, rows, "No message on this page matches.");
+    let pages = Vec::from_iter(next.map(|href| Action::link("Next page", href)));
+    Ok(Section::new("Messages", table.pages(pages)))
+}

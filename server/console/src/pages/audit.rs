@@ -1,0 +1,48 @@
+//! The audit log.
+
+use eider_admin::operations::audit::{AuditInfo, AuditList};
+use eider_admin::protocol::Failure;
+use serde_json::json;
+
+use crate::cell::{Tone, text};
+use crate::view::{Page, Section, Table};
+use crate::visit::{LIMIT, Visit};
+use crate::{cell, result};
+
+const RECENT: usize = 8;
+
+pub async fn list(visit: Visit) -> Result<Page, Failure> {
+    let after = visit.query.get("after");
+    let arguments = json!({ "host": visit.host_or_all(), "after": after, "limit": LIMIT });
+    let mut entries = visit.ask::<AuditList>(arguments).await?;
+    let pages = visit.pages(&mut entries, |one| one.id.clone());
+    let summary = "Who changed what, from where, and with what result. Secrets and message texts are not recorded.";
+    Ok(Page::new("Audit log", summary)
+        .filter(visit.host_filter(true))
+        .section(Section::new("", table(entries).pages(pages))))
+}
+
+pub async fn recent(visit: &Visit) -> Option<Section> {
+    let arguments = json!({ "host": visit.host_or_all(), "limit": RECENT });
+    let entries = visit.ask::<AuditList>(arguments).await;
+    Section::of("Recent changes", entries, table)
+}
+
+fn table(entries: Vec<AuditInfo>) -> Table {
+    let rows = entries.into_iter().map(|one| {
+        let tone = match one.outcome.as_str() {
+            "done" => Tone::Good,
+            "unknown" => Tone::Warn,
+            _ => Tone::Bad,
+        };
+        let source = format!("{} {}", one.front_end, one.address.unwrap_or_default());
+        [
+            text(one.operation).note(result::plain(&one.arguments)),
+            cell::badge(tone, &one.outcome).note(one.detail.unwrap_or_default()),
+            text(one.caller).note(source),
+            cell::exact_time(&one.at),
+        ]
+    });
+    let columns = ["Operation", "Result", "By", "When"];
+    Table::new(&columns, rows, "Nothing has been changed yet.")
+}

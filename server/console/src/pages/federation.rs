@@ -1,0 +1,97 @@
+//! Remote servers and external components.
+
+use eider_admin::operations::components::ComponentList;
+use eider_admin::operations::federation::FederationList;
+use eider_admin::protocol::Failure;
+use serde_json::json;
+
+use crate::cell::{Cell, Tone, text};
+use crate::view::{Notice, Page, Section, Table};
+use crate::visit::{LIMIT, Visit};
+use crate::{cell, format};
+
+fn queue(stanzas: u64, oldest_seconds: u64) -> Cell {
+    let oldest = format!("oldest {}", format::duration(oldest_seconds as f64));
+    cell::number(stanzas).note(if stanzas > 0 { oldest.as_str() } else { "" })
+}
+
+pub async fn domains(visit: Visit) -> Result<Page, Failure> {
+    if !visit.commands.config.get().federation.enabled {
+        let text = "Federation is disabled. To reach other servers, set `federation.enabled = true` and restart.";
+        let notice = Section::new("", Notice::new("", text)).class("");
+        return Ok(Page::new("Federation", "").section(notice));
+    }
+    let arguments = json!({ "after": visit.query.get("after"), "limit": LIMIT });
+    let mut pairs = visit.ask::<FederationList>(arguments).await?;
+    let pages = visit.pages(&mut pairs, |one| one.cursor.clone().unwrap_or_default());
+    let rows = pairs.into_iter().map(|one| {
+        let is_open = one.proof.is_some() || one.their_proof.is_some();
+        let state = match one.failure {
+            Some(failure) => cell::badge(Tone::Bad, "Failing").note(failure),
+            None if is_open => cell::badge(Tone::Good, "Connected"),
+            None => cell::badge(Tone::Neutral, "Not connected"),
+        };
+        let domain = [("domain", one.to.as_str())];
+        let actions = [
+            visit.action("Test", "federation-test", &[domain[0], ("from", &one.from)]),
+            visit
+                .action("Retry", "federation-retry", &domain)
+                .filter(|_| one.waiting > 0),
+            visit
+                .action("Close", "federation-close", &domain)
+                .filter(|_| is_open),
+        ];
+        [
+            text(&one.to).note(format!("with {}", one.from)),
+            state,
+            cell::optional(one.proof),
+            cell::optional(one.their_proof),
+            queue(one.waiting, one.oldest_seconds),
+            cell::buttons(&one.to, actions),
+        ]
+    });
+    let columns = ["Domain", "State", "Outgoing", "Incoming", "Queued", ""];
+    let empty = "There are no streams to other servers. One opens with the first stanza for a remote domain.";
+    let summary =
+        "Remote servers, how each direction is authenticated, and the stanzas that wait for them.";
+    let table = Table::new(&columns, rows, empty).pages(pages);
+    Ok(Page::new("Federation", summary)
+        .action(visit.primary("Test a domain", "federation-test", &[]))
+        .section(Section::new("", table)))
+}
+
+pub async fn components(visit: Visit) -> Result<Page, Failure> {
+    let arguments = json!({ "after": visit.query.get("after"), "limit": LIMIT });
+    let mut found = visit.ask::<ComponentList>(arguments).await?;
+    let pages = visit.pages(&mut found, |one| one.component.clone());
+    let rows = found.iter().map(|one| {
+        let name = one.component.as_str();
+        let state = match one.connections.is_empty() {
+            true => cell::badge(Tone::Warn, "Not connected"),
+            false => cell::badge(Tone::Good, "Connected"),
+        };
+        let addresses = one.connections.iter().map(|one| one.address.as_str());
+        let remove = visit.action("Remove", "component-remove", &[("name", name)]);
+        [
+            text(name),
+            state,
+            text(Vec::from_iter(addresses).join("\n")),
+            queue(one.waiting, one.oldest_seconds),
+            text(if one.configured { "File" } else { "Database" }),
+            cell::buttons(name, [remove.filter(|_| !one.configured)]),
+        ]
+    });
+    let columns = [
+        "Component",
+        "State",
+        "Addresses",
+        "Queued",
+        "Defined in",
+        "",
+    ];
+    let table = Table::new(&columns, rows, "There are no components.").pages(pages);
+    let summary = "Gateways and bots that connect with their own domain (XEP-0114).";
+    Ok(Page::new("Components", summary)
+        .action(visit.primary("Add component", "component-add", &[]))
+        .section(Section::new("", table)))
+}

@@ -1,0 +1,49 @@
+//! Hooks.
+
+use eider_admin::operations::hooks::HookList;
+use eider_admin::protocol::Failure;
+use serde_json::json;
+
+use crate::cell;
+use crate::cell::{Tone, text};
+use crate::result::plain;
+use crate::view::{Page, Section, Table};
+use crate::visit::{LIMIT, Visit};
+
+pub async fn list(visit: Visit) -> Result<Page, Failure> {
+    let host = visit.host_or_all();
+    let arguments = json!({ "host": host, "after": visit.query.get("after"), "limit": LIMIT });
+    let mut hooks = visit.ask::<HookList>(arguments).await?;
+    let pages = visit.pages(&mut hooks, |one| one.name.clone());
+    let rows = hooks.into_iter().map(|one| {
+        let state = match one.failing {
+            true => cell::badge(Tone::Bad, "Failing").note(one.last_error.unwrap_or_default()),
+            false => cell::badge(Tone::Good, "Working"),
+        };
+        let host = host.as_deref().unwrap_or_default();
+        let fixed = [("name", one.name.as_str()), ("host", host)];
+        let test = visit.action("Test", "hook-test", &fixed);
+        let remove = visit.action("Remove", "hook-remove", &fixed);
+        let hosts = match one.hosts.is_empty() {
+            true => "All".to_owned(),
+            false => one.hosts.join("\n"),
+        };
+        [
+            text(&one.name).note(one.target),
+            state,
+            text(plain(&json!(one.events))),
+            text(plain(&json!(one.filters))),
+            text(hosts),
+            one.pending.map_or_else(|| text("Unknown"), cell::number),
+            cell::buttons(&one.name, [test, remove.filter(|_| !one.configured)]),
+        ]
+    });
+    let columns = ["Hook", "State", "Events", "Filters", "Hosts", "Waiting", ""];
+    let empty = "There are no hooks. To add one here, allow its target under `[hook_api]` in the configuration.";
+    let table = Table::new(&columns, rows, empty).pages(pages);
+    let summary = "Webhooks, programs and JIDs that are notified of events, or that allow and refuse actions.";
+    Ok(Page::new("Hooks", summary)
+        .action(visit.primary("Add hook", "hook-add", &[]))
+        .filter(visit.host_filter(true))
+        .section(Section::new("", table)))
+}

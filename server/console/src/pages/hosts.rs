@@ -1,0 +1,162 @@
+//! Hosts with their options, and their certificates.
+
+use eider_admin::hosts::{HostDetails, HostInfo, HostSource, HostState, is_open_to_host_admins};
+use eider_admin::operations::Limit;
+use eider_admin::operations::certificates::CertificateList;
+use eider_admin::operations::hosts::{HostList, HostShow};
+use eider_admin::protocol::Failure;
+use eider_config::KEEP_TOGETHER;
+use serde_json::{Value, json};
+
+use crate::cell::{Action, Cell, Tone, text};
+use crate::format::url;
+use crate::view::{Details, Page, Section, Table};
+use crate::visit::{LIMIT, Visit};
+use crate::{cell, result};
+
+fn state(info: &HostInfo) -> Cell {
+    let tone = match info.state {
+        HostState::Served => Tone::Good,
+        HostState::Invalid => Tone::Bad,
+        _ => Tone::Neutral,
+    };
+    let badge = cell::badge(tone, &result::plain(&json!(info.state)));
+    badge.note(info.problem.clone().unwrap_or_default())
+}
+
+fn source(info: &HostInfo) -> Cell {
+    text(match info.source {
+        HostSource::File => "Configuration file",
+        HostSource::Database => "Database",
+    })
+}
+
+fn actions(visit: &Visit, info: &HostInfo) -> Vec<Option<Action>> {
+    let (host, back) = (("host", info.host.as_str()), ("back", "/console/hosts"));
+    match (&info.source, &info.state) {
+        (HostSource::File, _) => Vec::new(),
+        (_, HostState::Served | HostState::Invalid) => {
+            vec![visit.action("Remove", "host-remove", &[host, ("erase", "false"), back])]
+        }
+        _ => vec![
+            visit.action("Serve again", "host-add", &[host, back]),
+            visit.action("Erase", "host-remove", &[host, ("erase", "true"), back]),
+        ],
+    }
+}
+
+pub async fn list(visit: Visit) -> Result<Page, Failure> {
+    let name = |host: &str| text(host).link(Some(url("/console/hosts/show", &[("host", host)])));
+    let summary = "The domains that this server serves. Hosts from the configuration file can only be changed there.";
+    let page = Page::new("Hosts", summary).action(visit.primary("Add host", "host-add", &[]));
+    if !visit.may("host-list") {
+        let rows = visit.hosts().into_iter().map(|host| [name(&host)]);
+        return Ok(page.section(Section::new("", Table::new(&["Host"], rows, ""))));
+    }
+    let arguments = json!({ "after": visit.query.get("after"), "limit": LIMIT });
+    let mut hosts = visit.ask::<HostList>(arguments).await?;
+    let pages = visit.pages(&mut hosts, |one| one.host.clone());
+    let rows = hosts.iter().map(|one| {
+        let buttons = cell::buttons(&one.host, actions(&visit, one));
+        [name(&one.host), state(one), source(one), buttons]
+    });
+    let table = Table::new(&["Host", "State", "Defined in", ""], rows, "").pages(pages);
+    Ok(page.section(Section::new("", table)))
+}
+
+pub async fn show(visit: Visit) -> Result<Page, Failure> {
+    let (host, tab) = (visit.require("host")?, visit.query.get("tab"));
+    let (check, no_usage) = (tab == Some("check"), tab != Some("usage"));
+    let arguments = json!({ "host": host, "check": check, "no_usage": no_usage });
+    let found = match check {
+        true => visit.ask_slowly::<HostShow>(arguments).await?,
+        false => visit.ask::<HostShow>(arguments).await?,
+    };
+    let part = if check {
+        let items: Vec<Value> = found.findings.iter().map(|one| json!(one)).collect();
+        let findings = result::findings(&items, "Its DNS records and certificates are in order.");
+        Section::new("DNS and certificates", findings)
+    } else if no_usage {
+        Section::new("Options", options(&visit, &found))
+    } else {
+        let usage = [
+            ("Accounts", result::any("", &json!(found.accounts))),
+            ("Uploads", result::any("bytes", &json!(found.upload_bytes))),
+        ];
+        Section::new("Usage", Details::new(usage))
+    };
+    let info = &found.info;
+    let details = Details::new([("State", state(info)), ("Defined in", source(info))]);
+    let mut page = Page::new(&info.host, "")
+        .section(Section::new("", details))
+        .section(part);
+    page.actions = actions(&visit, info).into_iter().flatten().collect();
+    let tabs = [
+        ("options", "Options"),
+        ("usage", "Usage"),
+        ("check", "DNS and certificates"),
+    ];
+    page.tabs = visit.tabs("tab", &tabs);
+    Ok(page)
+}
+
+/// The options, with the changed ones first.
+fn options(visit: &Visit, host: &HostDetails) -> Table {
+    let is_stored = matches!(host.info.source, HostSource::Database);
+    let is_together = host.changed.iter().any(|key| key == KEEP_TOGETHER);
+    let may_change = |key: &str| {
+        let is_fixed = key == KEEP_TOGETHER || (is_together && key.ends_with(".label"));
+        !is_fixed && (visit.caller.hosts == Limit::All || is_open_to_host_admins(key))
+    };
+    let mut options = Vec::from_iter(host.options.iter().filter(|(key, _)| *key != "name"));
+    options.sort_by_key(|(key, _)| !host.changed.contains(key));
+    let rows = options.into_iter().map(|(key, value)| {
+        let fixed = [("host", host.info.host.as_str()), ("only", key.as_str())];
+        let change = visit.action("Change", "host-set", &fixed);
+        let is_changed = host.changed.contains(key);
+        [
+            cell::code(key),
+            result::any(key, value).note(if is_changed { "not the default" } else { "" }),
+            cell::buttons(key, [change.filter(|_| is_stored && may_change(key))]),
+        ]
+    });
+    Table::new(&["Option", "Value", ""], rows, "")
+}
+
+pub async fn certificates(visit: Visit) -> Result<Page, Failure> {
+    let after = visit.query.get("after");
+    let arguments = json!({ "host": visit.host_or_all(), "after": after, "limit": LIMIT });
+    let mut found = visit.ask::<CertificateList>(arguments).await?;
+    let pages = visit.pages(&mut found, |one| one.name.clone());
+    let rows = found.into_iter().map(|one| {
+        let ends = one.ends.unwrap_or_default();
+        let state = match (cell::seconds_until(&ends), one.from.as_deref()) {
+            (None, _) => cell::badge(Tone::Bad, "Missing"),
+            (Some(..=0), _) => cell::badge(Tone::Bad, "Expired"),
+            (_, Some("local")) => cell::badge(Tone::Warn, "Not publicly trusted"),
+            _ => cell::badge(Tone::Good, "Valid"),
+        };
+        let source = match one.from.as_deref() {
+            Some("file") => "File",
+            Some("ordered") => "ACME",
+            Some("local") => "Local CA",
+            other => other.unwrap_or_default(),
+        };
+        let renew = visit.action("Renew", "certificate-renew", &[("host", &one.host)]);
+        let can_renew = source == "ACME" || one.next_try.is_some();
+        [
+            text(&one.name),
+            state.note(one.problem.unwrap_or_default()),
+            text(source).note(one.file.unwrap_or_default()),
+            cell::time(&ends),
+            cell::time(&one.next_try.or(one.renewed).unwrap_or_default()),
+            cell::buttons(&one.name, [renew.filter(|_| can_renew)]),
+        ]
+    });
+    let columns = ["Name", "State", "Source", "Expires", "Renewal", ""];
+    let table = Table::new(&columns, rows, "There are no certificates.").pages(pages);
+    let summary = "The certificate that is presented for each name.";
+    Ok(Page::new("Certificates", summary)
+        .filter(visit.host_filter(true))
+        .section(Section::new("", table)))
+}

@@ -1,0 +1,104 @@
+//! The list of abuse reports, and one report with its messages.
+
+use eider_admin::operations::reports::{ReportInfo, ReportList, ReportShow};
+use eider_admin::protocol::Failure;
+use serde_json::json;
+
+use crate::cell;
+use crate::cell::{Action, Cell, Tone, text};
+use crate::format::url;
+use crate::view::{Details, Page, Section, Table};
+use crate::visit::{LIMIT, Visit};
+
+fn reason(report: &ReportInfo) -> Cell {
+    match report.reason.as_str() {
+        "spam" => cell::badge(Tone::Warn, "Spam"),
+        "abuse" => cell::badge(Tone::Bad, "Abuse"),
+        other => text(other),
+    }
+}
+
+fn close(visit: &Visit, report: &ReportInfo) -> Option<Action> {
+    let own = [("id", report.id.as_str()), ("host", report.host.as_str())];
+    visit
+        .action("Close", "report-close", &own)
+        .filter(|_| report.closed.is_none())
+}
+
+pub async fn list(visit: Visit) -> Result<Page, Failure> {
+    let (after, all) = (
+        visit.query.get("after"),
+        visit.query.get("show") == Some("all"),
+    );
+    let arguments =
+        json!({ "host": visit.host_or_all(), "all": all, "after": after, "limit": LIMIT });
+    let mut found = visit.ask::<ReportList>(arguments).await?;
+    let pages = visit.pages(&mut found, |one| one.cursor.clone());
+    let rows = found.iter().map(|one| {
+        let own = [("id", one.id.as_str()), ("host", one.host.as_str())];
+        let view = Action::link("View", url("/console/reports/show", &own));
+        [
+            text(&one.reported).link(visit.account_link(&one.reported)),
+            reason(one),
+            text(&one.text),
+            text(&one.reporter).link(visit.account_link(&one.reporter)),
+            cell::time(&one.at),
+            cell::buttons(&one.reported, [Some(view), close(&visit, one)]),
+        ]
+    });
+    let columns = ["Reported", "Reason", "Comment", "Reported by", "When", ""];
+    let empty = match all {
+        true => "Nobody has been reported.",
+        false => "There are no open reports.",
+    };
+    let table = Table::new(&columns, rows, empty).pages(pages);
+    let summary = "Spam and abuse that your users reported when they blocked somebody, and reports from other servers.";
+    let mut page = Page::new("Abuse reports", summary)
+        .filter(visit.host_filter(true))
+        .section(Section::new("", table));
+    page.tabs = visit.tabs("show", &[("open", "Open"), ("all", "All")]);
+    Ok(page)
+}
+
+pub async fn show(visit: Visit) -> Result<Page, Failure> {
+    let arguments = json!({ "id": visit.require("id")?, "host": visit.query.get("host") });
+    let found = visit.ask::<ReportShow>(arguments).await?;
+    let report = &found.report;
+    let when = |time: &Option<String>| cell::time(time.as_deref().unwrap_or_default());
+    let details = Details::new([
+        (
+            "Reported",
+            text(&report.reported).link(visit.account_link(&report.reported)),
+        ),
+        (
+            "Reported by",
+            text(&report.reporter).link(visit.account_link(&report.reporter)),
+        ),
+        ("When", cell::time(&report.at)),
+        ("Reason", reason(report)),
+        ("Comment", text(&report.text)),
+        ("May go to its origin", cell::yes_no(report.to_origin)),
+        (
+            "May go to third parties",
+            cell::yes_no(report.to_third_party),
+        ),
+        ("Forwarded", when(&report.forwarded)),
+        ("Closed", when(&report.closed)),
+    ]);
+    let rows = found.messages.iter().map(|one| {
+        [
+            cell::optional(one.body.clone()),
+            text(&one.from),
+            when(&one.at),
+        ]
+    });
+    let empty = "The report names no message that is still archived.";
+    let messages = Table::new(&["Message", "From", "Sent"], rows, empty);
+    let own = [("id", report.id.as_str()), ("host", report.host.as_str())];
+    let forward = visit.action("Forward", "report-forward", &own);
+    Ok(Page::new("Abuse report", "")
+        .action(forward.filter(|_| report.to_origin || report.to_third_party))
+        .action(close(&visit, report))
+        .section(Section::new("Report", details))
+        .section(Section::new("Messages", messages)))
+}

@@ -1,0 +1,46 @@
+//! API tokens.
+
+use eider_admin::operations::tokens::TokenList;
+use eider_admin::protocol::Failure;
+use serde_json::json;
+
+use crate::cell;
+use crate::cell::{Action, Tone, text};
+use crate::view::{Page, Section, Table};
+use crate::visit::{LIMIT, Visit};
+
+pub async fn list(visit: Visit) -> Result<Page, Failure> {
+    let host = visit.host_or_all();
+    let arguments = json!({ "host": host, "after": visit.query.get("after"), "limit": LIMIT });
+    let mut tokens = visit.ask::<TokenList>(arguments).await?;
+    let pages = visit.pages(&mut tokens, |one| one.name.clone());
+    let rows = tokens.iter().map(|one| {
+        let host = host.as_deref().unwrap_or_default();
+        let fixed = [("name", one.name.as_str()), ("host", host)];
+        let expires = match cell::seconds_until(&one.expires) {
+            Some(..=0) => cell::badge(Tone::Bad, "Expired"),
+            _ => cell::time(&one.expires),
+        };
+        let hosts = match one.hosts.is_empty() {
+            true => "All".to_owned(),
+            false => one.hosts.join("\n"),
+        };
+        [
+            text(&one.name),
+            cell::code(one.scopes.join(", ")),
+            text(hosts),
+            cell::time(&one.created).note(format!("by {}", one.created_by)),
+            expires,
+            cell::buttons(&one.name, [visit.action("Revoke", "token-remove", &fixed)]),
+        ]
+    });
+    let columns = ["Token", "Scopes", "Hosts", "Created", "Expires", ""];
+    let empty = "There are no tokens. Create one for each program that uses the API.";
+    let table = Table::new(&columns, rows, empty).pages(pages);
+    let summary = "Tokens let programs use the HTTP API. Only their hashes are stored.";
+    Ok(Page::new("API tokens", summary)
+        .action(Some(Action::link("API reference", "/api/v1".to_owned())))
+        .action(visit.primary("Create token", "token-add", &[]))
+        .filter(visit.host_filter(true))
+        .section(Section::new("", table)))
+}

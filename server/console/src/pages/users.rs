@@ -1,0 +1,67 @@
+//! Invitations and announcements.
+
+use eider_admin::operations::invitations::InvitationList;
+use eider_admin::operations::notices::NoticeShow;
+use eider_admin::protocol::Failure;
+use serde_json::json;
+
+use crate::cell::text;
+use crate::view::{Details, Page, Section, Table};
+use crate::visit::{LIMIT, Visit};
+use crate::{cell, format};
+
+pub async fn invitations(visit: Visit) -> Result<Page, Failure> {
+    let after = visit.query.get("after");
+    let arguments = json!({ "host": visit.host_or_all(), "after": after, "limit": LIMIT });
+    let mut found = visit.ask::<InvitationList>(arguments).await?;
+    let pages = visit.pages(&mut found, |one| one.cursor.clone().unwrap_or_default());
+    let rows = found.iter().map(|one| {
+        let invitee = match &one.name {
+            Some(name) => format!("{name}@{}", one.host),
+            None => format!("Any name at {}", one.host),
+        };
+        let fixed = [("id", one.id.as_str()), ("host", one.host.as_str())];
+        [
+            text(invitee).note(&one.id),
+            text(format::label(&one.kind)),
+            cell::optional(one.inviter.clone()),
+            cell::time(&one.expires),
+            cell::buttons(
+                &one.id,
+                [visit.action("Revoke", "invitation-revoke", &fixed)],
+            ),
+        ]
+    });
+    let columns = ["For", "Kind", "Invited by", "Expires", ""];
+    let empty = "There are no unused invitations. Create one to get a link and a QR code.";
+    let summary = "Links with which somebody can create an account, or reset a password.";
+    let table = Table::new(&columns, rows, empty).pages(pages);
+    Ok(Page::new("Invitations", summary)
+        .action(visit.primary("Create invitation", "invitation-create", &[]))
+        .filter(visit.host_filter(true))
+        .section(Section::new("", table)))
+}
+
+pub async fn announcements(visit: Visit) -> Result<Page, Failure> {
+    let host = visit.host();
+    let texts = visit.ask::<NoticeShow>(json!({ "host": host })).await?;
+    let fixed = [("host", host.as_str())];
+    let section = |title: &str, when: &str, message: Option<String>, operation: &str| {
+        let message = message.map_or_else(|| text("None").class("none"), text);
+        let details = Details::new([("Text", message), ("Sent", text(when))]);
+        Section::new(title, details).action(visit.action("Change", operation, &fixed))
+    };
+    let (motd, welcome) = ("To each new session", "At an account's first login");
+    let summary =
+        format!("Messages to the users of {host}. An announcement reaches everyone who is online.");
+    Ok(Page::new("Announcements", &summary)
+        .action(visit.primary("Send announcement", "announce", &fixed))
+        .filter(visit.host_filter(false))
+        .section(section("Message of the day", motd, texts.motd, "motd-set"))
+        .section(section(
+            "Welcome message",
+            welcome,
+            texts.welcome,
+            "welcome-set",
+        )))
+}

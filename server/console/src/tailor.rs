@@ -1,0 +1,178 @@
+//! Adapts the generated inputs of a form to the caller and to the operation: lists of hosts and scopes, and the arguments that
+//! a schema cannot describe.
+
+use std::collections::BTreeSet;
+
+use eider_admin::operations::custom::CommandList;
+use eider_admin::operations::hosts::HostShow;
+use eider_admin::operations::notices::NoticeShow;
+use eider_admin::operations::{Entry, FrontEnd, Limit, table};
+use eider_admin::protocol::Failure;
+use serde_json::{Value, json};
+
+use crate::inputs::{Input, Kind};
+use crate::visit::Visit;
+use crate::{format, inputs, result};
+
+/// Fields of a room's configuration form, with their labels.
+const ROOM_SETTINGS: [(&str, &str); 9] = [
+    ("roomname", "Name"),
+    ("roomdesc", "Description"),
+    ("publicroom", "Listed publicly (1 or 0)"),
+    ("persistentroom", "Persistent (1 or 0)"),
+    ("membersonly", "Members only (1 or 0)"),
+    ("moderatedroom", "Moderated (1 or 0)"),
+    ("enablearchiving", "Archived (1 or 0)"),
+    ("maxusers", "Maximum number of occupants"),
+    ("whois", "Who sees addresses (moderators or anyone)"),
+];
+const AFFILIATIONS: [&str; 5] = ["member", "admin", "owner", "outcast", "none"];
+
+pub async fn inputs(visit: &Visit, entry: &Entry) -> Result<Vec<Input>, Failure> {
+    let name = entry.declaration.name;
+    let mut all = inputs::of(entry).to_vec();
+    for input in &mut all {
+        adapt(visit, name, input);
+    }
+    match (name, visit.query.get("only")) {
+        ("room-set", Some(only)) => {
+            all.iter_mut()
+                .for_each(|one| one.is_hidden = one.path != "room");
+            all.extend(room_change(only));
+        }
+        ("motd-set" | "welcome-set", _) if visit.query.get("host").is_some() => {
+            let host = json!({ "host": visit.host() });
+            let texts = visit.ask::<NoticeShow>(host).await?;
+            let is_motd = name == "motd-set";
+            let text = if is_motd { texts.motd } else { texts.welcome };
+            if let Some(input) = all.iter_mut().find(|input| input.path == "text") {
+                input.initial = text.unwrap_or_default();
+            }
+        }
+        // With a host in the query, the form serves a removed host again.
+        ("host-add", _) if visit.query.get("host").is_none() => {
+            let help = "A cluster then serves all its accounts and rooms on one member, which suits a small host. \
+                        This cannot be changed later.";
+            all.push(Input::new("options/keep_together", help, Kind::Boolean));
+        }
+        ("host-set", Some(option)) => {
+            all.retain(|input| input.path != "options");
+            all.push(host_option(visit, option).await?);
+        }
+        ("command-run", _) if visit.query.get("name").is_some() => {
+            all.retain(|input| input.path != "arguments");
+            all = [command_arguments(visit).await?, all].concat();
+        }
+        _ => {}
+    }
+    Ok(all)
+}
+
+fn adapt(visit: &Visit, operation: &str, input: &mut Input) {
+    let is_limited = visit.caller.hosts != Limit::All;
+    let host = visit.host();
+    match input.path.as_str() {
+        "host" if input.kind == Kind::Text && !operation.starts_with("host-") => {
+            let hosts = visit.hosts().into_iter();
+            input.kind = Kind::Choice(hosts.map(|host| (host.clone(), host)).collect());
+            input.is_required |= is_limited;
+        }
+        "hosts" => {
+            input.help = input.help.replace(" One per line.", "");
+            input.kind = Kind::Several(visit.hosts());
+            input.initial = if is_limited { host } else { String::new() };
+        }
+        "scopes" => {
+            input.help = input.help.replace(" One per line.", "");
+            input.kind = Kind::Several(scopes(visit));
+            input.is_required = operation == "token-add";
+        }
+        "account" | "owner" => input.help = format!("For example, `anna@{host}`."),
+        "room" => {
+            let config = visit.commands.config.get();
+            let service = config.host(&host).map(|host| host.rooms_domain());
+            input.help = format!("For example, `team@{}`.", service.unwrap_or_default());
+        }
+        "member" => input.is_hidden = !input.is_required && !visit.in_cluster(),
+        _ => {}
+    }
+}
+
+/// The scopes that the caller can pass on.
+fn scopes(visit: &Visit) -> Vec<String> {
+    let offered = table().filter(|entry| entry.declaration.front_ends.contains(&FrontEnd::Http));
+    let named: BTreeSet<String> = offered.map(|entry| entry.declaration.scope()).collect();
+    let all = ["all", "all:read"].map(str::to_owned).into_iter();
+    all.chain(named)
+        .filter(|scope| visit.caller.has_scope(scope))
+        .collect()
+}
+
+/// The inputs for one setting or one affiliation.
+fn room_change(only: &str) -> [Input; 2] {
+    let input = |path: &str, label: &str, help: &str, kind: Kind| Input {
+        label: label.to_owned(),
+        is_required: true,
+        ..Input::new(path, help, kind)
+    };
+    if only == "affiliations" {
+        let choices = AFFILIATIONS.map(|one| (one.to_owned(), format::label(one)));
+        let kind = Kind::Choice(choices.to_vec());
+        let help = "An outcast is banned from the room.";
+        return [
+            input("affiliations/0/0", "Address", "", Kind::Text),
+            input("affiliations/0/1", "Affiliation", help, kind),
+        ];
+    }
+    let choices = ROOM_SETTINGS.map(|(name, label)| (name.to_owned(), label.to_owned()));
+    [
+        input("fields/0/0", "Setting", "", Kind::Choice(choices.to_vec())),
+        Input {
+            is_required: false,
+            when_empty: Some(json!("")),
+            ..input("fields/0/1", "Value", "", Kind::Text)
+        },
+    ]
+}
+
+/// The input for one option of a host, with its present value.
+async fn host_option(visit: &Visit, option: &str) -> Result<Input, Failure> {
+    let host = json!({ "host": visit.require("host")?, "no_usage": true });
+    let mut options = visit.ask::<HostShow>(host).await?.options;
+    let value = options.remove(option).unwrap_or_default();
+    let (kind, initial, help) = match &value {
+        Value::Bool(flag) => (Kind::Boolean, flag.to_string(), ""),
+        Value::Array(items) => {
+            let lines = Vec::from_iter(items.iter().map(result::plain)).join("\n");
+            (Kind::Lines, lines, "One per line.")
+        }
+        _ => (
+            Kind::Text,
+            result::plain(&value),
+            "Empty restores the default.",
+        ),
+    };
+    Ok(Input {
+        label: option.to_owned(),
+        when_empty: Some(Value::Null),
+        initial,
+        ..Input::new(&format!("options/{option}"), help, kind)
+    })
+}
+
+/// One input for each argument of a custom command.
+async fn command_arguments(visit: &Visit) -> Result<Vec<Input>, Failure> {
+    let name = visit.require("name")?;
+    let host = json!({ "host": visit.host_or_all() });
+    let commands = visit.ask::<CommandList>(host).await?;
+    let named = commands.into_iter().filter(|one| one.name == name);
+    let inputs = named.flat_map(|one| one.arguments).map(|one| Input {
+        is_required: one.required,
+        ..Input::new(
+            &format!("arguments/{}", one.name),
+            &one.description,
+            Kind::Text,
+        )
+    });
+    Ok(inputs.collect())
+}

@@ -1,0 +1,276 @@
+//! One request for a page: its caller, its query, and the operations that it runs.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::FromRequestParts;
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use eider_admin::commands::Commands;
+use eider_admin::operations::{
+    Caller, Entry, FrontEnd, Limit, Needs, Operation, authorize, parse_output, table,
+};
+use eider_admin::protocol::{Failure, FailureKind, Reply};
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use serde_json::Value;
+
+use crate::cell::Action;
+use crate::field::Field;
+use crate::format::url;
+use crate::{inputs, layout, wording};
+
+/// The rows on one page of a list.
+pub const ROWS: usize = 50;
+/// The `limit` for one page. The additional row shows whether there is another page.
+pub const LIMIT: usize = ROWS + 1;
+/// How long a page waits for an operation. It is longer than members wait for each other.
+const READ_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// The names and values of a query or a form.
+#[derive(Clone, Default)]
+pub struct Pairs(Vec<(String, String)>);
+
+impl Pairs {
+    pub fn parse(encoded: &[u8]) -> Self {
+        Self(form_urlencoded::parse(encoded).into_owned().collect())
+    }
+
+    pub fn all(&self, name: &str) -> Vec<&str> {
+        let named = self.0.iter().filter(|(key, _)| key == name);
+        named.map(|(_, value)| value.as_str()).collect()
+    }
+
+    /// The first value of a name, unless it is empty.
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.all(name).into_iter().find(|value| !value.is_empty())
+    }
+}
+
+/// The row of an operation that HTTP offers.
+pub fn entry(name: &str) -> Option<&'static Entry> {
+    let found = table().find(|entry| entry.declaration.name == name);
+    found.filter(|entry| entry.declaration.front_ends.contains(&FrontEnd::Http))
+}
+
+#[derive(Clone)]
+pub struct Visit {
+    pub caller: Caller,
+    pub commands: Arc<Commands>,
+    pub path: String,
+    pub query: Pairs,
+    /// The cluster members that are missing from a result.
+    pub silent: Arc<Mutex<BTreeSet<String>>>,
+}
+
+impl<S: Sync> FromRequestParts<S> for Visit {
+    type Rejection = StatusCode;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, StatusCode> {
+        let caller = parts.extensions.get::<Caller>().cloned();
+        let commands = parts.extensions.get::<Arc<Commands>>().cloned();
+        let (caller, commands) = caller.zip(commands).ok_or(StatusCode::UNAUTHORIZED)?;
+        Ok(Self {
+            caller,
+            commands,
+            path: parts.uri.path().to_owned(),
+            query: Pairs::parse(parts.uri.query().unwrap_or_default().as_bytes()),
+            silent: Arc::default(),
+        })
+    }
+}
+
+impl Visit {
+    /// Runs an operation that reads. It gives up if the answer takes longer than anybody would wait for a page.
+    pub async fn ask<O: Operation>(&self, arguments: Value) -> Result<O::Output, Failure> {
+        let result = self.call(O::DECLARATION.name, arguments, Some(READ_TIMEOUT));
+        parse_output(result.await)
+    }
+
+    /// Runs an operation that has its own timeout.
+    pub async fn ask_slowly<O: Operation>(&self, arguments: Value) -> Result<O::Output, Failure> {
+        let result = self.call(O::DECLARATION.name, arguments, None);
+        parse_output(result.await)
+    }
+
+    /// Runs an operation by name, so that this code is compiled only once.
+    fn call(
+        &self,
+        name: &'static str,
+        arguments: Value,
+        timeout: Option<Duration>,
+    ) -> BoxFuture<'_, Result<Value, Failure>> {
+        Box::pin(async move {
+            let entry = entry(name).ok_or_else(|| layout::forbidden(name))?;
+            let request = (entry.parse)(arguments).map_err(|e| Failure::usage(e.to_string()))?;
+            let note = Box::new(move |reply: Reply| self.note(reply));
+            let result = self.commands.call_json(self.caller.clone(), request, note);
+            let Some(timeout) = timeout else {
+                return result.await;
+            };
+            let answer = tokio::time::timeout(timeout, result).await;
+            answer.unwrap_or_else(|_| {
+                let kind = match entry.declaration.needs {
+                    Needs::Server => FailureKind::NotRunning,
+                    _ => FailureKind::Database,
+                };
+                let what = format!("there was no answer within {timeout:?}");
+                Err(Failure::new(kind, what))
+            })
+        })
+    }
+
+    /// Remembers the silent members of a progress report.
+    pub fn note(&self, reply: Reply) {
+        if let Reply::Progress { silent, .. } = reply {
+            self.silent.lock().extend(silent);
+        }
+    }
+
+    /// Whether the caller may run an operation for at least one of their hosts. This only decides what is offered: the
+    /// request itself is authorized when it runs.
+    pub fn may(&self, operation: &str) -> bool {
+        let Some(entry) = entry(operation) else {
+            return false;
+        };
+        let config = self.commands.config.get();
+        let allowed = |concerns: &[&str]| {
+            authorize(&self.caller, &entry.declaration, concerns, &config).is_ok()
+        };
+        let Limit::Only(hosts) = &self.caller.hosts else {
+            return allowed(&[]);
+        };
+        let served = hosts.iter().find(|host| config.host(host).is_some());
+        let request = served.and_then(|host| (entry.parse)(inputs::sample(entry, host)).ok());
+        request.is_some_and(|request| allowed(&request.0.addresses()))
+    }
+
+    pub fn in_cluster(&self) -> bool {
+        let live = self.commands.live.as_ref();
+        live.is_some_and(|live| live.cluster.is_some())
+    }
+
+    /// The hosts that the caller administers.
+    pub fn hosts(&self) -> Vec<String> {
+        let config = self.commands.config.get();
+        let names = config.hosts.iter().map(|host| host.name.clone());
+        names
+            .filter(|name| self.caller.hosts.allows(name))
+            .collect()
+    }
+
+    /// The selected host, for a list that always shows one.
+    pub fn host(&self) -> String {
+        let selected = self.query.get("host").map(str::to_owned);
+        let host = selected.or_else(|| self.hosts().into_iter().next());
+        host.unwrap_or_default()
+    }
+
+    /// The selected host, for a list that can show all.
+    pub fn host_or_all(&self) -> Option<String> {
+        let is_all = self.caller.hosts == Limit::All && self.query.get("host").is_none();
+        (!is_all).then(|| self.host())
+    }
+
+    /// The control that selects a host, if there is a choice.
+    pub fn host_filter(&self, can_show_all: bool) -> Option<Field> {
+        let hosts = self.hosts();
+        let all = can_show_all && self.caller.hosts == Limit::All;
+        let all = all.then(|| (String::new(), "All hosts".to_owned()));
+        let named = hosts.iter().map(|host| (host.clone(), host.clone()));
+        let choices = all.into_iter().chain(named).collect();
+        (hosts.len() > 1).then(|| self.filter("host", "Host").select(choices))
+    }
+
+    /// A control for a parameter of the query.
+    pub fn filter(&self, name: &str, label: &str) -> Field {
+        let value = self.query.get(name).unwrap_or_default();
+        Field {
+            id: format!("filter-{name}"),
+            ..Field::new(name, label, value)
+        }
+    }
+
+    /// A parameter that the page cannot do without.
+    pub fn require(&self, name: &str) -> Result<&str, Failure> {
+        self.query.get(name).ok_or_else(|| {
+            let what = format!("the address of this page lacks the parameter `{name}`");
+            Failure::new(FailureKind::Usage, what)
+        })
+    }
+
+    /// The URL of this page with one parameter changed. An empty value removes it.
+    pub fn url_with(&self, name: &str, value: &str) -> String {
+        let pairs = self.query.0.iter();
+        let mut query: Vec<(&str, &str)> = pairs
+            .map(|(key, value)| (key.as_str(), value.as_str()))
+            .filter(|(key, _)| *key != name && *key != "done")
+            .collect();
+        query.push((name, value));
+        url(&self.path, &query)
+    }
+
+    /// Tabs that set a parameter. The first is the default.
+    pub fn tabs(&self, name: &str, tabs: &[(&str, &str)]) -> Vec<Action> {
+        let selected = self.query.get(name).or(tabs.first().map(|tab| tab.0));
+        let mut start = self.clone();
+        start.query.0.retain(|(key, _)| key != "after");
+        let tabs = tabs.iter().map(|(value, label)| Action {
+            is_current: selected == Some(*value),
+            ..Action::link(label, start.url_with(name, value))
+        });
+        tabs.collect()
+    }
+
+    /// Cuts rows that were read with [`LIMIT`] to one page, and returns the links to other pages.
+    pub fn pages<T>(&self, rows: &mut Vec<T>, key: impl Fn(&T) -> String) -> Vec<Action> {
+        let mut links = Vec::new();
+        if self.query.get("after").is_some() {
+            links.push(Action::link("First page", self.url_with("after", "")));
+        }
+        if rows.len() > ROWS {
+            rows.truncate(ROWS);
+            let next = self.url_with("after", &key(&rows[ROWS - 1]));
+            links.push(Action::link("Next page", next));
+        }
+        links
+    }
+
+    /// A button that opens the form of an operation with some arguments fixed, and then returns to this page.
+    pub fn action(&self, label: &str, operation: &str, fixed: &[(&str, &str)]) -> Option<Action> {
+        let back = self.url_with("done", "");
+        let mut query = fixed.to_vec();
+        if !fixed.iter().any(|(name, _)| *name == "back") {
+            query.push(("back", back.as_str()));
+        }
+        let href = url(&format!("/console/run/{operation}"), &query);
+        let is_safe = wording::warning(operation).is_empty();
+        self.may(operation).then(|| Action {
+            class: if is_safe { "" } else { "danger" },
+            ..Action::link(label, href)
+        })
+    }
+
+    /// The same for the most important button of a page.
+    pub fn primary(&self, label: &str, operation: &str, fixed: &[(&str, &str)]) -> Option<Action> {
+        self.action(label, operation, fixed).map(|action| Action {
+            class: "primary",
+            ..action
+        })
+    }
+
+    /// The URL of another page, if the caller may run the operation that it shows.
+    pub fn link(&self, operation: &str, path: &str, query: &[(&str, &str)]) -> Option<String> {
+        self.may(operation).then(|| url(path, query))
+    }
+
+    /// The page of the account that an address belongs to, if it is on one of the caller's hosts.
+    pub fn account_link(&self, address: &str) -> Option<String> {
+        let bare = address.split('/').next().unwrap_or_default();
+        let (_, host) = bare.split_once('@')?;
+        let is_local = self.commands.config.get().host(host).is_some();
+        let is_allowed = self.caller.hosts.allows(host) && self.caller.has_scope("accounts:read");
+        (is_local && is_allowed).then(|| url("/console/accounts/show", &[("account", bare)]))
+    }
+}

@@ -1,0 +1,11 @@
+//! Local accounts: their cached data, the storage and delivery of their messages, their rosters and their presence.
+
+pub mod cache;
+pub mod changes;
+pub mod clients;
+pub mod invitations;
+pub mod last_login;
+mod leftovers;
+pub mod privacy;
+pub mod sourced;
+pub mod user_search;

@@ -1,0 +1,499 @@
+//! The account cache: what every message needs to know about an account, such as whether it exists, its block list and its
+//! archive preferences.
+//!
+//! The cache has a size limit. Entries are invalidated only through [`AccountCache::forget`] and its variants, and a load that
+//! was in progress at that time does not insert a stale entry. Code that changes an account must call it from a task that runs
+//! to completion even if the requesting session ends.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use eider_base::metrics::Metrics;
+use eider_config::ConfigWatch;
+use eider_net::access::Barriers;
+use eider_storage::{
+    AccountId, AccountStatus, ArchiveDefault, ArchivePreferences, ContactPolicy, DebtTotals,
+    LoginRecord, Storage, Trust,
+};
+use eider_xmpp::jid::{BareJid, Jid};
+use parking_lot::Mutex;
+use quick_cache::sync::Cache;
+use tokio::time::Instant;
+
+use crate::account::privacy::CachedLists;
+use crate::peers::{Peers, messages};
+use crate::push::{Devices, Registered};
+use crate::spam::Correspondents;
+
+/// How long a total that is at its limit is trusted. It is then read again, because recent acknowledgements may not have been
+/// stored when it was read.
+const FULL_TOTAL_TTL: Duration = Duration::from_secs(5);
+
+/// The size of an account's offline backlog: read from the database once, and then counted in memory.
+#[derive(Debug, Default)]
+pub struct Owed {
+    count: Mutex<Count>,
+    /// Lets only one task read the total at a time. Tasks that waited use its result.
+    reading: tokio::sync::Mutex<()>,
+}
+
+#[derive(Debug, Default)]
+struct Count {
+    /// The total in the database plus the messages stored since, and the time when it was read.
+    total: Option<(DebtTotals, Instant)>,
+    /// Messages that are submitted but not yet committed.
+    submitted: DebtTotals,
+}
+
+/// The offline limit for either archived or unarchived messages.
+#[derive(Debug, Clone, Copy)]
+pub struct Bound {
+    /// Whether the limit is the one for archived messages.
+    pub archived: bool,
+    /// The maximum number of messages.
+    pub rows_max: u64,
+    /// Their maximum total size.
+    pub bytes_max: u64,
+}
+
+impl Owed {
+    /// Whether one more message fits within the limit. `None` if the total must be read first.
+    pub fn has_room(&self, bytes: u64, bound: &Bound, now: Instant) -> Option<bool> {
+        let count = self.count.lock();
+        let (total, read_at) = count.total.as_ref()?;
+        let (total, submitted) = (total.of(bound.archived), count.submitted.of(bound.archived));
+        let has_room = total.rows + submitted.rows < bound.rows_max
+            && total.bytes + submitted.bytes + bytes <= bound.bytes_max;
+        (has_room || now < *read_at + FULL_TOTAL_TTL).then_some(has_room)
+    }
+
+    fn is_fresh(&self, now: Instant) -> bool {
+        let count = self.count.lock();
+        count
+            .total
+            .is_some_and(|(_, read_at)| now < read_at + FULL_TOTAL_TTL)
+    }
+
+    fn was_read(&self, total: DebtTotals, now: Instant) {
+        self.count.lock().total = Some((total, now));
+    }
+
+    /// Resets the total to zero because everything was acknowledged, even if that is not stored yet.
+    pub fn settle(&self, now: Instant) {
+        self.was_read(DebtTotals::default(), now);
+    }
+
+    /// Discards the total because the account is receiving its messages, and it is unknown how many will remain.
+    pub fn forget(&self) {
+        self.count.lock().total = None;
+    }
+}
+
+/// Counts a message towards an account's offline limit from before its commit, so that a flood of uncommitted messages cannot
+/// exceed the limit. If this is dropped before the commit, the message no longer counts.
+#[derive(Debug)]
+pub struct Counted {
+    facts: Arc<CachedAccount>,
+    archived: bool,
+    bytes: u64,
+    stored: AtomicBool,
+}
+
+impl Counted {
+    /// Starts counting a message of this size.
+    pub fn new(facts: Arc<CachedAccount>, archived: bool, bytes: u64) -> Counted {
+        let mut count = facts.owed.count.lock();
+        let submitted = count.submitted.of_mut(archived);
+        submitted.rows += 1;
+        submitted.bytes += bytes;
+        drop(count);
+        Counted {
+            facts,
+            archived,
+            bytes,
+            stored: AtomicBool::new(false),
+        }
+    }
+
+    /// Moves the message into the total, because it is committed.
+    pub fn stored(&self) {
+        if self.stored.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        let mut count = self.facts.owed.count.lock();
+        self.take_back(&mut count);
+        if let Some((total, _)) = &mut count.total {
+            let total = total.of_mut(self.archived);
+            total.rows += 1;
+            total.bytes += self.bytes;
+        }
+    }
+
+    fn take_back(&self, count: &mut Count) {
+        let submitted = count.submitted.of_mut(self.archived);
+        submitted.rows -= 1;
+        submitted.bytes -= self.bytes;
+    }
+}
+
+impl Drop for Counted {
+    fn drop(&mut self) {
+        if !*self.stored.get_mut() {
+            self.take_back(&mut self.facts.owed.count.lock());
+        }
+    }
+}
+
+/// The cached data of one account.
+#[derive(Debug)]
+pub struct CachedAccount {
+    /// The account's id in the database.
+    pub id: AccountId,
+    /// Whether logins are refused.
+    pub disabled: bool,
+    /// Its source, trust and contact policy. The times in it are not kept up to date.
+    pub status: AccountStatus,
+    /// Subscription requests that wait for the user's answer (RFC 6121 §3.1.3).
+    pub pending_requests: u32,
+    /// The user's archive preferences. If `None`, the host's default applies.
+    pub archive_preferences: Option<ArchivePreferences>,
+    /// The size of the account's offline backlog.
+    pub owed: Owed,
+    /// The devices that are registered for push notifications, if there are any.
+    pub push: Option<Box<Devices>>,
+    /// Its privacy lists, if there are any.
+    pub privacy: Option<Box<CachedLists>>,
+    bare: BareJid,
+    blocked: HashSet<String>,
+    barriers: Arc<Barriers>,
+}
+
+impl CachedAccount {
+    /// Keeps the parts of the account's login record that messages need.
+    fn new(
+        bare: BareJid,
+        record: LoginRecord,
+        push: Option<Box<Devices>>,
+        privacy: Option<Box<CachedLists>>,
+        barriers: Arc<Barriers>,
+    ) -> CachedAccount {
+        CachedAccount {
+            id: record.id,
+            disabled: record.disabled,
+            status: record.status,
+            pending_requests: record.pending_requests,
+            archive_preferences: record.archive_preferences,
+            owed: Owed::default(),
+            push,
+            privacy,
+            bare,
+            blocked: record.block_list.jids.into_iter().collect(),
+            barriers,
+        }
+    }
+
+    /// The account's address.
+    pub fn bare(&self) -> &BareJid {
+        &self.bare
+    }
+
+    /// The user's archive preference for messages with `peer` (XEP-0441 §2). If `None`, the host's default applies.
+    pub fn archive_choice(&self, peer: &Jid) -> Option<ArchiveDefault> {
+        let preferences = self.archive_preferences.as_ref()?;
+        let names = |list: &[String]| {
+            list.iter()
+                .any(|jid| jid == peer.as_str() || jid == peer.bare_str())
+        };
+        if names(&preferences.always) {
+            return Some(ArchiveDefault::Always);
+        }
+        if names(&preferences.never) {
+            return Some(ArchiveDefault::Never);
+        }
+        Some(preferences.default)
+    }
+
+    /// Whether the account has a contact policy.
+    pub fn has_policy(&self) -> bool {
+        !matches!(self.status.contact_policy, ContactPolicy::Everyone)
+    }
+
+    /// Whether the account lacks trust or has a contact policy.
+    pub fn is_restricted(&self) -> bool {
+        self.status.trust != Trust::Trusted || self.has_policy()
+    }
+
+    /// Whether the account's contact policy stops stanzas from and to `jid`.
+    pub fn excludes(&self, jid: &Jid) -> bool {
+        let (policy, barriers) = (&self.status.contact_policy, &self.barriers);
+        self.has_policy() && barriers.excludes(policy, self.bare.domain(), jid.domain())
+    }
+
+    /// Whether the block list has any entries, or the contact policy excludes anybody.
+    pub fn blocks_anybody(&self) -> bool {
+        self.has_policy() || !self.blocked.is_empty()
+    }
+
+    /// Whether stanzas from or to `jid` are blocked (XEP-0191 §2.1, the four forms of a JID). An account never blocks itself,
+    /// even if it blocks its own domain. An address beyond a barrier of its host or outside its contact policy counts as
+    /// blocked, so that existing subscriptions carry nothing across.
+    pub fn blocks(&self, jid: &Jid) -> bool {
+        if self.excludes(jid)
+            || (self.barriers.is_used() && self.barriers.separates(&self.bare.to_jid(), jid))
+        {
+            return true;
+        }
+        if self.blocked.is_empty() || jid.bare_str() == self.bare.as_str() {
+            return false;
+        }
+        self.blocked.contains(jid.as_str())
+            || self.blocked.contains(jid.bare_str())
+            || self.blocked.contains(jid.domain())
+            || jid.resource().is_some_and(|resource| {
+                self.blocked
+                    .contains(&format!("{}/{resource}", jid.domain()))
+            })
+    }
+}
+
+/// A cached account, or `None` if the account does not exist.
+pub type Known = Option<Arc<CachedAccount>>;
+
+/// Caches accounts, and the absence of accounts, so that routing a message usually needs no query.
+pub struct AccountCache {
+    storage: Arc<dyn Storage>,
+    config: ConfigWatch,
+    cache: Cache<BareJid, Known>,
+    version: AtomicU64,
+    peers: Peers,
+    /// The accounts that may have push registrations, whether they are cached or not.
+    pub registered: Registered,
+    /// Which addresses the hosts keep apart.
+    pub barriers: Arc<Barriers>,
+    /// Who has written to accounts without full trust.
+    pub correspondents: Correspondents,
+}
+
+impl AccountCache {
+    /// An empty cache of at most `limits.account_cache_entries`.
+    pub fn new(storage: Arc<dyn Storage>, config: ConfigWatch, peers: Peers) -> AccountCache {
+        let entries = config.borrow().limits.facts_cache_entries as usize;
+        AccountCache {
+            storage,
+            config,
+            cache: Cache::new(entries),
+            version: AtomicU64::new(0),
+            peers,
+            registered: Registered::default(),
+            correspondents: Correspondents::new(entries),
+            barriers: Arc::default(),
+        }
+    }
+
+    /// Makes accounts respect these barriers.
+    pub fn with_barriers(self, barriers: Arc<Barriers>) -> AccountCache {
+        AccountCache { barriers, ..self }
+    }
+
+    /// The database that accounts are loaded from.
+    pub fn storage(&self) -> &dyn Storage {
+        &*self.storage
+    }
+
+    /// A number that changes whenever an account does.
+    pub fn version(&self) -> u64 {
+        self.version.load(Ordering::Acquire)
+    }
+
+    /// Looks an account up in memory only. `None` if it is not cached.
+    pub fn cached(&self, account: &str) -> Option<Known> {
+        self.cache.get(account)
+    }
+
+    /// Returns an account from the cache, or loads it from the database.
+    ///
+    /// # Errors
+    /// Fails if the query fails.
+    pub async fn load(&self, account: &BareJid) -> Result<Known, eider_storage::Error> {
+        let guard = match self.cache.get_value_or_guard_async(account).await {
+            Ok(known) => return Ok(known),
+            Err(guard) => guard,
+        };
+        let known = match account.localpart() {
+            Some(localpart) => {
+                self.storage
+                    .account_login(account.domain(), localpart)
+                    .await?
+            }
+            None => None,
+        };
+        let push = match &known {
+            Some(record) if record.has_push => {
+                let devices = Devices::load(&*self.storage, record.id, account);
+                Some(Box::new(devices.await?))
+            }
+            _ => None,
+        };
+        let privacy = match &known {
+            Some(record) if record.privacy_lists.is_some() => {
+                let lists = CachedLists::load(&*self.storage, &self.config, account, record);
+                Some(Box::pin(lists).await?)
+            }
+            _ => None,
+        };
+        let known: Known = known.map(|record| {
+            Arc::new(CachedAccount::new(
+                account.clone(),
+                record,
+                push,
+                privacy,
+                self.barriers.clone(),
+            ))
+        });
+        // The insert fails if `forget` was called in the meantime. The next reader then queries the database again.
+        let _ = guard.insert(known.clone());
+        Ok(known)
+    }
+
+    /// Reads the size of an account's offline backlog into [`Owed`]. A recent total is not read again, however many tasks ask.
+    ///
+    /// # Errors
+    /// Fails if a query fails.
+    pub async fn load_owed(&self, account: &BareJid) -> Result<(), eider_storage::Error> {
+        if let Some(facts) = self.load(account).await? {
+            let _turn = facts.owed.reading.lock().await;
+            if facts.owed.is_fresh(Instant::now()) {
+                return Ok(());
+            }
+            let rows_max = {
+                let limits = &self.config.borrow().limits;
+                let both = limits
+                    .offline_messages
+                    .saturating_add(limits.offline_archived_messages);
+                both.saturating_add(1)
+            };
+            let total = self.storage.archive_debt_total(facts.id, rows_max).await?;
+            facts.owed.was_read(total, Instant::now());
+        }
+        Ok(())
+    }
+
+    /// Invalidates an account that has changed. Other members do so too, because their rooms and services also read it.
+    pub fn forget(&self, account: &str) {
+        self.forget_locally(account);
+        let changed = || {
+            let account = BareJid::parse(account).ok()?;
+            Some(messages::FactsChanged { account })
+        };
+        self.peers.tell_all(changed);
+    }
+
+    /// Invalidates an account whose bookmarks have changed. They are cached only for accounts with push.
+    pub fn forget_bookmarks(&self, account: &str) {
+        let cached = self.cached(account).flatten();
+        if cached.is_none_or(|cached| cached.push.is_some()) {
+            self.forget(account);
+        }
+    }
+
+    /// Invalidates an account on this member only, for example because another member reported a change.
+    pub fn forget_locally(&self, account: &str) {
+        self.cache.remove(account);
+        self.version.fetch_add(1, Ordering::Release);
+        self.registered.add(account);
+    }
+
+    /// Invalidates all accounts on this member for which `is_stale` returns true.
+    pub fn forget_where(&self, is_stale: impl Fn(&str) -> bool) {
+        self.cache.retain(|account, _| !is_stale(account.as_str()));
+        self.registered.invalidate();
+    }
+
+    /// Reports its size.
+    pub fn measure(&self, metrics: &Metrics) {
+        metrics.cache("accounts", self.cache.weight(), self.cache.capacity());
+    }
+}
+
+impl std::fmt::Debug for AccountCache {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("AccountCache")
+            .field("entries", &self.cache.len())
+            .finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn facts(blocked: &[&str]) -> Arc<CachedAccount> {
+        let bare = BareJid::parse("anna@localhost").unwrap();
+        Arc::new(CachedAccount {
+            id: AccountId(1),
+            disabled: false,
+            status: AccountStatus::default(),
+            pending_requests: 0,
+            archive_preferences: None,
+            owed: Owed::default(),
+            push: None,
+            privacy: None,
+            bare,
+            blocked: blocked.iter().map(|jid| (*jid).to_owned()).collect(),
+            barriers: Arc::default(),
+        })
+    }
+
+    #[test]
+    fn who_blocks_the_own_domain_does_not_block_itself() {
+        let facts = facts(&["localhost"]);
+        let blocks = |jid: &str| facts.blocks(&Jid::parse(jid).unwrap());
+        assert!(blocks("bert@localhost/x") && blocks("localhost"));
+        assert!(!blocks("anna@localhost") && !blocks("anna@localhost/other"));
+    }
+
+    fn bound(archived: bool, rows_max: u64) -> Bound {
+        Bound {
+            archived,
+            rows_max,
+            bytes_max: 100,
+        }
+    }
+
+    #[test]
+    fn what_was_not_stored_is_not_owed_and_nothing_is_read_for_it() {
+        let facts = facts(&[]);
+        let now = Instant::now();
+        let has_room = || facts.owed.has_room(0, &bound(true, 1), now);
+        facts.owed.settle(now);
+        let under_way = Counted::new(facts.clone(), true, 10);
+        assert_eq!(has_room(), Some(false));
+        drop(under_way);
+        assert_eq!(has_room(), Some(true));
+        let stored = Counted::new(facts.clone(), true, 10);
+        stored.stored();
+        assert_eq!(facts.owed.has_room(0, &bound(true, 2), now), Some(true));
+        drop(stored);
+        assert_eq!(has_room(), Some(false));
+        let other = facts.owed.has_room(0, &bound(false, 1), now);
+        assert_eq!(other, Some(true), "each kind has its own bound");
+    }
+
+    #[test]
+    fn a_full_total_is_read_again_after_a_while_and_not_before() {
+        let facts = facts(&[]);
+        let now = Instant::now();
+        let mut total = DebtTotals::default();
+        total.archived.rows = 9;
+        facts.owed.was_read(total, now);
+        let has_room = |rows_max, now| facts.owed.has_room(0, &bound(true, rows_max), now);
+        assert_eq!(has_room(9, now), Some(false));
+        assert!(facts.owed.is_fresh(now));
+        let later = now + FULL_TOTAL_TTL;
+        assert_eq!(has_room(9, later), None);
+        assert!(!facts.owed.is_fresh(later));
+        assert_eq!(has_room(10, later), Some(true));
+    }
+}

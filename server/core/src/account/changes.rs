@@ -1,0 +1,570 @@
+//! Creates, changes, disables and removes accounts, and closes the sessions that a change affects.
+//!
+//! All callers use this code, whether or not a server is running.
+
+mod create;
+mod invited;
+mod names;
+mod restrict;
+mod rooms;
+
+use std::num::NonZeroU32;
+use std::sync::Arc;
+
+use aws_lc_rs::rand;
+use eider_base::metrics::Metrics;
+use eider_base::tasks;
+use eider_base::tasks::to_its_end;
+use eider_config::Config;
+use eider_net::stream::Kick;
+use eider_storage::{AccountId, Credentials, HookEvent, ScramKeys, StatusUpdate, Storage};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::sasl;
+use tokio::sync::watch;
+
+use self::create::create;
+pub use self::names::Mark;
+use crate::account::cache::AccountCache;
+use crate::account::leftovers;
+use crate::hooks::account_events;
+use crate::messages::federation::RemoteDomains;
+use crate::peers::payload::Told;
+pub use crate::peers::payload::{Change, NewAccount};
+use crate::peers::{Peers, messages};
+use crate::presence::Presence;
+use crate::push::Push;
+use crate::roster::Rosters;
+use crate::sessions::control::Control;
+use crate::sessions::{SessionHandle, Sessions};
+
+/// For so long nobody makes a room by the name of one that was destroyed.
+pub const ROOM_HELD_MICROS: i64 = 30 * 24 * 3_600 * 1_000_000;
+
+/// A prepared account name of a host that is served.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Account {
+    /// The localpart.
+    pub localpart: String,
+    /// The host.
+    pub host: String,
+}
+
+impl Account {
+    /// The parts of an account's address.
+    pub fn of(jid: &BareJid) -> Account {
+        Account {
+            localpart: jid.localpart().unwrap_or_default().to_owned(),
+            host: jid.domain().to_owned(),
+        }
+    }
+
+    /// The maximum number of accounts on its host.
+    fn host_limit(&self, config: &Config) -> Option<u32> {
+        config.host(&self.host)?.max_accounts
+    }
+
+    /// Checks that this server keeps the account's password.
+    ///
+    /// # Errors
+    /// If the host's account source does.
+    pub fn check_is_local(&self, config: &Config) -> Result<(), Error> {
+        let host = config.host(&self.host);
+        match host.is_some_and(|host| host.is_from_source(&self.localpart)) {
+            true => Err(Error::Password(format!(
+                "the password of {} is managed by the host's account source, because the name is not in source.local_accounts",
+                self.jid()
+            ))),
+            false => Ok(()),
+        }
+    }
+
+    /// The bare JID.
+    pub fn jid(&self) -> String {
+        format!("{}@{}", self.localpart, self.host)
+    }
+}
+
+impl Change {
+    /// What has happened, for the log.
+    pub fn done(&self) -> &'static str {
+        match self {
+            Change::Add(_) | Change::Create(_) => "account created",
+            Change::Password(_) => "password changed",
+            Change::Remove => "account removed",
+            Change::Enable(true) => "account enabled",
+            Change::Enable(false) => "account disabled",
+            Change::Update(StatusUpdate::DisabledBySource(true) | StatusUpdate::Suspend) => {
+                "account disabled by its source"
+            }
+            Change::Update(StatusUpdate::DisabledBySource(false)) => {
+                "account enabled by its source"
+            }
+            Change::Update(_) => "account changed",
+        }
+    }
+
+    /// The same for hooks, if they are notified of it.
+    fn word(&self) -> Option<&'static str> {
+        Some(match self {
+            Change::Add(_) | Change::Create(_) => "created",
+            Change::Password(_) => "password",
+            Change::Remove => "removed",
+            Change::Enable(true) | Change::Update(StatusUpdate::DisabledBySource(false)) => {
+                "enabled"
+            }
+            Change::Enable(false)
+            | Change::Update(StatusUpdate::DisabledBySource(true) | StatusUpdate::Suspend) => {
+                "disabled"
+            }
+            Change::Update(_) => return None,
+        })
+    }
+
+    /// Why sessions of the account end once this is done.
+    pub fn ends(&self) -> Option<Kick> {
+        match self {
+            Change::Password(_) => Some(Kick::CredentialsChanged),
+            Change::Remove
+            | Change::Enable(false)
+            | Change::Update(StatusUpdate::DisabledBySource(true) | StatusUpdate::Suspend) => {
+                Some(Kick::AccountGone)
+            }
+            Change::Add(_) | Change::Create(_) | Change::Enable(true) | Change::Update(_) => None,
+        }
+    }
+}
+
+/// Why an account was not changed.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// It is to be made and is there.
+    #[error("the account {0} already exists")]
+    Exists(String),
+    /// It is to be changed and is not there.
+    #[error("there is no account {0}")]
+    Missing(String),
+    /// The host has its `max_accounts`.
+    #[error("the host has reached its maximum number of accounts")]
+    HostFull,
+    /// No mechanism takes this password.
+    #[error("{0}")]
+    Password(String),
+    /// The machine fails.
+    #[error("{0}")]
+    Failed(String),
+    /// Storage fails, or does not know what became of the change.
+    #[error(transparent)]
+    Storage(#[from] eider_storage::Error),
+}
+
+impl From<Error> for Told {
+    fn from(error: Error) -> Told {
+        match error {
+            Error::Exists(account) => Told::Exists(account),
+            Error::Missing(account) => Told::Missing(account),
+            Error::Password(why) => Told::Password(why),
+            Error::Storage(eider_storage::Error::Unavailable(why)) => Told::Unavailable(why),
+            Error::Storage(eider_storage::Error::Unknown(why)) => Told::Unknown(why),
+            Error::HostFull | Error::Failed(_) | Error::Storage(_) => {
+                Told::Failed(error.to_string())
+            }
+        }
+    }
+}
+
+impl From<Told> for Error {
+    fn from(told: Told) -> Error {
+        match told {
+            Told::Exists(account) => Error::Exists(account),
+            Told::Missing(account) => Error::Missing(account),
+            Told::Password(why) => Error::Password(why),
+            // `Told` is released, so it cannot get another variant.
+            Told::Failed(why) if why == Error::HostFull.to_string() => Error::HostFull,
+            Told::Failed(why) => Error::Failed(why),
+            Told::Unavailable(why) => eider_storage::Error::Unavailable(why).into(),
+            Told::Unknown(why) => eider_storage::Error::Unknown(why).into(),
+        }
+    }
+}
+
+/// Changes accounts, and ends sessions. The one place that does.
+#[derive(Clone)]
+pub struct AccountChanges {
+    /// Who is bound.
+    pub sessions: Arc<Sessions>,
+    /// What is remembered of accounts.
+    pub(super) facts: Arc<AccountCache>,
+    /// Tells contacts of accounts that are removed.
+    pub(super) presence: Arc<Presence>,
+    /// Where accounts are.
+    pub(super) storage: Arc<dyn Storage>,
+}
+
+impl AccountChanges {
+    /// Changes accounts of `storage`, as these parts are to hear of it.
+    pub fn new(
+        sessions: &Arc<Sessions>,
+        facts: &Arc<AccountCache>,
+        presence: &Arc<Presence>,
+        storage: &Arc<dyn Storage>,
+    ) -> AccountChanges {
+        AccountChanges {
+            sessions: sessions.clone(),
+            facts: facts.clone(),
+            presence: presence.clone(),
+            storage: storage.clone(),
+        }
+    }
+
+    /// What a command reaches where no server runs: nobody is bound.
+    pub fn of_no_server(storage: Arc<dyn Storage>, config: Arc<Config>) -> AccountChanges {
+        let accounts_max = config.limits.facts_cache_entries as usize;
+        let (_, config) = watch::channel(config);
+        let sessions = Arc::new(Sessions::default());
+        let facts = Arc::new(AccountCache::new(
+            storage.clone(),
+            config.clone(),
+            Peers::default(),
+        ));
+        let rosters = Rosters::new(storage.clone(), accounts_max, Peers::default());
+        let remote_domains = Arc::new(RemoteDomains::new(config.clone(), Peers::default()));
+        let presence = Presence::new(
+            config,
+            sessions.clone(),
+            facts.clone(),
+            Arc::new(rosters),
+            storage.clone(),
+            Arc::new(Metrics::new()),
+            remote_domains,
+        );
+        AccountChanges::new(&sessions, &facts, &Arc::new(presence), &storage)
+    }
+
+    /// Makes all members read an account and its roster again, after they were changed in storage.
+    pub fn invalidate(&self, account: &BareJid, id: AccountId) {
+        self.facts.forget(account.as_str());
+        self.presence.rosters.forget(id);
+    }
+
+    /// The push registrations of accounts.
+    pub fn push(&self) -> &Arc<Push> {
+        &self.presence.push
+    }
+
+    /// Ends sessions: one (full JID) or all of an account (bare JID), resumable ones too. The client
+    /// gets the stream error of the reason. Returns how many ended.
+    pub async fn kick(&self, jid: &str, reason: Kick) -> usize {
+        let Ok(jid) = Jid::parse(jid) else { return 0 };
+        let peers = &self.sessions.peers;
+        // For any other reason a session ends itself.
+        match peers
+            .remote_slot(&jid)
+            .filter(|_| reason == Kick::Administrator)
+        {
+            Some(slot) => {
+                let reply = peers.ask(slot, &messages::Kick { jid }).get().await;
+                reply.unwrap_or_default()
+            }
+            None => self.kick_locally(&jid, reason).await,
+        }
+    }
+
+    /// The same at the home of the account.
+    pub async fn kick_locally(&self, jid: &Jid, reason: Kick) -> usize {
+        let mut handles = self.sessions.of(jid.bare_str());
+        handles.retain(|handle| {
+            jid.resource()
+                .is_none_or(|named| handle.full.resource() == Some(named))
+        });
+        end(&handles, reason).await
+    }
+
+    /// Changes an account, to the end whatever becomes of the caller. Contacts of one that is
+    /// removed are told first, and what is remembered of it is dropped however the change ended.
+    /// Sessions whose right to be there is gone end, but `asking`, which its own side ends once it
+    /// is answered. Returns how many ended.
+    ///
+    /// # Errors
+    /// Fails if the account already exists or is missing, the password is unusable, or the database or the account's home
+    /// fails.
+    pub async fn change(
+        &self,
+        config: Arc<Config>,
+        account: Account,
+        change: Change,
+        asking: Option<Arc<SessionHandle>>,
+    ) -> Result<usize, Error> {
+        let (peers, jid) = (&self.sessions.peers, account.jid());
+        let is_own = asking.as_ref().is_some_and(|one| one.bare.as_str() == jid);
+        let other_account = BareJid::parse(&jid).ok().filter(|_| !is_own);
+        let Some((slot, jid)) =
+            other_account.and_then(|jid| Some((peers.remote_slot(&jid.to_jid())?, jid)))
+        else {
+            return self.change_locally(config, account, change, asking).await;
+        };
+        let asked = messages::Change {
+            account: jid,
+            change,
+        };
+        let reply = peers.ask(slot, &asked).get().await;
+        Ok(reply.ok_or_else(no_answer)??)
+    }
+
+    /// Makes a change that another member requested for an account whose home is this member.
+    pub async fn change_for_member(
+        &self,
+        config: Arc<Config>,
+        account: &BareJid,
+        change: Change,
+    ) -> Result<usize, Told> {
+        let account = Account::of(account);
+        let changed = self.change_locally(config, account, change, None).await;
+        changed.map_err(Told::from)
+    }
+
+    async fn change_locally(
+        &self,
+        config: Arc<Config>,
+        account: Account,
+        change: Change,
+        asking: Option<Arc<SessionHandle>>,
+    ) -> Result<usize, Error> {
+        let this = self.clone();
+        to_its_end(async move {
+            let ended = this.changed(&config, &account, &change, asking.as_deref(), None);
+            let ended = ended.await?;
+            if matches!(change, Change::Remove) {
+                this.forget(account.jid(), asking).await;
+            }
+            Ok(ended)
+        })
+        .await
+    }
+
+    /// What sessions of a removed account have done at pubsub nodes until their end does not become that of who has its
+    /// name next. The session that asks for the removal ends once it is answered: nobody waits for that.
+    async fn forget(&self, jid: String, asking: Option<Arc<SessionHandle>>) {
+        let storage = self.storage.clone();
+        let forget = async move {
+            if let Err(error) = storage.pubsub_forget(&jid).await {
+                tracing::warn!(account = jid, %error, "cannot delete the pubsub subscriptions and affiliations of a removed account");
+            }
+        };
+        match asking {
+            None => forget.await,
+            Some(asking) => drop(tasks::spawn(async move {
+                asking.ended().cancelled().await;
+                forget.await;
+            })),
+        }
+    }
+
+    async fn changed(
+        &self,
+        config: &Config,
+        account: &Account,
+        change: &Change,
+        asking: Option<&SessionHandle>,
+        invitation: Option<&str>,
+    ) -> Result<usize, Error> {
+        let (jid, storage) = (account.jid(), self.storage.as_ref());
+        let sets_password = match change {
+            Change::Add(_) | Change::Password(_) => true,
+            Change::Create(new) => new.password.is_some(),
+            Change::Remove | Change::Enable(_) | Change::Update(_) => false,
+        };
+        if sets_password {
+            account.check_is_local(config)?;
+        }
+        let events = match change.word() {
+            Some(word) => account_events(storage, config, (&account.host, &jid), word).await?,
+            None => Vec::new(),
+        };
+        self.end_grants(account, change).await?;
+        if matches!(change, Change::Remove) {
+            // An address can have affiliations without having an account.
+            if storage
+                .account_id(&account.host, &account.localpart)
+                .await?
+                .is_some()
+            {
+                leftovers::delete(self, storage, config, &jid).await?;
+            }
+            self.leaving(&jid).await;
+        }
+        let before = self.before_new_policy(&jid, change).await?;
+        let done = match invitation {
+            Some(id) => invited::change_stored(storage, config, account, change, id, &events).await,
+            None => change_stored(storage, config, account, change, &events).await,
+        };
+        // Also where the outcome is not known: storage has the word.
+        self.facts.forget(&jid);
+        if change.ends().is_some() {
+            self.sessions.revocations.note();
+        }
+        self.recheck_sessions(&jid, before).await;
+        if let Err(error) = done {
+            if !self.is_usable(account).await {
+                end(&self.sessions.of(&jid), Kick::AccountGone).await;
+            }
+            return Err(error);
+        }
+        let Some(reason) = change.ends() else {
+            return Ok(0);
+        };
+        let mut handles = self.sessions.of(&jid);
+        handles.retain(|handle| asking.is_none_or(|asking| asking.key != handle.key));
+        let ended = end(&handles, reason).await;
+        if matches!(
+            change,
+            Change::Password(_) | Change::Update(StatusUpdate::DisabledBySource(true))
+        ) {
+            self.push().password_changed(&jid, asking).await;
+        }
+        Ok(ended)
+    }
+
+    async fn leaving(&self, account: &str) {
+        let Ok(bare) = account.parse::<BareJid>() else {
+            return;
+        };
+        if let Err(error) = self.presence.leaving(&bare).await {
+            tracing::warn!(account, %error, "cannot notify the contacts of an account that is being removed");
+        }
+    }
+
+    /// False where the account surely is not there or barred: nobody is thrown out for a
+    /// database that does not answer.
+    async fn is_usable(&self, account: &Account) -> bool {
+        let found = self
+            .storage
+            .account_login(&account.host, &account.localpart)
+            .await;
+        found.map_or(true, |found| found.is_some_and(|account| !account.disabled))
+    }
+}
+
+pub(super) fn no_answer() -> eider_storage::Error {
+    eider_storage::Error::Unknown("the account's home member did not answer".into())
+}
+
+pub(super) async fn end(handles: &[Arc<SessionHandle>], kick: Kick) -> usize {
+    let mut ended = 0;
+    for handle in handles {
+        if handle.mailbox.control(Control::Kick(kick)).is_ok() {
+            handle.ended().cancelled().await;
+            ended += 1;
+        }
+    }
+    ended
+}
+
+async fn change_stored(
+    storage: &dyn Storage,
+    config: &Config,
+    account: &Account,
+    change: &Change,
+    events: &[HookEvent],
+) -> Result<(), Error> {
+    let done = match change {
+        Change::Add(password) => {
+            let new = NewAccount::with_password(password);
+            return create(storage, config, account, &new, events).await;
+        }
+        Change::Create(new) => return create(storage, config, account, new, events).await,
+        Change::Update(update) => {
+            let id = id(storage, account).await?;
+            // A new password in the source does not end tokens, so they must not become valid again with the account.
+            if *update == StatusUpdate::DisabledBySource(true) {
+                for client in storage.client_list(id).await? {
+                    storage.client_remove(id, &client.id).await?;
+                }
+                crate::account::clients::forget_device_passwords(storage, config, account, id)
+                    .await?;
+            }
+            let is_applied = storage.account_update(id, update, events).await?;
+            if !is_applied && matches!(update, StatusUpdate::Subject(_)) {
+                return Err(Error::Exists(account.jid()));
+            }
+            true
+        }
+        Change::Password(password) => {
+            let id = id(storage, account).await?;
+            let credentials = credentials(password, config.login.iterations).await?;
+            storage.invitation_revoke_resets(id).await?;
+            storage.account_set_keys(id, &credentials, events).await?
+        }
+        Change::Remove => {
+            storage
+                .account_remove(id(storage, account).await?, events)
+                .await?
+        }
+        Change::Enable(on) => {
+            let id = id(storage, account).await?;
+            storage.account_set_disabled(id, !on, events).await?
+        }
+    };
+    done.then_some(())
+        .ok_or_else(|| Error::Missing(account.jid()))
+}
+
+/// The keys of a new password, all mechanisms. Costs milliseconds of a core: runs on a blocking thread.
+///
+/// # Errors
+/// [`Error::Password`] where no preparation accepts it.
+pub async fn credentials(password: &str, iterations: u32) -> Result<Credentials, Error> {
+    let prepared = sasl::prepare_password(password).map_err(|e| Error::Password(e.to_string()))?;
+    let iterations = NonZeroU32::new(iterations).unwrap_or(NonZeroU32::MIN);
+    let derived = tokio::task::spawn_blocking(move || {
+        let mut salts = [[0; sasl::scram::SALT_BYTES]; 3];
+        for salt in &mut salts {
+            rand::fill(salt).map_err(|_| {
+                "cannot generate a salt: the operating system's random number generator failed"
+                    .to_owned()
+            })?;
+        }
+        Ok(sasl::ScramKeys::derive_all(&prepared, salts, iterations))
+    });
+    let derived = derived.await.unwrap_or_else(|e| Err(e.to_string()));
+    let [sha1, sha256, sha512] = derived.map_err(Error::Failed)?.map(|keys| {
+        Some(ScramKeys {
+            salt: keys.salt,
+            iterations: keys.iterations.get(),
+            stored_key: keys.stored_key,
+            server_key: keys.server_key,
+        })
+    });
+    Ok(Credentials {
+        sha1,
+        sha256,
+        sha512,
+    })
+}
+
+pub(super) async fn id(storage: &dyn Storage, account: &Account) -> Result<AccountId, Error> {
+    let id = storage
+        .account_id(&account.host, &account.localpart)
+        .await?;
+    id.ok_or_else(|| Error::Missing(account.jid()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn keys_of_equal_passwords_differ_by_salt_and_verify() {
+        let a = credentials("pencil", 4096).await.unwrap();
+        let b = credentials("pencil", 4096).await.unwrap();
+        assert_ne!(a.sha256, b.sha256);
+        let keys = a.sha256.unwrap();
+        let again = sasl::ScramKeys::derive(
+            sasl::ScramHash::Sha256,
+            "pencil",
+            &keys.salt,
+            NonZeroU32::new(4096).unwrap(),
+        );
+        assert_eq!(again.stored_key, keys.stored_key);
+        assert!(credentials("", 4096).await.is_err());
+    }
+}

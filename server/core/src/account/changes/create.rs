@@ -1,0 +1,75 @@
+//! Stores a new account.
+
+use eider_config::Config;
+use eider_storage::{
+    AccountOrigin, AccountSource, Credentials, HOST_ACCOUNTS, HookEvent, Storage, VCard,
+};
+use eider_xmpp::element::Element;
+use eider_xmpp::ns;
+
+use super::{Account, Error, NewAccount, credentials};
+
+/// The number of characters of a display name that are kept.
+const DISPLAY_NAME_MAX: usize = 200;
+
+impl NewAccount {
+    /// A trusted local account with this password.
+    pub fn with_password(password: &str) -> NewAccount {
+        NewAccount {
+            password: Some(password.to_owned()),
+            origin: AccountOrigin::default(),
+            display_name: None,
+        }
+    }
+}
+
+pub(super) async fn create(
+    storage: &dyn Storage,
+    config: &Config,
+    account: &Account,
+    new: &NewAccount,
+    events: &[HookEvent],
+) -> Result<(), Error> {
+    let keys = match &new.password {
+        Some(password) => credentials(password, config.login.iterations).await?,
+        None => Credentials::default(),
+    };
+    let mut origin = new.origin.clone();
+    if origin.source != AccountSource::Local && account.would_inherit(storage, config).await? {
+        origin.awaits_approval = true;
+        tracing::warn!(
+            account = account.jid(),
+            "this account awaits approval, because it would get the rights of a removed one; see `eider user enable`"
+        );
+    }
+    let name = (&*account.host, &*account.localpart);
+    let (now, limit) = (eider_base::clock::timestamp(), account.host_limit(config));
+    let created = storage.account_create_within(name, &keys, &origin, now, limit, events);
+    let id = created.await.map_err(|e| match e {
+        eider_storage::Error::Conflict(_) => Error::Exists(account.jid()),
+        eider_storage::Error::Full(HOST_ACCOUNTS) => Error::HostFull,
+        other => other.into(),
+    })?;
+    if let Some(name) = &new.display_name
+        && let Err(error) = storage.vcard_set(id, Some(&vcard(name))).await
+    {
+        tracing::warn!(account = account.jid(), %error, "cannot store the display name of a new account");
+    }
+    Ok(())
+}
+
+fn vcard(name: &str) -> VCard {
+    let is_printable = |c: &char| !c.is_control() && !matches!(c, '\u{FFFE}' | '\u{FFFF}');
+    let name: String = name
+        .chars()
+        .filter(is_printable)
+        .take(DISPLAY_NAME_MAX)
+        .collect();
+    let full_name = Element::new("FN", ns::VCARD).with_text(name);
+    VCard {
+        xml: Element::new("vCard", ns::VCARD)
+            .with_child(full_name)
+            .to_xml(),
+        photo_hash: String::new(),
+    }
+}

@@ -1,0 +1,154 @@
+//! Keeps the next owner of a name from inheriting the rights of the previous one.
+
+use aws_lc_rs::hmac;
+use eider_base::{clock, random};
+use eider_config::{Action, Config};
+use eider_net::stream::Kick;
+use eider_storage::{DisabledBy, Error, Storage, Timestamp};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::payload::vcard::hex;
+
+use super::{Account, AccountChanges, Change};
+
+/// The database entry with the salt of all marks.
+const SALT_KEY: &str = "name_salt";
+
+/// The time of an event in the life of a name. It is stored under a salted hash, so that it can outlast an erasure.
+#[derive(Clone, Copy)]
+pub enum Mark<'a> {
+    /// The account was removed, and its name has not been released. Other servers still trust the address.
+    Held(&'a Account),
+    /// The account was last disabled, which ends its console sessions.
+    Disabled(&'a Account),
+    /// The host was last erased. Earlier console sessions and audit entries are those of a previous owner.
+    HostErased(&'a str),
+}
+
+impl Mark<'_> {
+    /// Erasing a host deletes the keys that start with `name/HOST/`.
+    fn key(self, salt: &[u8]) -> String {
+        let (prefix, name) = match self {
+            Mark::Held(account) => (format!("name/{}/held", account.host), account.jid()),
+            Mark::Disabled(account) => (format!("name/{}/disabled", account.host), account.jid()),
+            Mark::HostErased(host) => ("host_erased".to_owned(), host.to_owned()),
+        };
+        let digest = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, salt), name.as_bytes());
+        format!("{prefix}/{}", hex(&digest.as_ref()[..16]))
+    }
+
+    /// Records that the event happens now.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn set(self, storage: &dyn Storage) -> Result<(), Error> {
+        let salt = storage.meta_init(SALT_KEY, &random::bytes::<16>()).await?;
+        let now = clock::timestamp().0.to_be_bytes();
+        storage.meta_set(&self.key(&salt), &now).await
+    }
+
+    /// When the event happened, if it did.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn get(self, storage: &dyn Storage) -> Result<Option<Timestamp>, Error> {
+        let Some(salt) = storage.meta_get(SALT_KEY).await? else {
+            return Ok(None);
+        };
+        let value = storage.meta_get(&self.key(&salt)).await?;
+        let bytes = value.and_then(|value| <[u8; 8]>::try_from(value).ok());
+        Ok(bytes.map(|bytes| Timestamp(i64::from_be_bytes(bytes))))
+    }
+
+    /// Deletes the mark, and returns whether it existed.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn clear(self, storage: &dyn Storage) -> Result<bool, Error> {
+        match storage.meta_get(SALT_KEY).await? {
+            Some(salt) => storage.meta_remove(&self.key(&salt)).await,
+            None => Ok(false),
+        }
+    }
+}
+
+impl Account {
+    /// Whether the configuration makes this address an administrator, or sends it alerts or a hook's events.
+    pub fn is_privileged(&self, config: &Config) -> bool {
+        let admins = config.hosts.iter().flat_map(|host| &host.admins);
+        let rules = config.access.rules.iter();
+        let rules = rules.filter(|rule| rule.allow && rule.actions.contains(&Action::Administer));
+        let jid = self.jid();
+        admins
+            .chain(rules.flat_map(|rule| &rule.accounts))
+            .chain(&config.alerts.recipients)
+            .chain(config.hooks.iter().filter_map(|hook| hook.jid.as_ref()))
+            .any(|named| *named == jid)
+    }
+
+    /// Whether only somebody who manages accounts may give this name out.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn is_protected(
+        &self,
+        storage: &dyn Storage,
+        config: &Config,
+    ) -> Result<bool, Error> {
+        Ok(self.is_privileged(config) || Mark::Held(self).get(storage).await?.is_some())
+    }
+
+    /// Whether a new account of this name would get the rights of a removed one.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn would_inherit(
+        &self,
+        storage: &dyn Storage,
+        config: &Config,
+    ) -> Result<bool, Error> {
+        Ok(self.is_privileged(config) && Mark::Held(self).get(storage).await?.is_some())
+    }
+}
+
+impl AccountChanges {
+    /// Ends the grants that refer to an account by name, if `change` disables or removes it. This runs before the change is
+    /// stored, so that no crash leaves a free name with rights.
+    pub(super) async fn end_grants(&self, account: &Account, change: &Change) -> Result<(), Error> {
+        if change.ends() != Some(Kick::AccountGone) {
+            return Ok(());
+        }
+        let (storage, host, name) = (&*self.storage, &account.host, &account.localpart);
+        let Some(found) = storage.account_show(host, name).await? else {
+            return Ok(());
+        };
+        if !matches!(change, Change::Remove) {
+            return Mark::Disabled(account).set(storage).await;
+        }
+        // An account that was never approved has had no contact with anybody.
+        if found.status.disabled_by != Some(DisabledBy::Approval) {
+            Mark::Held(account).set(storage).await?;
+        }
+        let jid = account.jid();
+        for token in storage.access_revoke(host, name).await? {
+            tracing::warn!(
+                token,
+                account = jid,
+                "API token revoked because its creator's account is removed"
+            );
+        }
+        self.sessions.hooks.remove_target(storage, &jid).await?;
+        Mark::Disabled(account).clear(storage).await.map(drop)
+    }
+
+    /// Ends the rights that other hosts' rooms and nodes give to an erased host's domain, or to its addresses without an account.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn end_host_grants(&self, host: &str) -> Result<(), Error> {
+        self.storage.host_revoke(host).await?;
+        if let Ok(domain) = BareJid::parse(host) {
+            self.presence.end_affiliations(&domain).await;
+        }
+        Ok(())
+    }
+}

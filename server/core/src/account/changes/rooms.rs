@@ -1,0 +1,73 @@
+//! Destroys and changes rooms for administrators, whether or not a server is running.
+
+use eider_storage::{AccountId, RoomAffiliation, RoomFound, RoomGone, RoomSettings, Timestamp};
+use eider_xmpp::jid::BareJid;
+
+use super::{AccountChanges, ROOM_HELD_MICROS};
+use crate::presence::{RoomChange, RoomOrder};
+
+impl AccountChanges {
+    /// Ends a room, with or without a running server.
+    ///
+    /// # Errors
+    /// Storage's.
+    pub async fn end_room(
+        &self,
+        room: &BareJid,
+        address: Option<String>,
+        reason: Option<String>,
+    ) -> Result<(), eider_storage::Error> {
+        let now = eider_base::clock::timestamp();
+        let gone = RoomGone {
+            until: Timestamp(now.0.saturating_add(ROOM_HELD_MICROS)),
+            address,
+            reason,
+            owner: None,
+        };
+        let order = RoomOrder::End(gone.clone());
+        self.presence.order_room(room, order).await;
+        // It is still there where no server runs, and where that could not store it: then this says why.
+        let name = room.localpart().unwrap_or_default();
+        match self.storage.room_find(room.domain(), name, now).await? {
+            Some(RoomFound::Room(found, ..)) => self
+                .storage
+                .room_destroy(found.id, Some(&gone))
+                .await
+                .map(drop),
+            _ => Ok(()),
+        }
+    }
+
+    /// Changes a room, with or without a running server. `stored` is what the change comes to by what storage knows.
+    ///
+    /// # Errors
+    /// Storage's.
+    pub async fn change_room(
+        &self,
+        room: &BareJid,
+        id: AccountId,
+        change: RoomChange,
+        stored: (RoomSettings, Vec<RoomAffiliation>),
+    ) -> Result<(), eider_storage::Error> {
+        let (settings, affiliations) = stored;
+        self.presence.order_room(room, RoomOrder::Set(change)).await;
+        // It is done where a room of ours could store it. Else this says why not.
+        let name = room.localpart().unwrap_or_default();
+        let now = eider_base::clock::timestamp();
+        let found = self.storage.room_find(room.domain(), name, now).await?;
+        let is_there = |known: &[RoomAffiliation], new: &RoomAffiliation| {
+            let is_unlisted = known.iter().all(|one| one.jid != new.jid);
+            known.contains(new) || (new.affiliation == "none" && is_unlisted)
+        };
+        if let Some(RoomFound::Room(found, known, _)) = found
+            && found.settings.config == settings.config
+            && affiliations.iter().all(|new| is_there(&known, new))
+        {
+            return Ok(());
+        }
+        let storage = &self.storage;
+        storage
+            .room_change(id, Some(&settings), &affiliations)
+            .await
+    }
+}

@@ -1,0 +1,135 @@
+//! Adds device passwords to an account, and lists and revokes them along with its clients.
+
+use eider_config::Config;
+use eider_config::sources::SourceKind;
+use eider_net::stream::Kick;
+use eider_storage::{AccountId, DevicePassword, Error, LoginRecord, Storage};
+use eider_xmpp::jid::BareJid;
+
+use super::{Client, Clients};
+use crate::account::changes::{self, Account};
+use crate::sessions::SessionHandle;
+
+/// The most device passwords that an account can have.
+pub const DEVICE_PASSWORDS_MAX: usize = 20;
+/// How often a write is tried while others change the same list.
+const ATTEMPTS: usize = 8;
+
+fn client_id(password: &DevicePassword) -> String {
+    format!("password-{:016x}", password.id)
+}
+
+fn uses(session: &SessionHandle, id: i64) -> bool {
+    session.device_password() == Some(id)
+}
+
+impl Clients {
+    /// Stores a new device password. Returns false if the account has too many.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn add_password(
+        &self,
+        account: AccountId,
+        password: &DevicePassword,
+    ) -> Result<bool, Error> {
+        change_passwords(&*self.0.storage, account, |all| {
+            let has_room = all.len() < DEVICE_PASSWORDS_MAX;
+            all.extend(has_room.then(|| password.clone()));
+        })
+        .await
+    }
+
+    /// The entries for an account's device passwords.
+    pub(super) fn passwords(&self, account: &BareJid, login: &LoginRecord) -> Vec<Client> {
+        let sessions = self.0.sessions.of(account.as_str());
+        let entry = |password: &DevicePassword| {
+            let session = sessions.iter().find(|one| uses(one, password.id));
+            let now = eider_base::clock::timestamp();
+            Client {
+                id: client_id(password),
+                software: None,
+                device: Some(password.name.clone()),
+                resource: None,
+                first_seen: password.created.0,
+                last_seen: session.map_or(password.last_used.0, |one| super::last_used(one, now)),
+                connected: session.is_some(),
+                has_token: false,
+                is_password: true,
+            }
+        };
+        login.device_passwords.iter().map(entry).collect()
+    }
+
+    /// Deletes a device password, and ends the sessions, tokens and push registrations of the clients that use it.
+    pub(super) async fn end_password(
+        &self,
+        account: &BareJid,
+        login: &LoginRecord,
+        client: &str,
+    ) -> Result<(), Error> {
+        let mut passwords = login.device_passwords.iter();
+        let Some(id) = passwords
+            .find(|one| client_id(one) == client)
+            .map(|one| one.id)
+        else {
+            return Ok(());
+        };
+        let (sessions, storage) = (&self.0.sessions, &self.0.storage);
+        let without = |all: &mut Vec<DevicePassword>| all.retain(|one| one.id != id);
+        let removed = change_passwords(&*self.0.storage, login.id, without).await;
+        // Also after a failure, because the password may be gone.
+        sessions.revocations.note();
+        let mut handles = sessions.of(account.as_str());
+        handles.retain(|handle| uses(handle, id));
+        changes::end(&handles, Kick::ClientRevoked).await;
+        removed?;
+        let resources = handles.iter().filter_map(|handle| handle.full.resource());
+        let mut resources: Vec<String> = resources.map(str::to_owned).collect();
+        for record in storage.client_list(login.id).await? {
+            if record.keys_fingerprint == id {
+                resources.extend(storage.client_remove(login.id, &record.id).await?);
+            }
+        }
+        for resource in resources {
+            self.0.push().remove_resource(account, &resource).await?;
+        }
+        tracing::info!(%account, client, "device password revoked");
+        Ok(())
+    }
+}
+
+/// Deletes the device passwords of an account that its source has disabled, so that they do not return with the account. Those of
+/// a provider's accounts stay, because a provider refuses an expired refresh token in the same way.
+pub async fn forget_device_passwords(
+    storage: &dyn Storage,
+    config: &Config,
+    account: &Account,
+    id: AccountId,
+) -> Result<(), Error> {
+    let kind = config.host(&account.host).and_then(|host| host.source.kind);
+    if kind != Some(SourceKind::Oidc) {
+        change_passwords(storage, id, |all| all.clear()).await?;
+    }
+    Ok(())
+}
+
+/// Changes the list atomically. Returns whether it differs now.
+async fn change_passwords(
+    storage: &dyn Storage,
+    account: AccountId,
+    change: impl Fn(&mut Vec<DevicePassword>),
+) -> Result<bool, Error> {
+    for _ in 0..ATTEMPTS {
+        let Some(login) = storage.account_by_id(account).await? else {
+            break;
+        };
+        let (mut new, old) = (login.device_passwords.clone(), login.device_passwords);
+        change(&mut new);
+        if new == old || storage.device_passwords_swap(account, &old, &new).await? {
+            return Ok(new != old);
+        }
+    }
+    let why = "the account's device passwords keep changing, or it was removed";
+    Err(Error::Unavailable(why.into()))
+}

@@ -1,0 +1,417 @@
+//! Creates, looks up and redeems invitations (XEP-0401) and password reset links, for clients, web pages and commands alike.
+//!
+//! Invitations exist only in the database, so any cluster member can handle them.
+
+pub(crate) mod token;
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::fault::Point;
+use eider_base::tasks::to_its_end;
+use eider_base::{clock, fault};
+use eider_config::{Config, ConfigWatch, Inviters};
+use eider_net::access::{Policy, Subject};
+pub use eider_storage::InvitationKind as Kind;
+use eider_storage::{InvitationRecord, PendingContact, Storage, Timestamp};
+use eider_xmpp::error::StanzaError;
+use eider_xmpp::jid::BareJid;
+
+use crate::account::changes::{self, Account, AccountChanges, Change};
+
+/// How often the server looks for inviters and invitees whom a failure has kept from becoming contacts.
+const RETRY_INTERVAL: Duration = Duration::from_secs(30);
+/// How many of them it handles each time.
+const RETRY_BATCH: u32 = 500;
+
+/// An invitation together with its token. It does not implement `Debug`, which keeps the token out of the log.
+#[derive(Clone)]
+pub struct Invitation {
+    /// The hash of the token, by which operators list and revoke the invitation.
+    pub id: String,
+    /// The kind of invitation.
+    pub kind: Kind,
+    /// The host of the account that it creates or resets.
+    pub host: String,
+    /// The account that becomes a contact of the invitee.
+    pub inviter: Option<BareJid>,
+    /// The user name, unless the invitee may choose it.
+    pub name: Option<String>,
+    /// When it expires.
+    pub expires: Timestamp,
+    /// The secret in its links.
+    pub token: String,
+    /// The `xmpp:` URI for clients.
+    pub uri: String,
+    /// The URL of its web page, if the server has a web listener.
+    pub link: Option<String>,
+}
+
+/// The description of an invitation to create.
+pub struct NewInvitation<'a> {
+    /// The kind of invitation.
+    pub kind: Kind,
+    /// The host of the account that it creates or resets.
+    pub host: &'a str,
+    /// The user name as typed, unless the invitee may choose it.
+    pub name: Option<&'a str>,
+    /// The account that becomes a contact of the invitee.
+    pub inviter: Option<&'a BareJid>,
+    /// Overrides the configured validity.
+    pub valid_for: Option<Duration>,
+}
+
+/// Why an invitation was not created or redeemed.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The token is unknown, used, revoked, expired or of another kind.
+    #[error("the invitation is invalid, has expired or has already been used")]
+    Invalid,
+    /// The host does not allow this invitation.
+    #[error("this host does not allow the invitation")]
+    NotAllowed,
+    /// The inviter has reached the limit.
+    #[error("the limit of {0} invitations is reached; try again when one of them has expired")]
+    TooMany(u32),
+    /// The name is not a valid localpart.
+    #[error("this is not a valid user name")]
+    BadName,
+    /// The name belongs to an account or is reserved.
+    #[error("this user name is not available")]
+    NameTaken,
+    /// The invitee would inherit the rights of a removed account.
+    #[error("this name belonged to a removed account, and the configuration still gives it rights")]
+    NameHasRights,
+    /// The password has fewer characters than this minimum.
+    #[error("the password needs at least {0} characters")]
+    ShortPassword(u32),
+    /// SASLprep rejects the password.
+    #[error("{0}")]
+    BadPassword(String),
+    /// A hook has refused the registration, or has not answered.
+    #[error("{0}")]
+    Filtered(StanzaError),
+    /// The inviter does not exist, or the database or the account's home has failed.
+    #[error(transparent)]
+    Account(#[from] changes::Error),
+}
+
+impl From<eider_storage::Error> for Error {
+    fn from(error: eider_storage::Error) -> Error {
+        Error::Account(error.into())
+    }
+}
+
+/// The invitations of all hosts.
+#[derive(Clone)]
+pub struct Invitations {
+    config: ConfigWatch,
+    storage: Arc<dyn Storage>,
+    changes: AccountChanges,
+    policy: Arc<Policy>,
+}
+
+impl Invitations {
+    /// Creates a handle. It has no state of its own.
+    pub fn new(
+        config: ConfigWatch,
+        storage: Arc<dyn Storage>,
+        changes: AccountChanges,
+        policy: Arc<Policy>,
+    ) -> Invitations {
+        Invitations {
+            config,
+            storage,
+            changes,
+            policy,
+        }
+    }
+
+    fn config(&self) -> Arc<Config> {
+        self.config.borrow().clone()
+    }
+
+    /// Whether an account, connected from `address`, is an administrator who may create invitations for `host`.
+    pub fn may_manage(&self, host: &str, account: &BareJid, address: Option<IpAddr>) -> bool {
+        let subject = Subject {
+            account: Some(account.as_str()),
+            host: Some(account.domain()),
+            address,
+        };
+        inviters(&self.config(), host) != Inviters::Off
+            && self.policy.may_administer(host, &subject)
+    }
+
+    /// Whether an account, connected from `address`, may invite others to its host.
+    pub fn may_invite(&self, account: &BareJid, address: Option<IpAddr>) -> bool {
+        inviters(&self.config(), account.domain()) == Inviters::Accounts
+            || self.may_manage(account.domain(), account, address)
+    }
+
+    /// Creates a contact invitation for an authenticated user.
+    ///
+    /// # Errors
+    /// If the user may not invite or has reached the limit, or if the database fails.
+    pub async fn invite(
+        &self,
+        inviter: &BareJid,
+        address: Option<IpAddr>,
+    ) -> Result<Invitation, Error> {
+        if !self.may_invite(inviter, address) {
+            return Err(Error::NotAllowed);
+        }
+        let limit = match self.may_manage(inviter.domain(), inviter, address) {
+            true => u32::MAX,
+            false => self.config().invitations.per_account,
+        };
+        let new = NewInvitation {
+            kind: Kind::Contact,
+            host: inviter.domain(),
+            name: None,
+            inviter: Some(inviter),
+            valid_for: None,
+        };
+        self.store(new, limit).await
+    }
+
+    /// Creates an invitation for an administrator. A password reset link replaces the account's earlier one.
+    ///
+    /// # Errors
+    /// If the host has no invitations, the name is unusable, an account is missing, or the database fails.
+    pub async fn create(&self, new: NewInvitation<'_>) -> Result<Invitation, Error> {
+        self.store(new, u32::MAX).await
+    }
+
+    async fn store(&self, new: NewInvitation<'_>, limit: u32) -> Result<Invitation, Error> {
+        let config = self.config();
+        if !is_enabled(&config, new.host, new.kind) {
+            return Err(Error::NotAllowed);
+        }
+        let named = new.name.map(|name| address(name, new.host)).transpose()?;
+        if let Some(named) = &named {
+            Account::of(named).check_is_local(&config)?;
+        }
+        let (owner, hours) = match new.kind {
+            Kind::Reset => (named.as_ref(), config.invitations.reset_valid_hours),
+            _ => (new.inviter, config.invitations.valid_hours),
+        };
+        let account = match owner {
+            Some(owner) => Some(changes::id(&*self.storage, &Account::of(owner)).await?),
+            None => None,
+        };
+        match (new.kind, account, &named) {
+            (Kind::Reset, Some(account), _) => {
+                self.storage.invitation_revoke_resets(account).await?
+            }
+            (_, _, Some(named)) if self.exists(named).await? => return Err(Error::NameTaken),
+            (_, _, Some(named))
+                if Account::of(named)
+                    .would_inherit(&*self.storage, &config)
+                    .await? =>
+            {
+                return Err(Error::NameHasRights);
+            }
+            _ => {}
+        }
+        let valid_for = new.valid_for.unwrap_or(Duration::from_hours(hours.into()));
+        let (token, now) = (token::generate(), clock::timestamp());
+        let record = InvitationRecord {
+            id: token::id_of(&token).expect("a generated token is well-formed"),
+            kind: new.kind,
+            host: new.host.to_owned(),
+            localpart: named.map(|named| Account::of(&named).localpart),
+            account,
+            inviter: new.inviter.map(|inviter| inviter.as_str().to_owned()),
+            created_at: now,
+            expires_at: Timestamp::from_system(now.to_system() + valid_for),
+        };
+        if !self.storage.invitation_add(&record, limit).await? {
+            return Err(Error::TooMany(limit));
+        }
+        let (id, kind, inviter) = (&record.id, record.kind, record.inviter.as_deref());
+        tracing::info!(id, ?kind, inviter, "invitation created");
+        Ok(with_token(&config, record, &token))
+    }
+
+    /// Looks up a token, and changes nothing.
+    ///
+    /// # Errors
+    /// If the token cannot be used, or the database fails.
+    pub async fn find(&self, token: &str) -> Result<Invitation, Error> {
+        let id = token::id_of(token).ok_or(Error::Invalid)?;
+        let (config, found) = (self.config(), self.storage.invitation_get(&id).await?);
+        let is_valid = |record: &InvitationRecord| {
+            record.expires_at > clock::timestamp() && is_enabled(&config, &record.host, record.kind)
+        };
+        let record = found.filter(is_valid).ok_or(Error::Invalid)?;
+        Ok(with_token(&config, record, token))
+    }
+
+    /// Creates an account with a token. `name` is ignored if the invitation has a name.
+    ///
+    /// # Errors
+    /// If the token, the name or the password cannot be used, or the database or the account's home fails.
+    pub async fn redeem(
+        &self,
+        token: &str,
+        name: &str,
+        password: &str,
+        peer: IpAddr,
+    ) -> Result<BareJid, Error> {
+        match self.find(token).await? {
+            found if found.kind == Kind::Reset => Err(Error::Invalid),
+            found => self.accept(&found, name, password, peer).await,
+        }
+    }
+
+    /// Sets a new password with a reset token, and closes the account's sessions.
+    ///
+    /// # Errors
+    /// If the token or the password cannot be used, or the database or the account's home fails.
+    pub async fn reset(&self, token: &str, password: &str, peer: IpAddr) -> Result<BareJid, Error> {
+        match self.find(token).await? {
+            found if found.kind == Kind::Reset => self.accept(&found, "", password, peer).await,
+            _ => Err(Error::Invalid),
+        }
+    }
+
+    /// Uses up an invitation of any kind that [`Invitations::find`] has returned, even if it has expired since (XEP-0445 §4).
+    ///
+    /// # Errors
+    /// As for [`Invitations::redeem`].
+    pub async fn accept(
+        &self,
+        invitation: &Invitation,
+        name: &str,
+        password: &str,
+        peer: IpAddr,
+    ) -> Result<BareJid, Error> {
+        let config = self.config();
+        let jid = address(invitation.name.as_deref().unwrap_or(name), &invitation.host)?;
+        if invitation.name.is_none() && !self.is_free(&config, &jid).await? {
+            return Err(Error::NameTaken);
+        }
+        let minimum = config.registration.password_min_characters;
+        if password.chars().count() < minimum as usize {
+            return Err(Error::ShortPassword(minimum));
+        }
+        let change = match invitation.kind {
+            Kind::Reset => Change::Password(password.to_owned()),
+            Kind::Account | Kind::Contact => {
+                let hooks = &self.changes.sessions.hooks;
+                let allowed = hooks.check_registration(&jid, peer, Some(&invitation.id));
+                allowed.await.map_err(Error::Filtered)?;
+                Change::Add(password.to_owned())
+            }
+        };
+        let (this, invitation) = (self.clone(), invitation.clone());
+        to_its_end(async move { this.apply(config, invitation, jid, change).await }).await
+    }
+
+    async fn apply(
+        &self,
+        config: Arc<Config>,
+        Invitation { id, inviter, .. }: Invitation,
+        jid: BareJid,
+        change: Change,
+    ) -> Result<BareJid, Error> {
+        let what = change.done();
+        let changed = self.changes.redeem(config, &jid, change, id.clone()).await;
+        changed.map_err(|error| match error {
+            changes::Error::Exists(_) => Error::NameTaken,
+            changes::Error::Missing(_) => Error::Invalid,
+            changes::Error::Password(why) => Error::BadPassword(why),
+            error => Error::Account(error),
+        })?;
+        fault::reached(Point::InvitationRedeemed);
+        let inviter = inviter.as_ref().map(BareJid::as_str);
+        tracing::info!(account = %jid, id, inviter, "{what} with an invitation");
+        if let Some(inviter) = inviter {
+            let pending = PendingContact {
+                id,
+                inviter: inviter.to_owned(),
+                invitee: jid.as_str().to_owned(),
+                has_registered: true,
+            };
+            self.changes.presence.finish_invitation(&pending).await;
+        }
+        Ok(jid)
+    }
+
+    /// Makes inviters and invitees contacts if a crash or an outage has prevented that. It runs until it is dropped.
+    pub async fn finish_pending(&self) {
+        loop {
+            match self.storage.invitation_pending(RETRY_BATCH).await {
+                Ok(all) => {
+                    for pending in &all {
+                        self.changes.presence.finish_invitation(pending).await;
+                    }
+                }
+                Err(error) => tracing::debug!(%error, "cannot read the used invitations"),
+            }
+            tokio::time::sleep(RETRY_INTERVAL).await;
+        }
+    }
+
+    /// Whether an invitation holds this name for its invitee (XEP-0401 §6.2).
+    async fn reserves(&self, account: &Account) -> Result<bool, eider_storage::Error> {
+        let (host, now) = (&account.host, clock::timestamp());
+        let reserves = self
+            .storage
+            .invitation_reserves(host, &account.localpart, now);
+        reserves.await
+    }
+
+    /// Whether somebody who registers, with or without an invitation, may choose this address.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn is_free(
+        &self,
+        config: &Config,
+        jid: &BareJid,
+    ) -> Result<bool, eider_storage::Error> {
+        let account = Account::of(jid);
+        // A removal holds the name before it deletes the account, so in this order one of the two is found.
+        let is_taken = config.registration.reserved.contains(&account.localpart)
+            || self.exists(jid).await?
+            || account.is_protected(&*self.storage, config).await?
+            || self.reserves(&account).await?;
+        Ok(!is_taken)
+    }
+
+    async fn exists(&self, jid: &BareJid) -> Result<bool, eider_storage::Error> {
+        let name = jid.localpart().unwrap_or_default();
+        Ok(self.storage.account_id(jid.domain(), name).await?.is_some())
+    }
+}
+
+fn inviters(config: &Config, host: &str) -> Inviters {
+    // On a host with a source, only that decides who gets an account.
+    let host = config.host(host).filter(|host| host.source.kind.is_none());
+    host.map_or(Inviters::Off, |host| host.invitations)
+}
+
+/// Whether a host accepts tokens of this kind. Password reset links do not depend on the `invitations` option.
+pub fn is_enabled(config: &Config, host: &str, kind: Kind) -> bool {
+    config.host(host).is_some() && (kind == Kind::Reset || inviters(config, host) != Inviters::Off)
+}
+
+fn address(name: &str, host: &str) -> Result<BareJid, Error> {
+    BareJid::new(Some(name), host).map_err(|_| Error::BadName)
+}
+
+fn with_token(config: &Config, record: InvitationRecord, token: &str) -> Invitation {
+    Invitation {
+        uri: token::uri(config, &record, token),
+        link: token::link(config, &record.host, token),
+        token: token.to_owned(),
+        inviter: record.inviter.and_then(|jid| BareJid::parse(&jid).ok()),
+        id: record.id,
+        kind: record.kind,
+        host: record.host,
+        name: record.localpart,
+        expires: record.expires_at,
+    }
+}

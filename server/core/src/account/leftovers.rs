@@ -1,0 +1,89 @@
+//! Deletes the rooms and pubsub nodes that nobody could use any more once an account is removed.
+
+use eider_config::Config;
+use eider_storage::{Error, PubsubRelation, RoomRecord, Storage, Timestamp};
+use eider_xmpp::jid::BareJid;
+use serde::Deserialize;
+
+use super::changes::AccountChanges;
+
+/// Steps in which a destroyed room's archive is deleted at once. Background maintenance deletes the rest of a larger one.
+const SWEEP_STEPS: usize = 100;
+
+/// Deletes them. This must run before the account is removed, which deletes its affiliations.
+///
+/// # Errors
+/// If storage fails. Running it again continues with what is left.
+pub(super) async fn delete(
+    changes: &AccountChanges,
+    storage: &dyn Storage,
+    config: &Config,
+    account: &str,
+) -> Result<(), Error> {
+    for host in &config.hosts {
+        let service = host.rooms_domain();
+        let rooms = storage.room_list_sole(&service, account).await?;
+        for room in rooms.iter().filter(|room| is_members_only(room)) {
+            let Ok(room) = BareJid::parse(&format!("{}@{service}", room.name)) else {
+                continue;
+            };
+            changes.end_room(&room, None, None).await?;
+            tracing::info!(%room, account, "room destroyed because its last member's account was removed");
+            for _ in 0..SWEEP_STEPS {
+                if storage.sweep(Timestamp::default()).await? == 0 {
+                    break;
+                }
+            }
+        }
+        if let Ok(service) = BareJid::parse(&host.pubsub_domain()) {
+            delete_nodes(storage, &service, account).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Reads one field of the configuration that the room service stores.
+fn is_members_only(room: &RoomRecord) -> bool {
+    #[derive(Deserialize)]
+    struct Stored {
+        members_only: bool,
+    }
+    serde_json::from_slice::<Stored>(&room.settings.config).is_ok_and(|room| room.members_only)
+}
+
+/// Deletes the nodes of which the account is the last owner or publisher, unless they hold other people's posts.
+async fn delete_nodes(
+    storage: &dyn Storage,
+    service: &BareJid,
+    account: &str,
+) -> Result<(), Error> {
+    let publishes =
+        |one: &&PubsubRelation| matches!(&*one.state, "owner" | "publisher" | "publish-only");
+    let domain = service.as_str();
+    let own = storage
+        .pubsub_affiliations(domain, None, Some(account))
+        .await?;
+    for name in own.iter().filter(publishes).map(|one| one.node.as_str()) {
+        let all = storage
+            .pubsub_affiliations(domain, Some(name), None)
+            .await?;
+        if all.iter().filter(publishes).any(|one| one.jid != account) {
+            continue;
+        }
+        let Some(node) = storage.pubsub_node(domain, name).await? else {
+            continue;
+        };
+        if storage.pubsub_has_items_of_others(node.id, account).await? {
+            continue;
+        }
+        // Items stay until the notification has been sent, so there is none if nobody would get it.
+        let is_followed = node.subscriptions > 0 || node.collection.is_some();
+        let id = format!("deleted-{}", node.id);
+        let farewell = is_followed.then(|| eider_pubsub::farewell(service, &id, name));
+        storage
+            .pubsub_delete(domain, node.id, farewell.as_deref())
+            .await?;
+        tracing::info!(%service, node = name, account, "pubsub node deleted because its last publisher's account was removed");
+    }
+    Ok(())
+}

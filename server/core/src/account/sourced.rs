@@ -1,0 +1,260 @@
+//! Creates the accounts of people from a host's account source when they are first needed: at a login, or for a stanza.
+
+pub mod binding;
+mod provider;
+mod recheck;
+
+use std::sync::{Arc, OnceLock};
+use std::time::Instant;
+
+use eider_config::ConfigWatch;
+use eider_config::sources::SourceKind;
+use eider_net::stream::{Kick, NoAccount, SourceAccounts};
+use eider_sources::{AccountSources, Fault, Found, HostSource, Person, Sender, Steps};
+use eider_storage::{
+    AccountOrigin, AccountSource, AccountStatus, DisabledBy, LoginRecord, StatusUpdate,
+};
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::BareJid;
+use futures_util::future::BoxFuture;
+
+use crate::account::cache::AccountCache;
+use crate::account::changes::{Account, AccountChanges, Change, Error, NewAccount};
+use crate::peers::FeatureLevel;
+
+/// Tells an administrator what to do about [`binding::Binding::Mismatch`].
+pub const MISMATCH: &str = "the account belongs to an earlier user of this name in the source; \
+                            run `eider user rebind` if both are the same person, or else `eider user remove`";
+
+/// The accounts of the hosts that have a source. Any member of a cluster can use it for any account.
+pub struct SourcedAccounts {
+    /// The sources of all hosts.
+    pub sources: Arc<AccountSources>,
+    /// The refresh tokens from OpenID Connect providers. It is set during the start, when their key is known.
+    pub grants: OnceLock<eider_sources::oidc::Grants>,
+    config: ConfigWatch,
+    changes: AccountChanges,
+    facts: Arc<AccountCache>,
+}
+
+fn stored_kind(kind: SourceKind) -> AccountSource {
+    match kind {
+        SourceKind::Ldap => AccountSource::Ldap,
+        SourceKind::Sql => AccountSource::Sql,
+        SourceKind::Command => AccountSource::Command,
+        SourceKind::Http => AccountSource::Http,
+        SourceKind::Oidc => AccountSource::Oidc,
+    }
+}
+
+/// The updates for an account that may log in with this source.
+fn welcome(status: &AccountStatus, source: AccountSource) -> Vec<StatusUpdate> {
+    let mut updates = Vec::new();
+    if status.source != source {
+        updates.push(StatusUpdate::Source(source));
+    }
+    if status.disabled_by == Some(DisabledBy::Source) {
+        updates.push(StatusUpdate::DisabledBySource(false));
+    }
+    updates
+}
+
+impl SourcedAccounts {
+    /// Creates accounts through `changes`.
+    pub fn new(
+        sources: Arc<AccountSources>,
+        config: ConfigWatch,
+        changes: AccountChanges,
+    ) -> SourcedAccounts {
+        SourcedAccounts {
+            sources,
+            grants: OnceLock::new(),
+            config,
+            facts: changes.facts.clone(),
+            changes,
+        }
+    }
+
+    /// Whether an account exists. If it does not, but its source knows the name, it is created.
+    ///
+    /// # Errors
+    /// If the source or the database gives no answer.
+    pub async fn ensure(&self, account: &BareJid) -> Result<bool, Fault> {
+        let known = self.facts.load(account).await.map_err(Fault::new)?;
+        match self.source_to_ask(account).filter(|_| known.is_none()) {
+            Some(source) => Ok(self.discover(&source, account).await? == Some(true)),
+            None => Ok(known.is_some()),
+        }
+    }
+
+    /// The source to ask about an account that does not exist, unless it has recently not known the name.
+    pub fn source_to_ask(&self, account: &BareJid) -> Option<Arc<HostSource>> {
+        let (source, name) = (self.sources.of(account.domain())?, account.localpart()?);
+        let is_local = source.settings.local_accounts.iter().any(|one| one == name);
+        (!is_local && !source.unknown.has(name, Instant::now())).then_some(source)
+    }
+
+    /// Creates the recipient of a stanza if the source knows the name. Either way, the stanza can then be routed.
+    ///
+    /// # Errors
+    /// A temporary error for the sender, if it is not known whether the recipient exists.
+    pub async fn create_recipient(
+        &self,
+        source: &HostSource,
+        account: &BareJid,
+        sender: Sender,
+    ) -> Result<(), StanzaError> {
+        let text = "the server cannot look the recipient up now; try again later";
+        let later = || {
+            let error = StanzaError::new(StanzaCondition::ResourceConstraint);
+            error.kind(ErrorType::Wait).text(text)
+        };
+        // The sender's other stanzas would wait behind each timeout.
+        if source.is_slow() {
+            return Err(later());
+        }
+        if !source.unknown.count(sender, Instant::now()) {
+            let error = StanzaError::over("unknown_names_per_minute");
+            return Err(error.kind(ErrorType::Wait).text(text));
+        }
+        let found = self.discover(source, account).await;
+        if found.map_err(|_| later())? != Some(false) {
+            source.unknown.take_back(sender);
+        }
+        Ok(())
+    }
+
+    /// Asks the source, and creates the account or remembers that there is none. `None` if the source cannot tell.
+    async fn discover(
+        &self,
+        source: &HostSource,
+        account: &BareJid,
+    ) -> Result<Option<bool>, Fault> {
+        let (name, steps) = (account.localpart().unwrap_or_default(), Steps::default());
+        let found = match source.look_up(name, &steps).await? {
+            Found::Exists(person) => match self.create(source, account, &person).await {
+                Ok(()) => return Ok(Some(true)),
+                Err(error) => {
+                    tracing::warn!(%account, %error, "cannot create an account that its source knows");
+                    if !matches!(error, Error::HostFull) {
+                        return Err(Fault::new(error));
+                    }
+                    Some(false)
+                }
+            },
+            Found::Disabled(_) | Found::Absent => Some(false),
+            Found::CannotTell => None,
+        };
+        source.unknown.add(name, Instant::now());
+        Ok(found)
+    }
+
+    /// Creates an account, unless somebody else was faster.
+    async fn create(
+        &self,
+        source: &HostSource,
+        account: &BareJid,
+        person: &Person,
+    ) -> Result<(), Error> {
+        let new = NewAccount {
+            password: None,
+            origin: AccountOrigin {
+                source: stored_kind(source.kind),
+                subject: binding::subject(source.kind, person),
+                ..AccountOrigin::default()
+            },
+            display_name: person.display_name.clone(),
+        };
+        let created = self.change(account, Change::Create(new)).await;
+        // The notice from the account's home may arrive after its reply.
+        self.facts.forget_locally(account.as_str());
+        match created {
+            Err(Error::Exists(_)) => Ok(()),
+            other => other,
+        }
+    }
+
+    async fn change(&self, account: &BareJid, change: Change) -> Result<(), Error> {
+        let (config, what) = (self.config.borrow().clone(), change.done());
+        let changes = &self.changes;
+        if matches!(change, Change::Update(StatusUpdate::Suspend))
+            && !changes.sessions.peers.all_support(FeatureLevel::V0_2)
+        {
+            // An older home does not know this change, so it is only asked to close the sessions.
+            let changed = changes.change_for_member(config, account, change).await;
+            changes.kick(account.as_str(), Kick::Administrator).await;
+            changed?;
+        } else {
+            changes
+                .change(config, Account::of(account), change, None)
+                .await?;
+        }
+        tracing::info!(%account, "{what}");
+        Ok(())
+    }
+
+    async fn read(&self, account: &BareJid) -> Result<Option<LoginRecord>, Error> {
+        let (host, name) = (account.domain(), account.localpart().unwrap_or_default());
+        Ok(self.changes.storage.account_login(host, name).await?)
+    }
+
+    async fn admit(&self, account: &BareJid, person: &Person) -> Result<LoginRecord, Error> {
+        let missing = || Error::Missing(account.to_string());
+        let source = self.sources.of(account.domain()).ok_or_else(missing)?;
+        let mut login = self.read(account).await?;
+        if login.is_none() {
+            self.create(&source, account, person).await?;
+            login = self.read(account).await?;
+        }
+        let login = login.ok_or_else(missing)?;
+        // A web service's check has no id if its lookup has failed, which must not give away a former user's account.
+        let mut person = person.clone();
+        if source.kind == SourceKind::Http && person.id.is_none() && login.disabled {
+            let (name, steps) = (account.localpart().unwrap_or_default(), Steps::default());
+            let found = source.look_up(name, &steps).await;
+            if let Found::Exists(shown) | Found::Disabled(shown) =
+                found.map_err(|fault| Error::Failed(fault.0))?
+            {
+                person = shown;
+            }
+        }
+        let is_own = self
+            .claim(login.id, &login.status, source.kind, &person)
+            .await;
+        if !is_own.map_err(|fault| Error::Failed(fault.0))? {
+            tracing::warn!(%account, "login refused: {MISMATCH}");
+            return Err(Error::Exists(account.to_string()));
+        }
+        let updates = welcome(&login.status, stored_kind(source.kind));
+        if updates.is_empty() {
+            return Ok(login);
+        }
+        for update in updates {
+            self.change(account, Change::Update(update)).await?;
+        }
+        self.read(account).await?.ok_or_else(missing)
+    }
+}
+
+impl SourceAccounts for SourcedAccounts {
+    fn sources(&self) -> &AccountSources {
+        &self.sources
+    }
+
+    fn vouched<'a>(
+        &'a self,
+        account: &'a BareJid,
+        person: &'a Person,
+    ) -> BoxFuture<'a, Result<LoginRecord, NoAccount>> {
+        Box::pin(async move {
+            let admitted = self.admit(account, person).await;
+            admitted.map_err(|error| match error {
+                Error::HostFull => NoAccount::Forbidden(error.to_string()),
+                Error::Exists(_) => NoAccount::Forbidden(
+                    "the account belongs to somebody else; ask an administrator".into(),
+                ),
+                _ => NoAccount::Unavailable(error.to_string()),
+            })
+        })
+    }
+}

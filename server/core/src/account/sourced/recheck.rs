@@ -1,0 +1,270 @@
+//! Asks each source about all accounts of its host, disables those that it no longer allows, and enables those that it allows
+//! again.
+//!
+//! It keeps no state in the database, so a new keeper simply starts a new round.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_config::Config;
+use eider_config::sources::SourceSettings;
+use eider_sources::{Fault, Found, HostSource, Source, Steps};
+use eider_storage::{AccountSource, AccountSummary, DisabledBy, StatusUpdate};
+use eider_xmpp::jid::BareJid;
+use futures_util::future::join_all;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::{MISMATCH, SourcedAccounts, stored_kind, welcome};
+use crate::account::changes::Change;
+
+/// The accounts that are read at once. A round ends after this many faults in a row.
+const PAGE: u32 = 50;
+/// A source that knows no account at all is believed only if it would disable fewer than this.
+const IMPLAUSIBLE: u32 = 5;
+/// The longest wait after a round that has failed.
+const RETRY: Duration = Duration::from_secs(30);
+
+const KNOWS_NOBODY: &str = "the source knows none of the accounts, so none is disabled; check its settings, \
+                            or run `eider user rebind` for the host if the source was rebuilt";
+const REFUSES_ALL: &str = "the provider refuses the refresh tokens of all users, who are disabled if that lasts for an hour";
+
+/// What a source says about an account.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Answer {
+    Allowed,
+    Disabled,
+    Absent,
+    /// Somebody else has the name now.
+    Mismatch,
+    CannotTell,
+    /// The provider was not asked, because the user's access token is still valid.
+    Unexpired,
+    /// The provider has begun to refuse the user's refresh token.
+    Refused,
+    /// The provider has refused it for a long time.
+    Revoked,
+    /// The user has credentials, but no token with which the provider could be asked.
+    Unverifiable,
+}
+
+/// What a pass through a host's accounts has found so far.
+#[derive(Default)]
+struct Pass {
+    /// Whether answers that a broken source gives too disable accounts. That starts with the first person whom it recognises.
+    is_believed: bool,
+    /// Enabled accounts that got such an answer before that.
+    spared: u32,
+}
+
+impl SourcedAccounts {
+    /// Checks every host that has a source, until it is dropped. Only the keeper runs this.
+    pub async fn recheck(self: Arc<Self>) {
+        let mut config = self.config.clone();
+        loop {
+            let hosts = checked_hosts(&config.borrow_and_update());
+            let mut tasks = JoinSet::new();
+            for (host, _) in &hosts {
+                tasks.spawn(self.clone().rounds(host.clone()));
+            }
+            let changed = config.wait_for(|now| checked_hosts(now) != hosts);
+            if changed.await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Starts a round twice within `recheck_seconds`, which leaves the other half for the round itself.
+    async fn rounds(self: Arc<Self>, host: String) {
+        while let Some(source) = self.sources.of(&host) {
+            let seconds = source.settings.recheck_seconds.max(1);
+            let (began, interval) = (Instant::now(), Duration::from_secs(seconds.into()) / 2);
+            let done = self.round(&source).await;
+            drop(source);
+            match done {
+                Ok(()) if began.elapsed() > interval => {
+                    tracing::warn!(
+                        host,
+                        "checking all accounts with their source takes more than half of source.recheck_seconds"
+                    );
+                    sleep(interval.min(RETRY)).await;
+                }
+                Ok(()) => sleep_until(began + interval).await,
+                Err(fault) => {
+                    tracing::warn!(host, %fault, "cannot check the accounts with their source; will retry");
+                    sleep(interval.min(RETRY)).await;
+                }
+            }
+        }
+    }
+
+    async fn round(&self, source: &HostSource) -> Result<(), Fault> {
+        let mut pass = Pass::default();
+        self.pass(source, &mut pass).await?;
+        // A few accounts may all have left, but a wrong base or filter looks the same.
+        let is_provider = source.oidc().is_some();
+        let is_doubted = !pass.is_believed
+            && pass.spared > 0
+            && (pass.spared >= IMPLAUSIBLE || !(is_provider || passes_test(source).await));
+        let doubt = is_doubted.then(|| {
+            Fault::new(if is_provider {
+                REFUSES_ALL
+            } else {
+                KNOWS_NOBODY
+            })
+        });
+        source.set_doubt(doubt.clone());
+        if let Some(doubt) = doubt {
+            return Err(doubt);
+        }
+        if pass.spared > 0 {
+            pass.is_believed = true;
+            self.pass(source, &mut pass).await?;
+        }
+        Ok(())
+    }
+
+    async fn pass(&self, source: &HostSource, pass: &mut Pass) -> Result<(), Fault> {
+        // Logins keep most of the places.
+        let at_once = source.settings.concurrent_queries.div_ceil(4) as usize;
+        let (storage, mut after) = (&self.changes.storage, None::<String>);
+        let (mut faults, mut has_answer) = (Vec::new(), false);
+        loop {
+            let page = storage.account_list(&source.host, after.as_deref(), None, PAGE);
+            let page = page.await.map_err(Fault::new)?;
+            let Some(last) = page.last() else {
+                return faults.pop().filter(|_| !has_answer).map_or(Ok(()), Err);
+            };
+            after = Some(last.localpart.clone());
+            let mut answers = Vec::new();
+            for chunk in page.chunks(at_once) {
+                let asking: Vec<_> = chunk
+                    .iter()
+                    .map(|account| ask(self, source, account))
+                    .collect();
+                answers.extend(join_all(asking).await);
+            }
+            for (account, answer) in page.iter().zip(answers) {
+                match answer {
+                    None => self.update(account, local_updates(source, account)).await,
+                    Some(Ok(answer)) => {
+                        has_answer = true;
+                        faults.clear();
+                        let updates = pass.updates(source, account, answer);
+                        self.update(account, updates).await;
+                    }
+                    Some(Err(fault)) => faults.push(fault),
+                }
+            }
+            if faults.len() >= PAGE as usize {
+                return Err(faults.swap_remove(0));
+            }
+        }
+    }
+
+    async fn look_up(
+        &self,
+        source: &HostSource,
+        account: &AccountSummary,
+    ) -> Result<Answer, Fault> {
+        let steps = Steps::default();
+        let (person, answer) = match source.look_up(&account.localpart, &steps).await? {
+            Found::Exists(person) => (person, Answer::Allowed),
+            Found::Disabled(person) => (person, Answer::Disabled),
+            Found::Absent => return Ok(Answer::Absent),
+            Found::CannotTell => return Ok(Answer::CannotTell),
+        };
+        // A source need not show the id of a disabled user.
+        if answer == Answer::Disabled && person.id.is_none() {
+            return Ok(answer);
+        }
+        let is_own = self
+            .claim(account.id, &account.status, source.kind, &person)
+            .await?;
+        Ok(if is_own { answer } else { Answer::Mismatch })
+    }
+
+    async fn update(&self, account: &AccountSummary, updates: Vec<StatusUpdate>) {
+        for update in updates {
+            let Ok(jid) = BareJid::new(Some(&account.localpart), &account.host) else {
+                return;
+            };
+            if let Err(error) = self.change(&jid, Change::Update(update)).await {
+                tracing::warn!(account = %jid, %error, "cannot apply the source's answer to an account; will retry");
+            }
+        }
+    }
+}
+
+/// Whether the source passes the test of `eider check`.
+async fn passes_test(source: &HostSource) -> bool {
+    let probe = |source: Arc<dyn Source>| async move { source.probe(&Steps::default()).await };
+    source.ask(3, probe).await.is_ok()
+}
+
+fn checked_hosts(config: &Config) -> Vec<(String, SourceSettings)> {
+    let hosts = config.hosts.iter();
+    hosts
+        .filter(|host| host.source.kind.is_some() && host.source.recheck_seconds > 0)
+        .map(|host| (host.name.clone(), host.source.clone()))
+        .collect()
+}
+
+fn is_local(source: &HostSource, account: &AccountSummary) -> bool {
+    source.settings.local_accounts.contains(&account.localpart)
+}
+
+/// Looks an account up. `None` if the source has no say in whether it is enabled.
+async fn ask(
+    accounts: &SourcedAccounts,
+    source: &HostSource,
+    account: &AccountSummary,
+) -> Option<Result<Answer, Fault>> {
+    let may_change = matches!(account.status.disabled_by, None | Some(DisabledBy::Source));
+    if !may_change || is_local(source, account) {
+        return None;
+    }
+    if let Some(oidc) = source.oidc() {
+        return Some(accounts.ask_provider(source, oidc, account).await);
+    }
+    Some(accounts.look_up(source, account).await)
+}
+
+/// Gives an account back to this server if it has been added to `local_accounts`.
+fn local_updates(source: &HostSource, account: &AccountSummary) -> Vec<StatusUpdate> {
+    match is_local(source, account) {
+        true => welcome(&account.status, AccountSource::Local),
+        false => Vec::new(),
+    }
+}
+
+impl Pass {
+    fn updates(
+        &mut self,
+        source: &HostSource,
+        account: &AccountSummary,
+        answer: Answer,
+    ) -> Vec<StatusUpdate> {
+        self.is_believed |= matches!(answer, Answer::Allowed | Answer::Disabled);
+        match answer {
+            Answer::Allowed | Answer::Unexpired => {
+                welcome(&account.status, stored_kind(source.kind))
+            }
+            Answer::CannotTell => Vec::new(),
+            _ if account.disabled => Vec::new(),
+            Answer::Absent | Answer::Mismatch | Answer::Refused if !self.is_believed => {
+                self.spared += 1;
+                Vec::new()
+            }
+            Answer::Mismatch => {
+                let account = format!("{}@{}", account.localpart, account.host);
+                tracing::warn!(account, "{MISMATCH}");
+                vec![StatusUpdate::Suspend]
+            }
+            Answer::Refused | Answer::Revoked => vec![StatusUpdate::Suspend],
+            Answer::Disabled | Answer::Absent | Answer::Unverifiable => {
+                vec![StatusUpdate::DisabledBySource(true)]
+            }
+        }
+    }
+}

@@ -1,0 +1,314 @@
+//! The in-memory contents of ban lists, which rooms and federation rules check.
+//!
+//! A ban list is a pubsub node, on this server or a remote one, whose item ids are the SHA-256 hashes of banned addresses.
+//! `services/src/ban_lists.rs` keeps the contents up to date.
+
+use std::collections::{HashMap, HashSet};
+use std::iter::successors;
+use std::sync::Arc;
+
+use aws_lc_rs::digest::{SHA256, digest};
+use eider_config::{Config, ban_list};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::stanza::Stanza;
+use foldhash::fast::RandomState;
+use parking_lot::RwLock;
+use tokio::sync::{Notify, mpsc};
+
+const HASH_BYTES: usize = 32;
+
+type Hash = [u8; HASH_BYTES];
+/// Those of banned addresses.
+pub type Hashes = HashSet<Hash, RandomState>;
+
+/// One list, as one service goes by it.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Source {
+    /// Who is subscribed: a service of rooms, or a host where rules of federation go by the list.
+    pub reader: BareJid,
+    /// Where the list is.
+    pub service: BareJid,
+    /// Its pubsub node.
+    pub node: String,
+}
+
+struct List {
+    banned: Hashes,
+    /// To the task that follows the list, which ends with it.
+    notices: mpsc::Sender<Element>,
+    /// There were too many notices.
+    missed: Arc<Notify>,
+}
+
+/// All lists.
+#[derive(Default)]
+pub struct BanLists(RwLock<HashMap<Source, List, RandomState>>);
+
+/// What a list says.
+#[derive(Debug, Default)]
+pub struct News {
+    /// Who is on it.
+    pub added: Hashes,
+    /// Who is not any more.
+    pub gone: Hashes,
+    /// Nor is anybody who was on it before.
+    pub is_purged: bool,
+}
+
+fn hash(address: &str) -> Hash {
+    let digest = digest(&SHA256, address.as_bytes());
+    digest.as_ref().try_into().expect("256 bits")
+}
+
+/// An item's id; `None` where it is no hash.
+fn read(id: &str) -> Option<Hash> {
+    let (mut hash, digits) = ([0; HASH_BYTES], id.as_bytes());
+    if digits.len() != 2 * hash.len() {
+        return None;
+    }
+    for (byte, pair) in hash.iter_mut().zip(digits.chunks_exact(2)) {
+        for digit in pair {
+            *byte = (*byte << 4) | char::from(*digit).to_digit(16)? as u8;
+        }
+    }
+    Some(hash)
+}
+
+/// Whether an address is among these, its domain, or one above that.
+pub fn has(banned: &Hashes, address: &BareJid) -> bool {
+    let is_banned = |name: &str| banned.contains(&hash(name));
+    let mut domains = successors(Some(address.domain()), |domain| {
+        domain.split_once('.').map(|(_, above)| above)
+    });
+    !banned.is_empty() && (is_banned(address.as_str()) || domains.any(is_banned))
+}
+
+/// Addresses that items name: `item` or `retract`.
+pub fn hashes_of(items: &Element, name: &str) -> Hashes {
+    let items = items.children().filter(|item| item.name() == name);
+    items.filter_map(|item| read(item.attr("id")?)).collect()
+}
+
+/// Hashes as they are stored: the same for the same ones.
+pub fn stored(hashes: &Hashes) -> Vec<u8> {
+    let mut hashes: Vec<&Hash> = hashes.iter().collect();
+    hashes.sort_unstable();
+    hashes.into_iter().flatten().copied().collect()
+}
+
+/// The same read again.
+pub fn restored(bytes: &[u8]) -> Hashes {
+    let (hashes, _) = bytes.as_chunks();
+    hashes.iter().copied().collect()
+}
+
+impl News {
+    /// The whole list.
+    pub fn whole(added: Hashes) -> News {
+        News {
+            added,
+            is_purged: true,
+            ..News::default()
+        }
+    }
+
+    /// What a notice says of its node.
+    pub fn of(event: &Element) -> News {
+        News {
+            added: hashes_of(event, "item"),
+            gone: hashes_of(event, "retract"),
+            is_purged: matches!(event.name(), "purge" | "delete"),
+        }
+    }
+}
+
+impl Source {
+    /// A list by what the configuration calls it.
+    pub fn new(reader: &str, list: &str) -> Option<Source> {
+        let (service, node) = ban_list(list)?;
+        Some(Source {
+            reader: BareJid::parse(reader).ok()?,
+            service,
+            node: node.to_owned(),
+        })
+    }
+
+    /// A list that rules of federation go by.
+    pub fn of_rule(config: &Config, list: &str) -> Option<Source> {
+        Source::new(&config.hosts.first()?.name, list)
+    }
+
+    /// What people know it by.
+    pub fn name(&self) -> String {
+        format!("{}/{}", self.service, self.node)
+    }
+}
+
+impl BanLists {
+    /// The list by which an account is banned from what a service has.
+    pub fn names(&self, account: &BareJid, reader: &str) -> Option<String> {
+        let lists = self.0.read();
+        let mut own = lists
+            .iter()
+            .filter(|(source, _)| source.reader.as_str() == reader);
+        let found = own.find(|(_, list)| has(&list.banned, account));
+        found.map(|(source, _)| source.name())
+    }
+
+    /// Whether an address or its domain is on a list.
+    pub fn has(&self, source: &Source, address: &BareJid) -> bool {
+        let lists = self.0.read();
+        let list = lists.get(source);
+        list.is_some_and(|list| has(&list.banned, address))
+    }
+
+    /// Takes a message that tells `to` of a list; false where it is about something else.
+    pub fn takes(&self, to: &Jid, message: &Stanza) -> bool {
+        self.if_notice(to, message, |list, event| {
+            if list.notices.try_send(event.clone()).is_err() {
+                list.missed.notify_one();
+            }
+        })
+    }
+
+    /// Whether [`BanLists::takes`] would take the message.
+    pub fn is_notice(&self, to: &Jid, message: &Stanza) -> bool {
+        self.if_notice(to, message, |_, _| {})
+    }
+
+    fn if_notice(&self, to: &Jid, message: &Stanza, then: impl FnOnce(&List, &Element)) -> bool {
+        if !to.is_domain() {
+            return false;
+        }
+        let event = message.child("event", ns::PUBSUB_EVENT);
+        let event = event.as_ref().and_then(Element::first_child);
+        let (Some(event), Some(from)) = (event, message.from()) else {
+            return false;
+        };
+        let lists = self.0.read();
+        let found = lists.iter().find(|(source, _)| {
+            source.reader.as_str() == to.as_str()
+                && source.service.as_str() == from.as_str()
+                && event.attr("node") == Some(source.node.as_str())
+        });
+        found.map(|(_, list)| then(list, event)).is_some()
+    }
+
+    /// Whether anybody goes by a list.
+    pub fn knows(&self, source: &Source) -> bool {
+        self.0.read().contains_key(source)
+    }
+
+    /// Changes which lists there are. A new one has these on it at first, and `follow` has it followed: what is told of it comes
+    /// by what that gets.
+    pub fn keep(
+        &self,
+        wanted: HashMap<Source, Hashes>,
+        notices_max: usize,
+        mut follow: impl FnMut(Source, mpsc::Receiver<Element>, Arc<Notify>),
+    ) {
+        let mut lists = self.0.write();
+        lists.retain(|source, _| wanted.contains_key(source));
+        for (source, banned) in wanted {
+            lists.entry(source).or_insert_with_key(|source| {
+                let (way, notices) = mpsc::channel(notices_max);
+                let missed = Arc::new(Notify::new());
+                follow(source.clone(), notices, missed.clone());
+                List {
+                    banned,
+                    notices: way,
+                    missed,
+                }
+            });
+        }
+    }
+
+    /// Changes what a list holds; what it holds now and did not before.
+    pub fn change(&self, source: &Source, news: News, max: usize) -> Hashes {
+        let mut lists = self.0.write();
+        let Some(list) = lists.get_mut(source) else {
+            return Hashes::default();
+        };
+        let before = match news.is_purged {
+            true => std::mem::take(&mut list.banned),
+            false => Hashes::default(),
+        };
+        list.banned.retain(|one| !news.gone.contains(one));
+        let mut new = Hashes::default();
+        for one in news.added {
+            if list.banned.len() >= max {
+                break;
+            }
+            if list.banned.insert(one) && !before.contains(&one) {
+                new.insert(one);
+            }
+        }
+        new
+    }
+
+    /// What a list holds, as it is stored; `None` where nobody goes by it any more.
+    pub fn stored(&self, source: &Source) -> Option<Vec<u8>> {
+        let lists = self.0.read();
+        lists.get(source).map(|list| stored(&list.banned))
+    }
+
+    /// Entries of all lists.
+    pub fn len(&self) -> usize {
+        let lists = self.0.read();
+        lists.values().map(|list| list.banned.len()).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ids_are_hashes_in_digits() {
+        let id = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
+        assert_eq!(read(id), Some(hash("abc")));
+        assert_eq!(read(&id.to_uppercase()), read(id));
+        for other in ["", "abc", &id[1..], &id.replace('f', "g")] {
+            assert_eq!(read(other), None, "{other}");
+        }
+    }
+
+    #[test]
+    fn a_list_holds_no_more_than_it_may_and_names_only_what_is_new() {
+        let jid = |text| BareJid::parse(text).expect("a JID");
+        let source = Source::new("conference.x", "pubsub.x/bans").expect("a list");
+        let lists = BanLists::default();
+        lists.keep(
+            [(source.clone(), Hashes::default())].into(),
+            1,
+            |_, _, _| {},
+        );
+        let entries = |names: &[&str]| names.iter().map(|name| hash(name)).collect::<Hashes>();
+        let published = |names: &[&str], is_purged| News {
+            added: entries(names),
+            gone: Hashes::default(),
+            is_purged,
+        };
+        let change = |news| lists.change(&source, news, 2);
+        assert_eq!(change(published(&["a@x"], false)), entries(&["a@x"]));
+        // Read again as a whole.
+        assert_eq!(change(published(&["a@x", "y"], true)), entries(&["y"]));
+        assert_eq!(change(published(&["b@x"], false)), entries(&[]));
+        let listed = |account| lists.names(&jid(account), "conference.x");
+        assert_eq!(listed("b@y").as_deref(), Some("pubsub.x/bans"));
+        assert!(listed("b@a.y").is_some() && listed("b@yy").is_none());
+        assert_eq!((listed("b@x"), listed("a@x").is_some()), (None, true));
+        assert_eq!(lists.names(&jid("a@x"), "conference.y"), None);
+        let bytes = lists.stored(&source).expect("a list");
+        assert_eq!(restored(&bytes), entries(&["a@x", "y"]));
+        let gone = News {
+            gone: entries(&["a@x"]),
+            ..News::default()
+        };
+        assert_eq!((change(gone), listed("a@x")), (entries(&[]), None));
+        lists.keep(HashMap::new(), 1, |_, _, _| {});
+        assert_eq!((lists.len(), lists.stored(&source)), (0, None));
+    }
+}

@@ -1,0 +1,341 @@
+//! The notifications: which hooks get each one, and its JSON. docs/integrate/hooks.md describes the same fields.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use eider_base::random;
+use eider_base::text::is_printable;
+use eider_config::{Config, HookEventKind};
+use eider_storage::{Error, HookEvent, Report, Storage, Transfer};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::stanza::{Kind, Stanza};
+use eider_xmpp::{datetime, ns};
+use serde_json::{Value, json};
+
+use super::{Definition, Hooks, Running, added, copies, event_bit};
+use crate::destination::Destination;
+
+/// The longest text from a hook that is passed on, in characters.
+const TEXT_CHARS: usize = 500;
+
+/// Creates an event with a new id. It is not assigned to a hook yet.
+pub(super) fn event(kind: &str, subject: &str, data: Value) -> HookEvent {
+    let id = format!("{:032x}", u128::from_be_bytes(random::bytes()));
+    let at = eider_base::clock::timestamp();
+    let mut body = json!({ "id": id, "type": kind, "timestamp": datetime::format(at.0) });
+    body["data"] = data;
+    HookEvent {
+        queue: String::new(),
+        id,
+        subject: subject.to_owned(),
+        at,
+        body: body.to_string().into(),
+    }
+}
+
+/// The same event for each of these hooks. It is only built if there are any.
+fn for_each<'a>(
+    hooks: impl Iterator<Item = &'a Definition>,
+    build: impl FnOnce() -> HookEvent,
+) -> Vec<HookEvent> {
+    let queues: Vec<String> = hooks.map(|hook| hook.queue.clone()).collect();
+    if queues.is_empty() {
+        return Vec::new();
+    }
+    let event = build();
+    let assign = |queue| HookEvent {
+        queue,
+        ..event.clone()
+    };
+    queues.into_iter().map(assign).collect()
+}
+
+/// Shortens a text from a hook, and removes the characters that XML or a terminal cannot take.
+pub(super) fn printable(text: &str) -> String {
+    let kept = text.chars().filter(|c| is_printable(*c));
+    kept.take(TEXT_CHARS).collect()
+}
+
+/// The local hosts that these addresses belong to.
+pub(super) fn hosts_of<'c>(config: &'c Config, addresses: [&Jid; 2]) -> Vec<&'c str> {
+    let hosts = addresses
+        .into_iter()
+        .filter_map(|jid| Destination::of(config, jid).host());
+    hosts.map(|host| host.name.as_str()).collect()
+}
+
+fn text_of(stanza: &Stanza, name: &str) -> Option<String> {
+    stanza.find(name, ns::CLIENT).map(|child| child.text())
+}
+
+/// The fields that all events about a message or a presence have.
+pub(super) fn describe(stanza: &Stanza) -> Value {
+    let mut xml = String::new();
+    stanza.write_str_with_ns(&mut xml, ns::CLIENT);
+    let mut data = json!({ "from": stanza.from().map(Jid::as_str), "stanza": xml });
+    if let Some(to) = stanza.to() {
+        data["to"] = to.as_str().into();
+    }
+    if stanza.kind() == Kind::Message {
+        data["type"] = stanza.type_attr().as_deref().unwrap_or("normal").into();
+        data["id"] = stanza.id().as_deref().into();
+        data["body"] = text_of(stanza, "body").into();
+    }
+    data
+}
+
+/// Whether a message has content. Chat states and errors are not reported.
+fn is_reported(stanza: &Stanza, is_stored: bool) -> bool {
+    !stanza.is_error() && (is_stored || stanza.has("body", ns::CLIENT))
+}
+
+/// Whether one of a message's `parties` is a hook's JID, so that a copy for `own` could start a loop with a bot that answers.
+///
+/// A hook that was added for one host counts only for that host's added hooks, or it could hide any user from the others.
+/// Replies to copies are the exception: they go to a domain.
+fn may_loop(own: &Definition, running: &[Arc<Running>], parties: &[&Jid]) -> bool {
+    let is_reply = matches!(parties, [_, to] if to.is_domain());
+    running.iter().map(|one| &one.definition).any(|other| {
+        let counts = is_reply
+            || match own.tenant() {
+                Some(host) => other.hook.covers(&[host]),
+                None => other.tenant().is_none(),
+            };
+        let jid = other.hook.jid.as_deref();
+        counts && parties.iter().any(|party| jid == Some(party.bare_str()))
+    })
+}
+
+impl Hooks {
+    /// The events for a message that has passed the recipient's rules. Commit them with the message if it is stored, and then
+    /// pass them to [`Hooks::delivered`].
+    pub fn message(
+        &self,
+        stanza: &Stanza,
+        is_stored: bool,
+        is_offline: impl FnOnce() -> bool,
+    ) -> Vec<HookEvent> {
+        use HookEventKind::{Message, OfflineMessage};
+        let Some(shared) = self.wanting(event_bit(Message) | event_bit(OfflineMessage)) else {
+            return Vec::new();
+        };
+        let (config, is_copy) = (shared.config.borrow().clone(), copies::is_copy(stanza));
+        let addresses = stanza.from().zip(stanza.to()).filter(|(from, _)| {
+            is_reported(stanza, is_stored) && !(is_copy && config.host(from.domain()).is_some())
+        });
+        let Some((from, to)) = addresses else {
+            return Vec::new();
+        };
+        let (hosts, is_offline) = (hosts_of(&config, [from, to]), is_offline());
+        let running = shared.running.read();
+        let all = running.iter().map(|running| &running.definition);
+        let wanting = all.filter(|own| {
+            let hook = &own.hook;
+            let is_wanted = hook.events.contains(&Message)
+                || (is_offline && hook.events.contains(&OfflineMessage));
+            is_wanted
+                && hook.covers(&hosts)
+                && (hook.jid.is_none() || !(is_copy || may_loop(own, &running, &[from, to])))
+        });
+        for_each(wanting, || {
+            let mut data = describe(stanza);
+            data["offline"] = is_offline.into();
+            event(Message.as_str(), to.bare_str(), data)
+        })
+    }
+
+    /// Like [`Hooks::message`], for a message that `sender` has sent to the occupants of a room.
+    pub fn room_message(
+        &self,
+        room: &BareJid,
+        sender: &Jid,
+        stanza: &Stanza,
+        is_stored: bool,
+    ) -> Vec<HookEvent> {
+        let kind = HookEventKind::RoomMessage;
+        let shared = self.wanting(event_bit(kind));
+        let Some(shared) = shared.filter(|_| is_reported(stanza, is_stored)) else {
+            return Vec::new();
+        };
+        let (config, address) = (shared.config.borrow().clone(), room.to_jid());
+        // Only the room's host: the sender's host may not learn what is said in another host's room.
+        let hosts = hosts_of(&config, [&address, &address]);
+        let running = shared.running.read();
+        let all = running.iter().map(|running| &running.definition);
+        let wanting = all.filter(|own| {
+            let hook = &own.hook;
+            hook.events.contains(&kind)
+                && hook.covers(&hosts)
+                && (hook.jid.is_none() || !may_loop(own, &running, &[sender]))
+        });
+        for_each(wanting, || {
+            let mut data = describe(stanza);
+            data["room"] = room.as_str().into();
+            data["nick"] = stanza.from().and_then(Jid::resource).into();
+            data["sender"] = sender.bare_str().into();
+            event(kind.as_str(), room.as_str(), data)
+        })
+    }
+
+    /// Starts sending the events of a message that has been delivered. `is_stored` is whether they were committed with it.
+    pub fn delivered(&self, events: &[HookEvent], is_stored: bool) {
+        let Some(shared) = self.0.as_ref().filter(|_| !events.is_empty()) else {
+            return;
+        };
+        let running = shared.running.read();
+        for event in events {
+            match running
+                .iter()
+                .find(|hook| hook.definition.queue == event.queue)
+            {
+                Some(hook) if is_stored => hook.state.stored.notify_one(),
+                Some(hook) => hook.enqueue(event.clone()),
+                None => {}
+            }
+        }
+    }
+
+    /// Queues an event in memory. It does not wait, and needs no database.
+    fn post(
+        &self,
+        kind: HookEventKind,
+        hosts: &[&str],
+        subject: &str,
+        data: impl FnOnce() -> Value,
+    ) {
+        let Some(shared) = self.wanting(event_bit(kind)) else {
+            return;
+        };
+        let running = shared.running.read().clone();
+        let all = running.iter().map(|running| &running.definition);
+        let wanting =
+            all.filter(|Definition { hook, .. }| hook.events.contains(&kind) && hook.covers(hosts));
+        let events = for_each(wanting, || event(kind.as_str(), subject, data()));
+        self.delivered(&events, false);
+    }
+
+    /// Reports the presence that a local client broadcasts.
+    pub fn presence(&self, from: &Jid, stanza: &Stanza) {
+        self.post(
+            HookEventKind::Presence,
+            &[from.domain()],
+            from.bare_str(),
+            || {
+                let mut data = describe(stanza);
+                data["available"] = stanza.type_attr().is_none().into();
+                data["show"] = text_of(stanza, "show").into();
+                data["status"] = text_of(stanza, "status").into();
+                data
+            },
+        );
+    }
+
+    /// Reports that a session has started.
+    pub fn login(&self, jid: &Jid, address: Option<IpAddr>, mechanism: &str) {
+        let data = || json!({ "jid": jid.as_str(), "address": address, "mechanism": mechanism });
+        self.post(HookEventKind::Login, &[jid.domain()], jid.bare_str(), data);
+    }
+
+    /// Reports that a session has ended.
+    pub fn logout(&self, jid: &Jid, reason: &str) {
+        let data = || json!({ "jid": jid.as_str(), "reason": reason });
+        self.post(HookEventKind::Logout, &[jid.domain()], jid.bare_str(), data);
+    }
+
+    /// Reports that an alert has begun or ended. Without a host, only hooks for the whole server get it.
+    pub fn alert(&self, host: Option<&str>, data: Value) {
+        self.post(HookEventKind::Alert, host.as_slice(), "", || data);
+    }
+}
+
+impl Running {
+    /// Sends the event `test`, once.
+    ///
+    /// # Errors
+    /// Why the hook did not accept it.
+    pub async fn test(&self) -> Result<(), String> {
+        // Only the caller learns of a failure. If it were recorded, an idle hook would count as failing until its next event.
+        self.call(&event("test", "", json!({}))).await?;
+        self.succeeded(super::running::Outcome::Accepted);
+        Ok(())
+    }
+}
+
+/// The events for a change that is about to be stored. The hooks are read from the database, so this needs no running server.
+async fn stored(
+    storage: &dyn Storage,
+    config: &Config,
+    (kind, host): (HookEventKind, &str),
+    subject: &str,
+    data: Value,
+) -> Result<Vec<HookEvent>, Error> {
+    let all = Definition::all(config, &added::read_or_none(storage).await?);
+    let wanting = all
+        .iter()
+        .filter(|Definition { hook, .. }| hook.events.contains(&kind) && hook.covers(&[host]));
+    Ok(for_each(wanting, || event(kind.as_str(), subject, data)))
+}
+
+/// The events to store with a change to an account.
+///
+/// # Errors
+/// If the added hooks cannot be read.
+pub async fn account_events(
+    storage: &dyn Storage,
+    config: &Config,
+    (host, account): (&str, &str),
+    change: &str,
+) -> Result<Vec<HookEvent>, Error> {
+    let data = json!({ "account": account, "change": change });
+    stored(
+        storage,
+        config,
+        (HookEventKind::Account, host),
+        account,
+        data,
+    )
+    .await
+}
+
+/// The events to store with an abuse report.
+///
+/// # Errors
+/// If the added hooks cannot be read.
+pub async fn report_events(
+    storage: &dyn Storage,
+    config: &Config,
+    report: &Report,
+) -> Result<Vec<HookEvent>, Error> {
+    let data = json!({
+        "id": report.id,
+        "reporter": report.reporter,
+        "reported": report.reported,
+        "reason": report.reason,
+        "text": report.text,
+        "messages": report.messages,
+    });
+    let kind = (HookEventKind::Report, report.host.as_str());
+    stored(storage, config, kind, &report.reporter, data).await
+}
+
+/// The events to store with the final usage record of a transfer.
+///
+/// # Errors
+/// If the added hooks cannot be read.
+pub async fn transfer_events(
+    storage: &dyn Storage,
+    config: &Config,
+    transfer: &Transfer,
+) -> Result<Vec<HookEvent>, Error> {
+    let data = json!({
+        "id": transfer.id,
+        "account": transfer.account,
+        "peer": transfer.peer,
+        "started": datetime::format_seconds(transfer.started_at.0),
+        "ended": datetime::format_seconds(transfer.updated_at.0),
+        "bytes": transfer.bytes,
+        "outcome": transfer.outcome,
+    });
+    let kind = (HookEventKind::Transfer, transfer.host.as_str());
+    stored(storage, config, kind, &transfer.account, data).await
+}

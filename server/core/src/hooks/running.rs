@@ -1,0 +1,214 @@
+//! One hook on this member: its definition, its tasks, and the record of its calls.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use eider_base::metrics::Metrics;
+use eider_base::tasks;
+use eider_config::{Config, Hook, HookApi, HookEventKind};
+use eider_storage::HookEvent;
+use parking_lot::Mutex;
+use tokio::sync::{Notify, Semaphore};
+use tokio_util::sync::CancellationToken;
+
+use super::Shared;
+use super::added::Added;
+use super::delivery::{self, Memory, Queue};
+use super::target::Target;
+use crate::peers::payload::HookState;
+
+/// The most calls to one hook that are in progress at once. Further calls wait, within their timeout.
+const CALLS_MAX: usize = 256;
+
+/// Everything that determines how a hook runs. If it changes, the hook is restarted.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Definition {
+    /// Its options.
+    pub hook: Hook,
+    /// The name under which its events are stored.
+    pub queue: String,
+    /// The targets that it may have, if it was added at run time.
+    pub limits: Option<HookApi>,
+}
+
+impl Definition {
+    /// The configured hooks, and the added ones. A configured hook replaces one of its name that was added for the whole server.
+    pub(super) fn all(config: &Config, added: &[Added]) -> Vec<Definition> {
+        let configured = config.hooks.iter().map(|hook| Definition {
+            hook: hook.clone(),
+            queue: hook.name.clone(),
+            limits: None,
+        });
+        let added = added.iter().filter_map(|added| {
+            let (mut hook, name) = (added.hook(), added.name.trim_end_matches('@'));
+            if config.hooks.iter().any(|other| other.name == name) {
+                // Metrics and the log need unique names.
+                hook.name = format!("{name}@{}", added.hosts.first()?);
+            }
+            Some(Definition {
+                hook,
+                queue: added.queue.clone(),
+                limits: Some(config.hook_api.clone()),
+            })
+        });
+        configured.chain(added).collect()
+    }
+
+    /// The host for which it was added. Configured hooks belong to the operator, whichever hosts they name.
+    pub fn tenant(&self) -> Option<&str> {
+        self.limits.as_ref()?;
+        self.hook.hosts.first().map(String::as_str)
+    }
+
+    /// Whether any of its events can be stored in the database.
+    pub(super) fn has_stored_events(&self) -> bool {
+        use HookEventKind::{Account, Message, OfflineMessage, Report, RoomMessage, Transfer};
+        let mut events = self.hook.events.iter();
+        events.any(|kind| {
+            matches!(
+                kind,
+                Message | OfflineMessage | RoomMessage | Account | Report | Transfer
+            )
+        })
+    }
+}
+
+/// What became of a call or an event.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Outcome {
+    Accepted,
+    Allowed,
+    Refused,
+    Failed,
+    Dropped,
+}
+
+/// The metric labels of the outcomes, in their order.
+const OUTCOMES: [&str; 5] = ["accepted", "allowed", "refused", "failed", "dropped"];
+
+/// What a hook keeps when it is restarted with other options.
+#[derive(Default)]
+pub(super) struct State {
+    pub(super) memory: Mutex<Memory>,
+    /// Notified when an event was added to `memory`.
+    pub(super) queued: Notify,
+    /// Notified when this member has stored an event.
+    pub(super) stored: Notify,
+    counts: [AtomicU64; OUTCOMES.len()],
+}
+
+/// A hook that has been started.
+pub struct Running {
+    /// What it is.
+    pub definition: Definition,
+    pub(super) state: Arc<State>,
+    pub(super) stop: CancellationToken,
+    target: Target,
+    calls: Semaphore,
+    /// Whether the last call failed.
+    pub(super) is_failing: AtomicBool,
+    /// The time and cause of the last failure.
+    last_error: Mutex<Option<(i64, String)>>,
+}
+
+impl Running {
+    pub(super) fn start(
+        shared: &Arc<Shared>,
+        definition: Definition,
+        before: Option<&Running>,
+    ) -> Arc<Running> {
+        let stop = shared.stop.child_token();
+        let running = Arc::new(Running {
+            target: Target::start(shared, &definition, &stop),
+            definition,
+            state: before.map(|old| old.state.clone()).unwrap_or_default(),
+            stop,
+            calls: Semaphore::new(CALLS_MAX),
+            is_failing: AtomicBool::new(false),
+            last_error: Mutex::default(),
+        });
+        let stored = running
+            .definition
+            .has_stored_events()
+            .then_some(Queue::Database);
+        for queue in stored.into_iter().chain([Queue::Memory]) {
+            let work = delivery::run(shared.clone(), running.clone(), queue);
+            tasks::spawn(running.stop.clone().run_until_cancelled_owned(work));
+        }
+        running
+    }
+
+    /// Sends an event and returns the answer. The caller reports the result with [`Running::succeeded`] or [`Running::failed`].
+    pub(super) async fn call(&self, event: &HookEvent) -> Result<Bytes, String> {
+        let milliseconds = self.definition.hook.timeout_ms;
+        let call = async {
+            let _permit = self.calls.acquire().await;
+            self.target.call(event).await
+        };
+        let answer = tokio::time::timeout(Duration::from_millis(milliseconds.into()), call).await;
+        answer.unwrap_or_else(|_| Err(format!("no answer within {milliseconds} ms")))
+    }
+
+    /// Makes one attempt to deliver a notification.
+    pub(super) async fn notify(&self, event: &HookEvent) -> Result<(), String> {
+        let answer = self.call(event).await;
+        match &answer {
+            Ok(_) => self.succeeded(Outcome::Accepted),
+            Err(error) => self.failed(error),
+        }
+        answer.map(drop)
+    }
+
+    pub(super) fn count(&self, outcome: Outcome, times: u64) {
+        self.state.counts[outcome as usize].fetch_add(times, Ordering::Relaxed);
+    }
+
+    pub(super) fn succeeded(&self, outcome: Outcome) {
+        self.count(outcome, 1);
+        self.is_failing.store(false, Ordering::Relaxed);
+    }
+
+    /// Records a failure, and logs it unless another one was logged in the same minute.
+    pub(super) fn failed(&self, error: &str) {
+        const MINUTE_MICROS: i64 = 60_000_000;
+        self.count(Outcome::Failed, 1);
+        self.is_failing.store(true, Ordering::Relaxed);
+        let now = eider_base::clock::timestamp().0;
+        let before = self.last_error.lock().replace((now, error.to_owned()));
+        if before.is_none_or(|(at, _)| at / MINUTE_MICROS != now / MINUTE_MICROS) {
+            tracing::warn!(
+                hook = self.definition.hook.name,
+                error,
+                "a call to a hook failed"
+            );
+        }
+    }
+
+    /// Its state on this member.
+    pub fn state(&self) -> HookState {
+        let problem = self.target.problem();
+        HookState {
+            queue: self.definition.queue.clone(),
+            waiting: self.state.memory.lock().count() as u64,
+            is_failing: problem.is_some() || self.is_failing.load(Ordering::Relaxed),
+            last_error: match problem {
+                Some(problem) => Some((eider_base::clock::timestamp().0, problem)),
+                None => self.last_error.lock().clone(),
+            },
+        }
+    }
+
+    pub(super) fn measure(&self, metrics: &Metrics) {
+        let (name, state) = (self.definition.hook.name.as_str(), self.state());
+        metrics
+            .hook_failing
+            .set(&[name], f64::from(u8::from(state.is_failing)));
+        metrics.hook_queue_events.set(&[name], state.waiting as f64);
+        for (outcome, count) in OUTCOMES.into_iter().zip(&self.state.counts) {
+            let count = count.load(Ordering::Relaxed);
+            metrics.hook_events.set(&[name, outcome], count as f64);
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! Sends events to a URL as POST requests, signed as the Standard Webhooks specification describes.
+
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, LazyLock};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use aws_lc_rs::hmac;
+use axum::http::{Request, Uri, header};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use eider_base::https::{Https, public_authorities};
+use eider_storage::HookEvent;
+use futures_util::future::BoxFuture;
+use http_body_util::Full;
+use hyper_util::rt::TokioIo;
+use ipnet::IpNet;
+use rustls::RootCertStore;
+use tokio::net::{TcpStream, lookup_host};
+
+/// The client's own limit for a request. No hook has a longer timeout.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(61);
+
+/// The public CAs and those of the system, which may include the operator's own.
+static AUTHORITIES: LazyLock<RootCertStore> = LazyLock::new(|| {
+    let mut roots = public_authorities();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    roots
+});
+
+pub(super) struct Webhook {
+    url: Uri,
+    key: hmac::Key,
+    client: Https<Full<Bytes>, Connector>,
+}
+
+impl Webhook {
+    /// If `networks` is given, it connects only to addresses in them.
+    pub(super) fn new(
+        url: &str,
+        key: Option<Vec<u8>>,
+        networks: Option<&[IpNet]>,
+    ) -> Result<Webhook, String> {
+        let key = key.ok_or("the secret is not valid")?;
+        let connector = Connector(networks.map(Arc::from));
+        let client = Https::over(connector, AUTHORITIES.clone(), REQUEST_TIMEOUT, true);
+        Ok(Webhook {
+            url: url.parse::<Uri>().map_err(|error| error.to_string())?,
+            key: hmac::Key::new(hmac::HMAC_SHA256, &key),
+            client: client.map_err(|error| error.to_string())?,
+        })
+    }
+
+    /// Returns the body of a 2xx response. Any other status is a failure, including a redirect.
+    pub(super) async fn call(&self, event: &HookEvent) -> Result<Bytes, String> {
+        let seconds = eider_base::clock::timestamp().0 / 1_000_000;
+        let request = Request::post(self.url.clone())
+            .header(header::CONTENT_TYPE, "application/json")
+            .header(header::USER_AGENT, "Eider")
+            .header("webhook-id", event.id.as_str())
+            .header("webhook-timestamp", seconds.to_string())
+            .header(
+                "webhook-signature",
+                signature(&self.key, &event.id, seconds, &event.body),
+            )
+            .body(Full::new(event.body.clone()));
+        let request = request.map_err(|error| error.to_string())?;
+        let response = self.client.ask(request).await?;
+        match response.status() {
+            status if status.is_success() => Ok(response.into_body()),
+            status if status.is_redirection() => Err(format!(
+                "the response was {status}; redirects are not followed"
+            )),
+            status => Err(format!("the response was {status}")),
+        }
+    }
+}
+
+fn signature(key: &hmac::Key, id: &str, seconds: i64, body: &[u8]) -> String {
+    let mut context = hmac::Context::with_key(key);
+    context.update(format!("{id}.{seconds}.").as_bytes());
+    context.update(body);
+    format!("v1,{}", STANDARD.encode(context.sign()))
+}
+
+/// Resolves a name and connects in one step, so that a DNS answer cannot change between the check and the connection.
+#[derive(Clone)]
+struct Connector(Option<Arc<[IpNet]>>);
+
+impl Connector {
+    async fn connect(self, url: Uri) -> io::Result<TokioIo<TcpStream>> {
+        let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
+        let default_port = if url.scheme_str() == Some("https") {
+            443
+        } else {
+            80
+        };
+        let found = lookup_host((host, url.port_u16().unwrap_or(default_port))).await;
+        let found = found.map(Iterator::collect::<Vec<SocketAddr>>);
+        let addresses = match &self.0 {
+            None => found?,
+            Some(networks) => {
+                // A name that does not exist gets the same error, so that the error reveals nothing about internal names.
+                let mut addresses = found.unwrap_or_default();
+                addresses.retain(|address| is_within(address, networks));
+                if addresses.is_empty() {
+                    return Err(io::Error::other("it has no address in hook_api.networks"));
+                }
+                addresses
+            }
+        };
+        let stream = TcpStream::connect(addresses.as_slice()).await?;
+        stream.set_nodelay(true)?;
+        Ok(TokioIo::new(stream))
+    }
+}
+
+/// Whether the URL's host is an IP address outside these networks. A name can only be checked when it is resolved.
+pub fn is_address_outside(url: &str, networks: &[IpNet]) -> bool {
+    let url = url.parse::<Uri>().unwrap_or_default();
+    let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
+    host.parse::<IpAddr>()
+        .is_ok_and(|ip| !is_within(&SocketAddr::new(ip, 0), networks))
+}
+
+/// An IPv4 address that is written as IPv6 counts as IPv4, because that is where the connection goes.
+fn is_within(address: &SocketAddr, networks: &[IpNet]) -> bool {
+    let ip = address.ip().to_canonical();
+    !ip.is_unspecified() && networks.iter().any(|network| network.contains(&ip))
+}
+
+impl tower::Service<Uri> for Connector {
+    type Response = TokioIo<TcpStream>;
+    type Error = io::Error;
+    type Future = BoxFuture<'static, io::Result<Self::Response>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, url: Uri) -> Self::Future {
+        Box::pin(self.clone().connect(url))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The example that the libraries of Standard Webhooks are tested with.
+    #[test]
+    fn signatures_follow_standard_webhooks() {
+        let key = STANDARD.decode("MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
+        let key = hmac::Key::new(hmac::HMAC_SHA256, &key);
+        let (id, body) = ("msg_p5jXN8AQM9LWM0D4loKWxJek", br#"{"test": 2432232314}"#);
+        assert_eq!(
+            signature(&key, id, 1_614_265_330, body),
+            "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE="
+        );
+    }
+
+    #[test]
+    fn addresses_are_checked_as_they_are_reached() {
+        let networks = [
+            "::/0".parse().unwrap(),
+            "0.0.0.0/8".parse().unwrap(),
+            "192.0.2.0/24".parse().unwrap(),
+        ];
+        let allows = |address: &str| is_within(&address.parse().unwrap(), &networks);
+        assert!(allows("192.0.2.1:80") && allows("[::ffff:192.0.2.1]:80"));
+        assert!(!allows("[::ffff:127.0.0.1]:80") && !allows("0.0.0.0:80") && !allows("[::]:80"));
+    }
+}

@@ -1,0 +1,15 @@
+//! The state and rules that all protocols share: accounts, sessions, messages, presence, and messages between cluster members.
+
+pub mod account;
+pub mod ban_lists;
+pub mod destination;
+pub mod gateway_permissions;
+pub mod hooks;
+pub mod messages;
+pub mod peers;
+pub mod presence;
+pub mod push;
+pub mod roster;
+pub mod sessions;
+pub mod spam;
+pub mod spec;

@@ -1,0 +1,10 @@
+//! The path of a message: `pipeline` applies the rules, `writer` commits it, and `delivery` passes it to sessions.
+
+pub mod cross_member;
+pub mod delivery;
+pub mod federation;
+pub mod message;
+pub mod notices;
+pub mod pipeline;
+pub mod stanza_ids;
+pub mod writer;

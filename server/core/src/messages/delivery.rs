@@ -1,0 +1,492 @@
+//! Delivers stanzas to the mailboxes of an account's sessions, and decides which resources get a message or a carbon copy
+//! (RFC 6121 §8.5, XEP-0280).
+
+use std::sync::Arc;
+
+use eider_storage::AccountId;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, FullJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::{carbons, stanza_id};
+use eider_xmpp::stanza::{IqType, Kind, MessageType, Stanza, error_reply};
+use smallvec::{SmallVec, smallvec};
+
+use crate::messages::federation::RemoteDomains;
+use crate::messages::message::Message;
+use crate::messages::stanza_ids::StanzaIds;
+use crate::messages::writer::Deliver;
+use crate::peers::messages;
+use crate::push::Push;
+use crate::sessions::federation::Outbound;
+use crate::sessions::ledger::{Acknowledged, Holders};
+use crate::sessions::mailbox::{Delivery, Gap, Refused};
+use crate::sessions::{Entry, SessionHandle, Sessions};
+
+/// Which of an account's resources get a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Takers {
+    /// The resource that the message is addressed to.
+    Resource,
+    /// All resources that share the highest non-negative priority (RFC 6121 §8.5.2.1.1).
+    Account,
+    /// Every resource with a non-negative priority (for headlines).
+    Everyone,
+}
+
+/// What RFC 6121 §8.5 requires for a message. It is decided before anything is stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verdict {
+    /// Deliver it to these resources.
+    Deliver(Takers),
+    /// Answer with `service-unavailable`.
+    Refuse,
+    /// Drop it silently.
+    Drop,
+}
+
+/// Applies RFC 6121 §8.5.2 and §8.5.3 to a message for an existing account.
+///
+/// `resource_bound` is `None` for a bare JID, and otherwise whether the named resource is bound. `reachable` is whether any
+/// resource is available with a non-negative priority. `kept` is whether the message would be stored for offline delivery.
+pub fn message_verdict(
+    kind: MessageType,
+    resource_bound: Option<bool>,
+    reachable: bool,
+    kept: bool,
+) -> Verdict {
+    use MessageType::{Chat, Error, Groupchat, Headline, Normal};
+    match (resource_bound, kind) {
+        (Some(true), _) => Verdict::Deliver(Takers::Resource),
+        (Some(false), Normal | Groupchat) | (None, Groupchat) => Verdict::Refuse,
+        (Some(false), Headline | Error) | (None, Error) => Verdict::Drop,
+        (None, Headline) if reachable => Verdict::Deliver(Takers::Everyone),
+        (None, Headline) => Verdict::Drop,
+        (Some(false), Chat) | (None, Chat | Normal) if reachable || kept => {
+            Verdict::Deliver(Takers::Account)
+        }
+        // The message can be neither delivered nor stored, so the sender must be told.
+        (Some(false), Chat) | (None, Chat | Normal) => Verdict::Refuse,
+    }
+}
+
+/// One message on its way to a local account.
+pub struct Incoming<'a> {
+    /// The stanza without stanza-ids.
+    pub stanza: &'a Stanza,
+    /// The address it was sent to.
+    pub to: &'a Jid,
+    /// Which resources get it.
+    pub takers: Takers,
+    /// Whether the other resources get carbon copies (XEP-0280).
+    pub carbons: bool,
+    /// The recipient's row, if the message has one.
+    pub stored: Option<Stored>,
+}
+
+/// A row that has just been committed.
+#[derive(Debug, Clone, Copy)]
+pub struct Stored {
+    /// The account that owns the row.
+    pub owner: AccountId,
+    /// The row's position in that account's archive.
+    pub position: i64,
+    /// Whether archive queries see it. Only then does the message get a stanza-id.
+    pub archived: bool,
+    /// Whether it is a delivery debt, which remains until a client acknowledges it.
+    pub debt: bool,
+}
+
+/// Pushes stanzas into the mailboxes of an account's sessions.
+pub struct LocalDelivery {
+    sessions: Arc<Sessions>,
+    ids: Arc<StanzaIds>,
+    remote_domains: Arc<RemoteDomains>,
+    push: Option<Arc<Push>>,
+}
+
+impl LocalDelivery {
+    /// Delivers to `sessions` and `remote_domains`, with stanza-ids from `ids`.
+    pub fn new(
+        sessions: Arc<Sessions>,
+        ids: Arc<StanzaIds>,
+        remote_domains: Arc<RemoteDomains>,
+    ) -> LocalDelivery {
+        LocalDelivery {
+            sessions,
+            ids,
+            remote_domains,
+            push: None,
+        }
+    }
+
+    /// Also wakes devices through `push`.
+    pub fn with_push(mut self, push: &Arc<Push>) -> LocalDelivery {
+        self.push = Some(push.clone());
+        self
+    }
+
+    /// The service that wakes devices.
+    pub fn push(&self) -> Option<&Arc<Push>> {
+        self.push.as_ref()
+    }
+
+    /// Delivers a message to the recipient's resources or remote server, and then sends carbons to the sender's other
+    /// resources. `positions` are those of its committed rows.
+    pub fn deliver(&self, message: &Message, positions: &[i64]) {
+        // Confirm first, so that the sender's home stores its side before a reply can arrive there.
+        if let Some(receipt) = &message.receipt {
+            receipt.done();
+        }
+        let stored = |outgoing: bool| {
+            let rows = message.rows.iter().zip(positions);
+            rows.into_iter()
+                .find(|(row, _)| row.outgoing == outgoing)
+                .map(|(row, position)| Stored {
+                    owner: row.owner,
+                    position: *position,
+                    archived: row.archived,
+                    debt: row.debt,
+                })
+        };
+        let mut bounced = false;
+        if let Some(takers) = message.takers {
+            let stored = stored(false);
+            let taken = self.message(&Incoming {
+                stanza: &message.stanza,
+                to: &message.to,
+                takers,
+                carbons: message.carbons.received,
+                stored,
+            });
+            // The resource has gone since the verdict, and no debt will deliver the message later.
+            bounced = !taken && !stored.is_some_and(|stored| stored.debt);
+        }
+        if let Some(push) = &self.push {
+            for wake in &message.wakes {
+                push.wake(wake, message.is_stored());
+            }
+        }
+        (self.sessions.hooks).delivered(&message.events, message.is_stored());
+        if let Some(outward) = message.outward {
+            let outbound = Outbound {
+                stanza: message.stanza.clone(),
+                kept: outward.kept(),
+            };
+            if let Err(error) = self.remote_domains.deliver_locally(outbound) {
+                self.bounce(&message.stanza, &error);
+            }
+        }
+        // Every resource already has a message to its own account, as its recipient or as a received carbon.
+        if message.carbons.sent && message.from.bare_str() != message.to.bare_str() {
+            self.sent_carbons(&message.from, &message.stanza, stored(true));
+        }
+        if bounced {
+            self.bounce_undelivered(&message.stanza);
+        } else if let Some(notification) = &message.notification {
+            self.reply(notification.clone());
+        }
+    }
+
+    /// Delivers a message. Returns true if at least one resource accepted it.
+    fn message(&self, incoming: &Incoming<'_>) -> bool {
+        let stanza = self.identified(incoming.stanza, incoming.to.bare_str(), incoming.stored);
+        self.sessions
+            .with(incoming.to.bare_str(), |entry| match entry {
+                Some(entry) => deliver_to_entry(entry, incoming, &stanza),
+                None => false,
+            })
+    }
+
+    /// Records a committed message that could not be delivered as a debt. The account's best session then reads it from
+    /// storage.
+    pub fn owe(&self, account: &str, position: i64) {
+        self.sessions.with(account, |entry| {
+            if let Some(entry) = entry {
+                entry.ledger.add(position, Holders::new());
+                entry.pass_on();
+            }
+        });
+    }
+
+    /// XEP-0280 §8: copies a message that one resource sent to the account's other resources.
+    fn sent_carbons(&self, sender: &Jid, stanza: &Stanza, stored: Option<Stored>) {
+        self.sessions.with(sender.bare_str(), |entry| {
+            let Some(entry) = entry else { return };
+            let mut wrapped: Option<Stanza> = None;
+            for handle in entry.sessions.iter().filter(|handle| handle.carbons()) {
+                if handle.full.as_str() == sender.as_str() {
+                    continue;
+                }
+                let inner = wrapped
+                    .get_or_insert_with(|| self.identified(stanza, sender.bare_str(), stored));
+                let copy = carbons::sent(inner, &handle.bare, &handle.full);
+                let _ = handle.mailbox.push(Delivery::copy(copy));
+            }
+            if wrapped.is_some() {
+                entry.copied.note(stanza);
+            }
+        });
+    }
+
+    /// Adds the owner's stanza-id (XEP-0359 §3) if the message is archived.
+    pub fn identified(&self, stanza: &Stanza, by: &str, stored: Option<Stored>) -> Stanza {
+        let Some(stored) = stored.filter(|stored| stored.archived) else {
+            return stanza.clone();
+        };
+        let id = self.ids.encode(stored.owner, stored.position);
+        let element = stanza_id::fragment(by, &id);
+        stanza.rewrite().append(&element).build()
+    }
+
+    /// Returns an error to the sender of an undeliverable IQ request or message. Headlines and errors are not answered.
+    pub fn bounce(&self, stanza: &Stanza, error: &StanzaError) {
+        let bounces = match stanza.kind() {
+            Kind::Message => !matches!(
+                stanza.message_type(),
+                MessageType::Headline | MessageType::Error
+            ),
+            Kind::Iq => matches!(stanza.iq_type(), Ok(IqType::Get | IqType::Set)),
+            Kind::Presence => false,
+        };
+        if let Some(reply) = bounces.then(|| error_reply(stanza, error)).flatten() {
+            self.reply(reply);
+        }
+    }
+
+    /// Tells the sender that no session took a stanza.
+    pub fn bounce_undelivered(&self, stanza: &Stanza) {
+        // A room removes an occupant who answers a private message with `service-unavailable`, but forwards a temporary error.
+        let condition = if stanza.has("x", ns::MUC_USER) && !is_groupchat(stanza) {
+            StanzaCondition::ResourceConstraint
+        } else {
+            StanzaCondition::ServiceUnavailable
+        };
+        self.bounce(stanza, &StanzaError::new(condition));
+    }
+
+    /// Sends the server's reply to a stanza to its sender, wherever that is. It is not stored.
+    pub fn reply(&self, reply: Stanza) {
+        if reply
+            .to()
+            .is_some_and(|sender| self.remote_domains.has(sender))
+        {
+            return self.remote_domains.tell(reply);
+        }
+        let peers = &self.sessions.peers;
+        match reply.to().and_then(|sender| peers.remote_slot(sender)) {
+            Some(slot) => peers.send(slot, &messages::Bounce { error: reply }, drop),
+            None => self.bounce_locally(&reply),
+        }
+    }
+
+    /// Delivers an error to the session on this member that it is addressed to.
+    pub fn bounce_locally(&self, reply: &Stanza) {
+        let Some(sender) = reply.to().and_then(Jid::to_full) else {
+            return;
+        };
+        self.sessions.with(sender.bare_str(), |entry| {
+            let Some(entry) = entry else { return };
+            let Some(handle) = entry.find(sender.resource()).cloned() else {
+                return;
+            };
+            let _ = handle.mailbox.push(Delivery::answer(reply.clone()));
+            if entry.copied.is_answered_by(reply) {
+                received_carbons(entry, &[handle], reply, None);
+            }
+        });
+    }
+
+    /// Delivers an IQ to the resource that it names. Returns false if that resource is not bound, is invisible or has no room.
+    pub fn iq(&self, to: &FullJid, stanza: Stanza) -> bool {
+        let Some(handle) = self.sessions.find(to) else {
+            return false;
+        };
+        !handle.hides_from(&stanza) && handle.mailbox.push(Delivery::direct(stanza)).is_ok()
+    }
+
+    /// Delivers a stanza to every resource for which `wanted` returns true. Returns how many accepted it.
+    pub fn each(
+        &self,
+        account: &BareJid,
+        stanza: &Stanza,
+        wanted: impl Fn(&SessionHandle) -> bool,
+    ) -> usize {
+        self.sessions.with(account.as_str(), |entry| {
+            let sessions = entry
+                .map(|entry| entry.sessions.as_slice())
+                .unwrap_or_default();
+            let wanted = sessions.iter().filter(|handle| wanted(handle));
+            wanted
+                .filter(|handle| handle.mailbox.push(Delivery::copy(stanza.clone())).is_ok())
+                .count()
+        })
+    }
+}
+
+impl Deliver for LocalDelivery {
+    fn committed(&self, message: &Message, positions: &[i64]) {
+        if let Some(owed) = &message.owed {
+            owed.stored();
+        }
+        self.deliver(message, positions);
+    }
+
+    fn failed(&self, message: &Message, positions: &[i64]) {
+        let rows = message.rows.iter().zip(positions);
+        // No row was written if the owner has been removed.
+        for (_, position) in rows.filter(|(row, position)| row.debt && **position > 0) {
+            self.owe(message.to.bare_str(), *position);
+        }
+    }
+
+    fn paid(&self) -> Vec<(AccountId, Acknowledged)> {
+        self.sessions.take_dirty_ledgers()
+    }
+
+    fn acknowledged(&self, bare: &str, account: AccountId) -> i64 {
+        self.sessions.with(bare, |entry| {
+            let entry = entry.filter(|entry| {
+                let session = entry.sessions.first();
+                session.is_some_and(|session| session.account == Some(account))
+            });
+            entry.map_or(0, |entry| entry.ledger.up_to())
+        })
+    }
+
+    fn number(&self, domain: &str) -> i64 {
+        self.remote_domains.number(domain)
+    }
+}
+
+fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza) -> bool {
+    let debt = incoming
+        .stored
+        .filter(|stored| stored.debt)
+        .map(|stored| stored.position);
+    let mut targets = targets(&entry.sessions, incoming);
+    if debt.is_some() && !targets.iter().any(|target| target.has_stream()) {
+        // Otherwise the message would wait for a client that may never resume, although another one is connected.
+        let connected = entry.sessions.iter().filter(|handle| handle.has_stream());
+        targets.extend(best(connected, stanza));
+    }
+    let mut taken = false;
+    let (mut holders, mut leavers) = (Holders::new(), Holders::new());
+    for handle in &targets {
+        if debt.is_some_and(|position| entry.ledger.spares(position, handle.key)) {
+            taken = true;
+            continue;
+        }
+        let delivery = Delivery {
+            debt,
+            ..Delivery::direct(stanza.clone())
+        };
+        match handle.mailbox.push(delivery) {
+            Ok(()) => {
+                taken = true;
+                holders.push(handle.key);
+            }
+            // The mailbox is full, so the session will read the message from storage.
+            Err(Refused::Owed) => {
+                taken = true;
+                if handle.takes_messages() {
+                    leavers.push(handle.key);
+                } else {
+                    // This session reads no owed messages.
+                    handle.mailbox.add_gap(Gap::State);
+                }
+            }
+            // An error would make a remote room remove the occupant. This client will read the room's archive instead.
+            Err(Refused::Full) if !handle.has_stream() || handle.can_hibernate() => {
+                taken |= is_groupchat(stanza);
+            }
+            Err(Refused::Full | Refused::Closed) => {}
+        }
+    }
+    if taken && (incoming.carbons || entry.copied.is_answered_by(stanza)) {
+        holders.extend(received_carbons(entry, &targets, stanza, debt));
+    }
+    if let Some(position) = debt {
+        entry.ledger.add(position, holders);
+        for handle in targets.iter().filter(|one| leavers.contains(&one.key)) {
+            // Without this record, the debt is gone as soon as another session has acknowledged it.
+            let is_recorded = entry.ledger.leave(position, handle.key);
+            if !is_recorded && (entry.sessions.len() > 1 || handle.can_hibernate()) {
+                handle.mailbox.add_gap(Gap::State);
+            }
+        }
+    }
+    taken
+}
+
+/// Whether a message is a room's broadcast.
+pub fn is_groupchat(message: &Stanza) -> bool {
+    message.message_type() == MessageType::Groupchat
+}
+
+type Targets = SmallVec<[Arc<SessionHandle>; 2]>;
+
+/// The sessions that get this message under RFC 6121 §8.5, according to their current state.
+fn targets(sessions: &[Arc<SessionHandle>], incoming: &Incoming<'_>) -> Targets {
+    let named = incoming.to.resource();
+    if incoming.takers == Takers::Resource
+        && let Some(handle) = sessions
+            .iter()
+            .find(|handle| handle.full.resource() == named)
+    {
+        return smallvec![handle.clone()];
+    }
+    match incoming.takers {
+        Takers::Everyone => {
+            let takers = sessions.iter().filter(|handle| handle.takes_messages());
+            let takers = takers.filter(|handle| !handle.denies_message(incoming.stanza));
+            takers.cloned().collect()
+        }
+        // If the resource has gone since the verdict, the message is delivered as if addressed to the bare JID.
+        Takers::Resource | Takers::Account => best(sessions.iter(), incoming.stanza),
+    }
+}
+
+/// The sessions with the highest non-negative priority among those of `sessions` whose privacy list allows the message.
+fn best<'a>(
+    sessions: impl Iterator<Item = &'a Arc<SessionHandle>> + Clone,
+    message: &Stanza,
+) -> Targets {
+    let takers =
+        sessions.filter(|handle| handle.takes_messages() && !handle.denies_message(message));
+    let highest = takers.clone().filter_map(|handle| handle.priority()).max();
+    takers
+        .filter(|handle| handle.priority() == highest)
+        .cloned()
+        .collect()
+}
+
+/// XEP-0280 §7: sends carbons to the resources that did not get the message itself. If such a session also receives messages
+/// for the bare JID, its copy counts as a delivery and it holds the debt too. Returns the keys of those sessions.
+fn received_carbons(
+    entry: &Entry,
+    targets: &[Arc<SessionHandle>],
+    stanza: &Stanza,
+    debt: Option<i64>,
+) -> Holders {
+    let mut holders = Holders::new();
+    for handle in entry.sessions.iter().filter(|handle| handle.carbons()) {
+        let has_it = debt.is_some_and(|position| entry.ledger.spares(position, handle.key));
+        let is_target = || targets.iter().any(|target| target.key == handle.key);
+        if has_it || is_target() || handle.denies_message(stanza) {
+            continue;
+        }
+        let copy = carbons::received(stanza, &handle.bare, &handle.full);
+        let debt = debt.filter(|_| handle.takes_messages());
+        let copy = Delivery {
+            debt,
+            ..Delivery::copy(copy)
+        };
+        if handle.mailbox.push(copy).is_ok() && debt.is_some() {
+            holders.push(handle.key);
+        }
+    }
+    holders
+}
+
+#[cfg(test)]
+mod tests;

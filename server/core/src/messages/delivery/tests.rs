@@ -1,0 +1,117 @@
+//! Tests of which session gets an owed message.
+
+use std::time::SystemTime;
+
+use bytes::Bytes;
+use eider_base::sealed_ids::{KEY_LEN_BYTES, SealedIds};
+
+use super::*;
+use crate::sessions::control::Control;
+use crate::sessions::ledger::{Acknowledged, Ledger};
+
+const OWNER: AccountId = AccountId(1);
+
+fn online(sessions: &Sessions, jid: &str) -> Arc<SessionHandle> {
+    let full: FullJid = jid.parse().expect("a full JID");
+    let handle = SessionHandle::new(full, Some(OWNER), None, SystemTime::UNIX_EPOCH, 10_000);
+    let presence = Bytes::from_static(b"<presence/>");
+    let presence = Stanza::parse_stored(presence).expect("well-formed");
+    handle.set_presence(Some((presence, 0)));
+    let handle = Arc::new(handle);
+    let inserted = sessions.insert(&handle, Acknowledged::default(), 9);
+    assert!(inserted.is_ok());
+    handle
+}
+
+fn deliver(delivery: &LocalDelivery, position: i64) -> bool {
+    let stanza = Bytes::from_static(b"<message to='a@h'><body>x</body></message>");
+    let stanza = Stanza::parse_stored(stanza).expect("well-formed");
+    let to = stanza.to().cloned().expect("it has one");
+    delivery.message(&Incoming {
+        stanza: &stanza,
+        to: &to,
+        takers: Takers::Account,
+        carbons: false,
+        stored: Some(Stored {
+            owner: OWNER,
+            position,
+            archived: true,
+            debt: true,
+        }),
+    })
+}
+
+fn bench() -> (Arc<Sessions>, LocalDelivery) {
+    let sessions = Arc::new(Sessions::default());
+    let ids = Arc::new(StanzaIds::new(SealedIds::new(&[1; KEY_LEN_BYTES])));
+    let (_, config) = tokio::sync::watch::channel(Arc::default());
+    let remote_domains = Arc::new(RemoteDomains::new(config, sessions.peers.clone()));
+    (
+        sessions.clone(),
+        LocalDelivery::new(sessions, ids, remote_domains),
+    )
+}
+
+#[test]
+fn what_a_catch_up_read_between_commit_and_delivery_comes_once() {
+    let (sessions, delivery) = bench();
+    let reading = online(&sessions, "a@h/reading");
+    let other = online(&sessions, "a@h/other");
+    let claim = |entry: Option<&mut Entry>| entry.is_some_and(|entry| entry.claim(1, reading.key));
+    assert!(sessions.with("a@h", claim));
+    assert!(deliver(&delivery, 1));
+    assert!(deliver(&delivery, 2));
+    let queued = |handle: &SessionHandle| handle.mailbox.take_stanzas().len();
+    assert_eq!((queued(&reading), queued(&other)), (1, 2));
+}
+
+#[test]
+fn what_an_ending_session_could_not_take_goes_to_its_heir() {
+    let (sessions, delivery) = bench();
+    let ending = online(&sessions, "a@h/ending");
+    sessions.with("a@h", |entry| {
+        if let Some(entry) = entry {
+            entry.ledger.caught_up(0, 0);
+        }
+    });
+    ending.mailbox.close();
+    assert!(!deliver(&delivery, 1));
+    let heir = online(&sessions, "a@h/heir");
+    sessions.remove(&ending, |_| {});
+    let controls = heir.mailbox.close().controls;
+    assert!(matches!(controls.as_slice(), [Control::CatchUp]));
+}
+
+#[test]
+fn what_could_not_be_delivered_is_owed_and_read_by_the_best_resource() {
+    let (sessions, delivery) = bench();
+    let heir = online(&sessions, "a@h/heir");
+    let ledger = |look: &dyn Fn(&mut Ledger)| {
+        sessions.with("a@h", |entry| {
+            look(&mut entry.expect("it has sessions").ledger)
+        });
+    };
+    ledger(&|ledger| assert!(ledger.caught_up(10, 0)));
+    delivery.owe("a@h", 11);
+    assert!(deliver(&delivery, 12));
+    ledger(&|ledger| {
+        ledger.pay(12);
+        let acknowledged = ledger.take_dirty().map(|acknowledged| acknowledged.up_to);
+        assert_eq!(acknowledged, Some(10));
+    });
+    let controls = heir.mailbox.close().controls;
+    assert!(matches!(controls.as_slice(), [Control::CatchUp]));
+}
+
+#[test]
+fn what_a_session_held_when_its_task_panicked_is_free() {
+    let (sessions, delivery) = bench();
+    let panicked = online(&sessions, "a@h/panicked");
+    assert!(deliver(&delivery, 1));
+    // The session's task had taken the message from its mailbox, and lost it in the panic.
+    panicked.mailbox.close();
+    let heir = online(&sessions, "a@h/heir");
+    sessions.remove(&panicked, |_| {});
+    let claim = |entry: Option<&mut Entry>| entry.is_some_and(|entry| entry.claim(1, heir.key));
+    assert!(sessions.with("a@h", claim));
+}

@@ -1,0 +1,164 @@
+//! A message on its way from `pipeline.rs` through the archive writer to its delivery.
+
+use eider_storage::{
+    AccountId, HookEvent, MessageKind, OwnerRow, Position, ResendKey, RowFlags, Timestamp,
+    Tombstone,
+};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::payload::carbons::Copies;
+use eider_xmpp::stanza::{MessageType, Stanza};
+use smallvec::SmallVec;
+
+use crate::account::cache::Counted;
+use crate::messages::delivery::Takers;
+use crate::peers::Receipt;
+use crate::push::Wake;
+
+/// A message that has passed the pipeline, with everything that must be stored before it is delivered.
+#[derive(Debug)]
+pub struct Message {
+    /// The stanza as recipients get it, but without stanza-ids.
+    pub stanza: Stanza,
+    /// The sender.
+    pub from: Jid,
+    /// The address it was sent to.
+    pub to: Jid,
+    /// Which of the recipient's resources get it. `None` if this member delivers it to no local account.
+    pub takers: Option<Takers>,
+    /// Set if the message is for a remote server.
+    pub outward: Option<Outward>,
+    /// Which sides get carbon copies (XEP-0280).
+    pub carbons: Copies,
+    /// The rows to commit, the sender's before the recipient's.
+    pub rows: SmallVec<[Row; 2]>,
+    /// The text for the full-text index (XEP-0431).
+    pub text: Option<String>,
+    /// Set if the message counts towards its recipient's offline limit.
+    pub owed: Option<Counted>,
+    /// Whether it exceeds the offline limit. It is then refused, unless it is a duplicate of a stored message.
+    pub over_bound: bool,
+    /// The key for recognising a duplicate if the message has no archive row.
+    pub resend_key: Option<ResendKey>,
+    /// The archived messages that it retracts, in the same commit.
+    pub tombstones: Vec<Tombstone>,
+    /// The devices that may have to be woken for it. Their markers are committed with its rows.
+    pub wakes: Vec<Wake>,
+    /// The events for hooks. They are committed with the message if that is stored.
+    pub events: Vec<HookEvent>,
+    /// What the sender has asked to be told when it is delivered or stored (XEP-0079).
+    pub notification: Option<Stanza>,
+    /// Set if the sender's home is another member, which waits for this confirmation.
+    pub receipt: Option<Receipt>,
+}
+
+/// How a message is sent to a remote server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Outward {
+    /// In one attempt, without being stored.
+    Once,
+    /// Through the outbox, until the remote server confirms it. The writer assigns this sequence number.
+    Kept(i64),
+}
+
+impl Outward {
+    /// The sequence number, if the message goes through the outbox.
+    pub fn kept(self) -> Option<i64> {
+        match self {
+            Outward::Once => None,
+            Outward::Kept(number) => Some(number),
+        }
+    }
+
+    /// The sequence number, for the writer to assign.
+    pub fn number(&mut self) -> Option<&mut i64> {
+        match self {
+            Outward::Once => None,
+            Outward::Kept(number) => Some(number),
+        }
+    }
+}
+
+impl Message {
+    /// Creates a message that has no rows and no recipients yet.
+    pub fn new(stanza: Stanza, from: Jid, to: Jid) -> Message {
+        Message {
+            stanza,
+            from,
+            to,
+            takers: None,
+            outward: None,
+            carbons: Copies::default(),
+            rows: SmallVec::new(),
+            text: None,
+            owed: None,
+            over_bound: false,
+            resend_key: None,
+            tombstones: Vec::new(),
+            wakes: Vec::new(),
+            events: Vec::new(),
+            notification: None,
+            receipt: None,
+        }
+    }
+
+    /// Whether anything must be stored before it is delivered.
+    pub fn is_stored(&self) -> bool {
+        !self.rows.is_empty() || self.outward.and_then(Outward::kept).is_some()
+    }
+}
+
+/// A message's row in one account's archive.
+#[derive(Debug, Clone, Copy)]
+pub struct Row {
+    /// The account that owns the row.
+    pub owner: AccountId,
+    /// Whether the owner sent it.
+    pub outgoing: bool,
+    /// Whether archive queries see it.
+    pub archived: bool,
+    /// Whether it is a delivery debt, which remains until a client acknowledges it.
+    pub debt: bool,
+}
+
+impl Row {
+    /// Converts the row for storage. `message` is the index of the message's bytes in the commit, and `acked_up_to` returns an
+    /// account's watermark.
+    pub fn owner_row(
+        &self,
+        of: &Message,
+        message: usize,
+        at: Timestamp,
+        acked_up_to: impl Fn(&str, AccountId) -> i64,
+    ) -> OwnerRow {
+        let (own, peer) = match self.outgoing {
+            true => (&of.from, &of.to),
+            false => (&of.to, &of.from),
+        };
+        OwnerRow {
+            owner: self.owner,
+            at,
+            message,
+            own_bytes: None,
+            peer: peer.bare_str().to_owned(),
+            peer_resource: peer.resource().map(str::to_owned),
+            flags: RowFlags {
+                archived: self.archived,
+                debt: self.debt,
+                outgoing: self.outgoing,
+            },
+            kind: kind(&of.stanza),
+            acked_up_to: Position(acked_up_to(own.bare_str(), self.owner)),
+        }
+    }
+}
+
+/// The type of a message, as its rows have it.
+pub fn kind(stanza: &Stanza) -> MessageKind {
+    match stanza.message_type() {
+        MessageType::Normal => MessageKind::Normal,
+        MessageType::Chat => MessageKind::Chat,
+        MessageType::Groupchat => MessageKind::Groupchat,
+        MessageType::Headline => MessageKind::Headline,
+        MessageType::Error => MessageKind::Error,
+    }
+}

@@ -1,0 +1,516 @@
+//! The rules that a message passes before it is stored or delivered: first the sender's, then the recipient's.
+//!
+//! The pipeline does no I/O. If it needs data that is not in memory, it returns a [`Next`] that tells the caller what to load.
+
+mod amp;
+mod outgoing;
+mod privacy;
+
+use std::sync::Arc;
+
+use eider_config::{ArchiveDefault, ArchiveForce, Config, Feature, Host};
+use eider_storage::ArchiveDefault as Preference;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::amp::can_expire;
+use eider_xmpp::payload::carbons::Copies;
+use eider_xmpp::payload::{hints, offline};
+use eider_xmpp::stanza::{MessageType, Stanza, error_reply};
+use smallvec::SmallVec;
+use tokio::time::Instant;
+
+use self::outgoing::Outgoing;
+use crate::account::cache::{AccountCache, Bound, CachedAccount, Counted, Known};
+use crate::destination::Destination;
+use crate::messages::delivery::{Takers, Verdict, message_verdict};
+use crate::messages::federation::RemoteDomains;
+use crate::messages::message::{Message, Outward, Row};
+use crate::push::Wake;
+use crate::roster::Rosters;
+use crate::sessions::Sessions;
+use crate::sessions::resends::resend_key;
+use crate::spec::Component;
+
+/// Which sides of a message this member processes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Sides {
+    /// The sender's and the recipient's.
+    Both,
+    /// Only the sender's. The recipient's home processes the other side afterwards.
+    Sender,
+    /// Only the recipient's. The sender's home has already processed the other side.
+    Recipient,
+}
+
+/// What the caller must do with a message next.
+pub enum Next {
+    /// Load these accounts into the cache and run the pipeline again.
+    Load(SmallVec<[BareJid; 2]>),
+    /// Load the size of this account's offline backlog and run the pipeline again.
+    LoadOwed(BareJid),
+    /// Load this account's contacts and run the pipeline again.
+    LoadContacts(BareJid),
+    /// Deliver it now. There is nothing to store.
+    Deliver(Message),
+    /// Commit its rows, and then deliver it.
+    Commit(Message),
+    /// Pass it to a room. The rows are the sender's side, to be stored once the room has accepted it.
+    Room(Message),
+    /// Send it to the recipient's home. The rows are the sender's side, to be stored once that member has accepted it.
+    CrossMember(Message),
+    /// Do not deliver it. Send this reply, if there is one, to the sender.
+    End(Option<Stanza>),
+}
+
+/// Applies the sender's and the recipient's rules to messages.
+pub struct Pipeline {
+    sessions: Arc<Sessions>,
+    facts: Arc<AccountCache>,
+    rosters: Arc<Rosters>,
+    remote_domains: Arc<RemoteDomains>,
+}
+
+impl Pipeline {
+    /// Creates a pipeline that reads these in-memory sources.
+    pub fn new(
+        sessions: Arc<Sessions>,
+        facts: Arc<AccountCache>,
+        rosters: Arc<Rosters>,
+        remote_domains: Arc<RemoteDomains>,
+    ) -> Pipeline {
+        Pipeline {
+            sessions,
+            facts,
+            rosters,
+            remote_domains,
+        }
+    }
+
+    /// Decides what happens to a message from `from` to `to`.
+    pub fn message(
+        &self,
+        config: &Config,
+        (from, to): (&Jid, &Jid),
+        destination: Destination<'_>,
+        stanza: &Stanza,
+        sides: Sides,
+    ) -> Next {
+        let (sender, recipient) = match self.facts_of(config, from, to, destination, sides) {
+            Ok(known) => known,
+            Err(missing) => return Next::Load(missing),
+        };
+        let outgoing = Outgoing {
+            config,
+            from,
+            to,
+            sender: sender.as_deref(),
+            sides,
+            is_to_room: matches!(destination, Destination::Component(Component::Rooms, _)),
+        };
+        let stanza = match self
+            .check_sender_list(&outgoing)
+            .and_then(|()| self.check_invitees(&outgoing, stanza))
+            .and_then(|()| outgoing.stages(stanza))
+        {
+            Ok(stanza) => stanza,
+            Err(error) => return Next::End(error_reply(&stanza.addressed(from, to), &error)),
+        };
+        if let Destination::Component(Component::Rooms, host) = destination {
+            return self.to_room(host, &outgoing, stanza);
+        }
+        let with_rules = (stanza.has("amp", ns::AMP)).then(|| (stanza.clone(), recipient.clone()));
+        let mut next = match destination.host() {
+            _ if sides == Sides::Sender => self.to_home(&outgoing, stanza),
+            Some(host) => self.incoming(host, &outgoing, recipient, stanza),
+            None => self.to_remote_domain(&outgoing, stanza),
+        };
+        if let Some((stanza, recipient)) = with_rules {
+            next = self.apply_rules(&outgoing, recipient.as_deref(), &stanza, next);
+        }
+        if let Next::Deliver(message) | Next::Commit(message) = &mut next {
+            let is_offline = || destination.host().is_some() && !self.is_connected(to);
+            let hooks = &self.sessions.hooks;
+            message.events = hooks.message(&message.stanza, message.is_stored(), is_offline);
+        }
+        next
+    }
+
+    /// Whether a connected client gets the messages for this address.
+    fn is_connected(&self, to: &Jid) -> bool {
+        let sessions = self.sessions.of(to.bare_str());
+        let mut connected = sessions.iter().filter(|session| session.has_stream());
+        connected.any(|session| session.takes_messages() || session.full == *to)
+    }
+
+    /// The sender's side of a message whose recipient's side is processed by another member.
+    fn to_home(&self, out: &Outgoing<'_>, stanza: Stanza) -> Next {
+        let Some(host) = out.config.host(out.from.domain()) else {
+            return Next::CrossMember(Message::new(stanza, out.from.clone(), out.to.clone()));
+        };
+        match self.rows(host, out, None, &stanza, false) {
+            Ok(rows) => Next::CrossMember(self.own_side(host, out, rows, stanza)),
+            Err(account) => Next::LoadContacts(account),
+        }
+    }
+
+    /// The sender's archive row, resend key and carbons for a message whose recipient is not on this member.
+    fn own_side(
+        &self,
+        host: &Host,
+        out: &Outgoing<'_>,
+        rows: SmallVec<[Row; 2]>,
+        stanza: Stanza,
+    ) -> Message {
+        let is_kept = offline::storable(&stanza, stanza.message_type());
+        Message {
+            carbons: Copies {
+                received: false,
+                ..copies(host, out, &stanza)
+            },
+            text: self.text(out, &rows, &stanza),
+            resend_key: out
+                .sender
+                .filter(|_| is_kept && rows.is_empty())
+                .and_then(|facts| resend_key(facts.id, &stanza, eider_base::clock::timestamp())),
+            rows,
+            ..Message::new(stanza, out.from.clone(), out.to.clone())
+        }
+    }
+
+    /// The sender's side of a message to a remote server. A message that would be stored for an offline user goes through the
+    /// outbox, so that it survives an outage of that server.
+    fn to_remote_domain(&self, out: &Outgoing<'_>, stanza: Stanza) -> Next {
+        let sender = Destination::of(out.config, out.from).host();
+        let Some(host) = sender else {
+            return refuse(&stanza, StanzaCondition::RemoteServerNotFound);
+        };
+        if let Some(condition) = self.remote_domains.forbids(out.from, out.to) {
+            return refuse(&stanza, condition);
+        }
+        let rows = match self.rows(host, out, None, &stanza, false) {
+            Ok(rows) => rows,
+            Err(account) => return Next::LoadContacts(account),
+        };
+        let is_kept = offline::storable(&stanza, stanza.message_type());
+        let message = Message {
+            outward: Some(if is_kept {
+                Outward::Kept(0)
+            } else {
+                Outward::Once
+            }),
+            ..self.own_side(host, out, rows, stanza)
+        };
+        if !message.is_stored() {
+            Next::Deliver(message)
+        } else {
+            Next::Commit(message)
+        }
+    }
+
+    /// The text for the full-text index, if that is enabled and the message is archived.
+    fn text(&self, out: &Outgoing<'_>, rows: &[Row], stanza: &Stanza) -> Option<String> {
+        let is_found = out.config.archive.full_text && rows.iter().any(|row| row.archived);
+        is_found.then(|| hints::readable_text(stanza)).flatten()
+    }
+
+    /// The sender's side of a message to a room. Only a private message is archived and copied for the sender's account.
+    fn to_room(&self, host: &Host, out: &Outgoing<'_>, stanza: Stanza) -> Next {
+        let rows = match self.rows(host, out, None, &stanza, false) {
+            Ok(rows) => rows,
+            Err(account) => return Next::LoadContacts(account),
+        };
+        let is_private = out.to.resource().is_some();
+        let carbons = copies(host, out, &stanza);
+        Next::Room(Message {
+            carbons: Copies {
+                sent: carbons.sent && is_private,
+                received: false,
+            },
+            rows: rows.into_iter().filter(|_| is_private).collect(),
+            ..Message::new(stanza, out.from.clone(), out.to.clone())
+        })
+    }
+
+    /// The cached accounts of the sender and the recipient, or the accounts that must be loaded first.
+    fn facts_of(
+        &self,
+        config: &Config,
+        from: &Jid,
+        to: &Jid,
+        destination: Destination<'_>,
+        sides: Sides,
+    ) -> Result<(Known, Known), SmallVec<[BareJid; 2]>> {
+        let mut missing = SmallVec::new();
+        let mut look = |bare: &str, load: &dyn Fn() -> BareJid| match self.facts.cached(bare) {
+            Some(known) => known,
+            None => {
+                missing.push(load());
+                None
+            }
+        };
+        // Remote users have no account on this server.
+        let sender = match config.host(from.domain()) {
+            Some(_) if sides != Sides::Recipient => look(from.bare_str(), &|| from.bare()),
+            _ => None,
+        };
+        let recipient = match destination {
+            Destination::Account(_) if sides != Sides::Sender => look(to.bare_str(), &|| to.bare()),
+            _ => None,
+        };
+        if missing.is_empty() {
+            Ok((sender, recipient))
+        } else {
+            Err(missing)
+        }
+    }
+
+    /// The recipient's side for a local account: existence, blocking, RFC 6121 §8.5, archiving and the offline limits.
+    fn incoming(&self, host: &Host, out: &Outgoing<'_>, recipient: Known, stanza: Stanza) -> Next {
+        let kind = stanza.message_type();
+        let is_anonymous =
+            recipient.is_none() && self.sessions.with(out.to.bare_str(), |e| e.is_some());
+        if recipient.is_none() && !is_anonymous {
+            return refuse(&stanza, StanzaCondition::ServiceUnavailable);
+        }
+        let known = recipient;
+        let recipient = known.as_deref();
+        if let Some(facts) = recipient {
+            if self.refuses(host, out, facts, &stanza) {
+                return refuse(&stanza, StanzaCondition::ServiceUnavailable);
+            }
+            self.facts.correspondents.note(facts, out.from, &stanza);
+        }
+        let kept = recipient.is_some() && host.offline_messages && offline::storable(&stanza, kind);
+        let (verdict, reachable) = self.verdict(out.to, kind, kept);
+        let takers = match verdict {
+            Verdict::Deliver(takers) => takers,
+            Verdict::Refuse => return refuse_or_wake(host, &self.sessions, out, recipient, stanza),
+            Verdict::Drop => return Next::End(None),
+        };
+        let mut rows = match self.rows(host, out, recipient, &stanza, kept) {
+            Ok(rows) => rows,
+            Err(account) => return Next::LoadContacts(account),
+        };
+        let is_stored = rows.iter().any(|row| !row.outgoing);
+        let wake = with_push(host, recipient)
+            .filter(|_| !is_local_mention(out, &stanza))
+            .and_then(|account| Wake::for_message(account, &self.sessions, &stanza, is_stored));
+        // A message for a bound resource is not an offline message, even if that resource does not receive messages for the
+        // bare JID (RFC 6121 §8.5.3.1).
+        let taken = reachable || takers == Takers::Resource;
+        if !taken && can_expire(&stanza) {
+            // An archive query would still return it after it has expired.
+            rows.iter_mut().for_each(|row| row.archived &= !row.debt);
+        }
+        let waits = rows.iter().find(|row| row.debt).filter(|_| !taken);
+        let waiting = waits.and_then(|row| Some((known?, row.archived)));
+        let mut over_bound = false;
+        if let Some((facts, archived)) = &waiting {
+            match within_offline_bounds(out.config, facts, *archived, &stanza) {
+                Some(within) => over_bound = !within,
+                None => return Next::LoadOwed(out.to.bare()),
+            }
+        }
+        let text = self.text(out, &rows, &stanza);
+        let resend_key = out.resend_key(&rows, &stanza);
+        let message = Message {
+            carbons: copies(host, out, &stanza),
+            takers: Some(takers),
+            rows,
+            text,
+            resend_key,
+            owed: waiting.filter(|_| !over_bound).map(|(facts, archived)| {
+                Counted::new(facts, archived, stanza.as_bytes().len() as u64)
+            }),
+            over_bound,
+            wakes: Vec::from_iter(wake),
+            ..Message::new(stanza, out.from.clone(), out.to.clone())
+        };
+        if message.rows.is_empty() {
+            Next::Deliver(message)
+        } else {
+            Next::Commit(message)
+        }
+    }
+
+    /// The rows to commit: the sender's before the recipient's, and only one for a message to oneself. The error names the
+    /// account whose contacts must be loaded first.
+    fn rows(
+        &self,
+        host: &Host,
+        out: &Outgoing<'_>,
+        recipient: Option<&CachedAccount>,
+        stanza: &Stanza,
+        kept: bool,
+    ) -> Result<SmallVec<[Row; 2]>, BareJid> {
+        let mut rows = SmallVec::new();
+        let worthy = hints::archivable(stanza);
+        let to_self = recipient.is_some() && out.from.bare_str() == out.to.bare_str();
+        if let (Some(sender), Some(sender_host)) = (out.sender, out.config.host(out.from.domain()))
+            && !to_self
+            && worthy
+            && self.archives(sender_host, sender, out.to)?
+        {
+            rows.push(Row {
+                owner: sender.id,
+                outgoing: true,
+                archived: true,
+                debt: false,
+            });
+        }
+        if let Some(facts) = recipient {
+            let archived = worthy && self.archives(host, facts, out.from)?;
+            if archived || kept {
+                rows.push(Row {
+                    owner: facts.id,
+                    outgoing: false,
+                    archived,
+                    debt: kept,
+                });
+            }
+        }
+        Ok(rows)
+    }
+
+    /// Whether an account archives its messages with `peer`. The error names the account if its contacts must be loaded first.
+    fn archives(&self, host: &Host, facts: &CachedAccount, peer: &Jid) -> Result<bool, BareJid> {
+        match archiving(host, facts, peer) {
+            Archiving::All => Ok(true),
+            Archiving::Nothing => Ok(false),
+            Archiving::Contacts if !host.has(Feature::Roster) => Ok(false),
+            Archiving::Contacts => match self.rosters.cached_contacts(facts.id) {
+                Some(contacts) => Ok(contacts.find(peer.bare_str()).is_some()),
+                None => Err(facts.bare().clone()),
+            },
+        }
+    }
+
+    /// The verdict of RFC 6121 §8.5, and whether any resource receives messages for the bare JID.
+    fn verdict(&self, to: &Jid, kind: MessageType, kept: bool) -> (Verdict, bool) {
+        self.sessions.with(to.bare_str(), |entry| {
+            let sessions = entry
+                .map(|entry| entry.sessions.as_slice())
+                .unwrap_or_default();
+            let reachable = sessions.iter().any(|handle| handle.takes_messages());
+            let bound = to
+                .resource()
+                .map(|named| sessions.iter().any(|s| s.full.resource() == Some(named)));
+            (message_verdict(kind, bound, reachable, kept), reachable)
+        })
+    }
+}
+
+/// XEP-0280: which sides get carbon copies. Each side's host must have carbons enabled.
+fn copies(host: &Host, out: &Outgoing<'_>, stanza: &Stanza) -> Copies {
+    let sender_host = out.config.host(out.from.domain());
+    let sender_host = sender_host.filter(|_| out.sides != Sides::Recipient);
+    let is_copy = || stanza.has("sent", ns::CARBONS) || stanza.has("received", ns::CARBONS);
+    let copies = match out.from.is_bare() && is_copy() {
+        true => Copies::default(),
+        false => Copies::of(stanza),
+    };
+    Copies {
+        sent: copies.sent && sender_host.is_some_and(|host| host.has(Feature::Carbons)),
+        received: copies.received && host.has(Feature::Carbons),
+    }
+}
+
+/// XEP-0160 §2: whether the message fits within the account's offline limits, or `None` if its backlog must be loaded first.
+/// Undelivered messages are never deleted, so nothing else limits the archive of a user who never returns.
+fn within_offline_bounds(
+    config: &Config,
+    facts: &CachedAccount,
+    archived: bool,
+    stanza: &Stanza,
+) -> Option<bool> {
+    let bytes = stanza.as_bytes().len() as u64;
+    let limits = &config.limits;
+    let (rows_max, bytes_max) = if archived {
+        let quota = config.archive.quota_messages;
+        let quota = if quota > 0 { quota } else { u32::MAX };
+        let rows_max = limits.offline_archived_messages.min(quota);
+        (rows_max, limits.offline_archived_bytes)
+    } else {
+        (limits.offline_messages, limits.offline_bytes)
+    };
+    let bound = Bound {
+        archived,
+        rows_max: rows_max.into(),
+        bytes_max,
+    };
+    facts.owed.has_room(bytes, &bound, Instant::now())
+}
+
+/// Refuses a message. A headline is always dropped silently, as it is if its addressee is offline (RFC 6121 §8.5.2.2.1).
+/// Otherwise the errors would reveal who has an account and who is blocked.
+fn refuse(stanza: &Stanza, condition: StanzaCondition) -> Next {
+    if stanza.message_type() == MessageType::Headline {
+        return Next::End(None);
+    }
+    Next::End(error_reply(stanza, &StanzaError::new(condition)))
+}
+
+/// The recipient, if it has devices that can be woken.
+fn with_push<'a>(host: &Host, recipient: Option<&'a CachedAccount>) -> Option<&'a CachedAccount> {
+    recipient.filter(|account| account.push.is_some() && host.has(Feature::Push))
+}
+
+/// Whether a message is a local room's mention notification (XEP-0452). The room has already woken the devices, with the commit
+/// of the original message.
+fn is_local_mention(out: &Outgoing<'_>, stanza: &Stanza) -> bool {
+    let sender = Destination::of(out.config, out.from);
+    matches!(sender, Destination::Component(Component::Rooms, _))
+        && out.from.is_bare()
+        && stanza.has("mentions", ns::MENTIONS)
+}
+
+/// Refuses a message that no resource can get. If a device has asked for the group chat messages that this room sends to absent
+/// members, the message is accepted instead, and only wakes that device.
+fn refuse_or_wake(
+    host: &Host,
+    sessions: &Sessions,
+    out: &Outgoing<'_>,
+    recipient: Option<&CachedAccount>,
+    stanza: Stanza,
+) -> Next {
+    let is_from_room = out.to.is_bare() && stanza.message_type() == MessageType::Groupchat;
+    let recipient = with_push(host, recipient)
+        .filter(|account| is_from_room && Wake::is_room_named(account, out.from));
+    let Some(account) = recipient else {
+        return refuse(&stanza, StanzaCondition::ServiceUnavailable);
+    };
+    let wakes = Vec::from_iter(Wake::for_absent_member(account, sessions, &stanza));
+    Next::Deliver(Message {
+        wakes,
+        ..Message::new(stanza, out.from.clone(), out.to.clone())
+    })
+}
+
+/// Which messages with one peer an account archives.
+enum Archiving {
+    All,
+    Nothing,
+    /// All of them, if the peer is in the roster.
+    Contacts,
+}
+
+/// Applies the account's archive preferences (XEP-0441), unless the host overrides them.
+fn archiving(host: &Host, facts: &CachedAccount, peer: &Jid) -> Archiving {
+    if !host.archives() {
+        return Archiving::Nothing;
+    }
+    if host.archive_force == ArchiveForce::On {
+        return Archiving::All;
+    }
+    match facts.archive_choice(peer) {
+        Some(Preference::Always) => Archiving::All,
+        Some(Preference::Never) => Archiving::Nothing,
+        Some(Preference::Roster) => Archiving::Contacts,
+        None => match host.archive {
+            ArchiveDefault::Always => Archiving::All,
+            ArchiveDefault::Never => Archiving::Nothing,
+            ArchiveDefault::Roster => Archiving::Contacts,
+        },
+    }
+}

@@ -1,0 +1,104 @@
+//! The sender's rules for a message: its block list, the elements that it may not set, and its key for duplicate detection.
+
+use eider_config::Config;
+use eider_storage::ResendKey;
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::blocking::blocked_error;
+use eider_xmpp::stanza::{Child, Stanza};
+
+use super::Sides;
+use crate::account::cache::CachedAccount;
+use crate::destination::Destination;
+use crate::messages::message::Row;
+use crate::presence::forged_delay;
+use crate::sessions::resends::{arrival_key, resend_key};
+
+/// The sender's side of a message.
+pub(super) struct Outgoing<'a> {
+    pub(super) config: &'a Config,
+    pub(super) from: &'a Jid,
+    pub(super) to: &'a Jid,
+    pub(super) sender: Option<&'a CachedAccount>,
+    pub(super) sides: Sides,
+    pub(super) is_to_room: bool,
+}
+
+/// Whether a `<delay/>` element was added by an account, and not by a server.
+fn is_by_account(delay: &Child<'_>) -> bool {
+    let from = delay.attr("from").map(|from| Jid::parse(&from));
+    from.is_some_and(|from| from.is_ok_and(|from| from.localpart().is_some()))
+}
+
+impl Outgoing<'_> {
+    /// Applies the sender's block list, and then strips elements that the sender may not set.
+    pub(super) fn stages(&self, stanza: &Stanza) -> Result<Stanza, StanzaError> {
+        if stanza.bad_to() || stanza.bad_from() {
+            return Err(StanzaError::new(StanzaCondition::JidMalformed).kind(ErrorType::Modify));
+        }
+        let to_self = self.to.bare_str() == self.from.bare_str();
+        if !to_self && self.sender.is_some_and(|facts| facts.blocks(self.to)) {
+            return Err(blocked_error());
+        }
+        Ok(self.stamped(stanza))
+    }
+
+    /// Always sets `from` and `to`, and removes elements that the sender may not set (docs/develop/invariants.md, "Elements that
+    /// only their owner may set").
+    fn stamped(&self, stanza: &Stanza) -> Stanza {
+        let strip = |child: &Child<'_>| self.forged(child);
+        stanza
+            .rewrite()
+            .from(self.from.clone())
+            .to(self.to.clone())
+            .strip(&strip)
+            .build()
+    }
+
+    /// The key for recognising a duplicate of a message that has no archive row to compare it with. The key belongs to the
+    /// sender's account, or to the recipient's if the sender is on a remote server or another member.
+    pub(super) fn resend_key(&self, rows: &[Row], stanza: &Stanza) -> Option<ResendKey> {
+        let (first, now) = (rows.first()?, eider_base::clock::timestamp);
+        match self.sender {
+            Some(facts) if !first.outgoing => resend_key(facts.id, stanza, now()),
+            None if !first.archived
+                && (self.sides == Sides::Recipient || self.is_from_remote_domain()) =>
+            {
+                arrival_key(first.owner, stanza, now())
+            }
+            _ => None,
+        }
+    }
+
+    fn is_from_remote_domain(&self) -> bool {
+        let sender = Destination::of(self.config, self.from);
+        matches!(sender, Destination::Remote)
+    }
+
+    /// Whether the sender is a host or a bare account, and not a client. Only the server and privileged components (XEP-0356)
+    /// can send from these addresses.
+    fn is_by_server(&self) -> bool {
+        self.from.is_bare() && self.config.host(self.from.domain()).is_some()
+    }
+
+    /// Whether the sender may not set this element: a stanza-id by either local account, a carbon, or a delay by a local host.
+    fn forged(&self, child: &Child<'_>) -> bool {
+        match (child.ns.as_ref(), child.name) {
+            (ns::STANZA_ID, "stanza-id") => child.element().attr("by").is_none_or(|by| {
+                Jid::parse(by).is_ok_and(|by| {
+                    let is_senders = by.as_str() == self.from.bare_str();
+                    // A remote room adds its own stanza-id, which clients need.
+                    (is_senders && !self.is_from_remote_domain())
+                        || by.as_str() == self.to.bare_str()
+                })
+            }),
+            (ns::CARBONS, "sent" | "received") => !self.is_by_server(),
+            // XEP-0045 §7.9: a user may send the history of a one-to-one chat to a room, with the original times.
+            _ => {
+                forged_delay(self.config, child)
+                    && !(self.is_by_server() || (self.is_to_room && is_by_account(child)))
+            }
+        }
+    }
+}

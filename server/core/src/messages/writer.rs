@@ -1,0 +1,516 @@
+//! The archive writer. It stores all messages that were queued during the previous commit in one transaction (group commit).
+//!
+//! The writer also delivers the messages, in commit order, so that messages from different senders reach a recipient in the
+//! order of its archive. Only then does it notify the sender's session.
+
+mod heartbeat;
+mod queue;
+mod spacing;
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use eider_base::fault;
+use eider_base::fault::Point;
+use eider_base::metrics::Metrics;
+use eider_storage::{
+    AccountId, Commit, CommitError, NewMessage, OutboxRow, PosRange, Position, Storage, Unknown,
+    Watermark,
+};
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+use tracing::{error, warn};
+
+use self::heartbeat::Outcome;
+pub use self::heartbeat::{Pulse, Trouble};
+use self::queue::Queue;
+use crate::messages::message::{Message, Outward};
+use crate::push::Wake;
+use crate::sessions::ledger::Acknowledged;
+
+/// The weight of messages from services and remote servers, which equals that of ordinary clients. All messages of one sender
+/// have the same weight and stay in order.
+pub const SERVICE_WEIGHT: u32 = 10;
+/// The maximum number of messages in one commit.
+const BATCH_MESSAGES: usize = 1_024;
+/// A message that has waited this long is refused, so that its sender gets `resource-constraint` within 5 s if the database is
+/// down.
+const WAIT_MAX: Duration = Duration::from_millis(4_500);
+/// The pause between attempts while the database is unavailable.
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
+/// How often changed watermarks are written. In between, each new row also stores its owner's watermark.
+const LEDGER_PERIOD: Duration = Duration::from_secs(2);
+/// Senders' rows wait for a commit that carries a delivery until this long after the last one. An idle writer stores them at once.
+const LINGER: Duration = Duration::from_millis(10);
+
+/// Why a message was not stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NotStored {
+    /// It is certainly not stored, so the sender can retry.
+    Unavailable,
+    /// This member has been fenced and may no longer write.
+    Fenced,
+}
+
+/// The position of a message's last row (0 if it has no rows), or the reason why it was not stored.
+pub type Stored = Result<i64, NotStored>;
+
+/// A queued message and the channel for its result.
+pub struct Submission {
+    /// The message to store and deliver.
+    pub message: Message,
+    /// When it was submitted.
+    pub since: Instant,
+    /// Notified when the message is stored and delivered, or certainly not stored.
+    pub done: oneshot::Sender<Stored>,
+    /// The weight of its sender's traffic class.
+    weight: u32,
+    /// Whether it is retried instead of refused ([`Writer::submit_until_stored`]).
+    is_retried: bool,
+}
+
+/// The writer's interface to delivery, implemented in `messages/delivery.rs`.
+pub trait Deliver: Send + Sync {
+    /// Delivers a message whose rows were stored at `positions` (in the order of [`Message::rows`]).
+    fn committed(&self, message: &Message, positions: &[i64]);
+    /// Called if delivering the message panicked, so that its delivery debts remain.
+    fn failed(&self, message: &Message, positions: &[i64]);
+    /// Takes the acknowledgements that have changed since they were last written.
+    fn paid(&self) -> Vec<(AccountId, Acknowledged)>;
+    /// The watermark of the account with this bare JID and id, or 0 if it is unknown.
+    fn acknowledged(&self, bare: &str, account: AccountId) -> i64;
+    /// The outbox sequence number for the next message to this domain.
+    fn number(&self, domain: &str) -> i64;
+}
+
+impl Submission {
+    /// Whether it keeps its place in the queue instead of being refused.
+    fn stays(&self) -> bool {
+        self.is_retried && !self.done.is_closed()
+    }
+
+    /// Reports that the message is certainly not stored, so the sender can retry.
+    fn refuse(self) {
+        let _ = self.done.send(Err(NotStored::Unavailable));
+    }
+}
+
+/// A handle for submitting messages to the writer. Cheap to clone.
+#[derive(Clone)]
+pub struct Writer {
+    closer: Arc<QueueCloser>,
+    pulse: Arc<Pulse>,
+    metrics: Arc<Metrics>,
+}
+
+/// A [`Writer`] that does not keep the writer's task running.
+#[derive(Clone)]
+pub struct WeakWriter {
+    closer: Weak<QueueCloser>,
+    pulse: Arc<Pulse>,
+    metrics: Arc<Metrics>,
+}
+
+impl WeakWriter {
+    /// Returns a [`Writer`] if at least one other still exists.
+    pub fn upgrade(&self) -> Option<Writer> {
+        Some(Writer {
+            closer: self.closer.upgrade()?,
+            pulse: self.pulse.clone(),
+            metrics: self.metrics.clone(),
+        })
+    }
+}
+
+/// Closes the queue when the last [`Writer`] is dropped.
+struct QueueCloser(Arc<Queue>);
+
+impl Drop for QueueCloser {
+    fn drop(&mut self) {
+        self.0.close();
+    }
+}
+
+/// The receiving end of the queue, which runs as one task.
+pub struct WriterTask {
+    storage: Arc<dyn Storage>,
+    deliver: Arc<dyn Deliver>,
+    /// Acknowledgements from a failed commit. They are older than those in the ledgers.
+    paid: Vec<(AccountId, Acknowledged)>,
+    ledger_period: Duration,
+    /// Decides [`Commit::is_compact`] for each commit.
+    pub is_compact: Box<dyn Fn() -> bool + Send + Sync>,
+    /// Whether other members write to the same database, so that commits are spaced out under load.
+    pub is_member: bool,
+    pulse: Arc<Pulse>,
+    queue: Arc<Queue>,
+    metrics: Arc<Metrics>,
+}
+
+impl Writer {
+    /// Creates both ends of a queue that holds at most `queue_max` messages and `queue_max_bytes` bytes.
+    pub fn new(
+        storage: Arc<dyn Storage>,
+        deliver: Arc<dyn Deliver>,
+        metrics: Arc<Metrics>,
+        queue_max: usize,
+        queue_max_bytes: u64,
+    ) -> (Writer, WriterTask) {
+        let queue = Queue::new(queue_max, queue_max_bytes);
+        let pulse = Arc::new(Pulse::new(Instant::now()));
+        let task = WriterTask {
+            storage,
+            deliver,
+            paid: Vec::new(),
+            ledger_period: LEDGER_PERIOD,
+            is_compact: Box::new(|| false),
+            is_member: false,
+            pulse: pulse.clone(),
+            queue: queue.clone(),
+            metrics: metrics.clone(),
+        };
+        let writer = Writer {
+            closer: Arc::new(QueueCloser(queue)),
+            pulse,
+            metrics,
+        };
+        (writer, task)
+    }
+
+    /// Returns a handle that does not keep the writer alive.
+    pub fn weak(&self) -> WeakWriter {
+        WeakWriter {
+            closer: Arc::downgrade(&self.closer),
+            pulse: self.pulse.clone(),
+            metrics: self.metrics.clone(),
+        }
+    }
+
+    /// Has the metrics show the queue. This does not keep the writer alive.
+    pub fn show(&self, metrics: &Metrics) {
+        let queue = self.closer.0.clone();
+        metrics.on_scrape(move |metrics| queue.measure(metrics));
+    }
+
+    /// The writer's heartbeat, for health checks. It does not keep the writer alive.
+    pub fn pulse(&self) -> Arc<Pulse> {
+        self.pulse.clone()
+    }
+
+    /// Submits a message with the weight of its sender's traffic class. The answer comes after delivery. It is an error if the
+    /// queue is full, or if heavier messages later push this one out.
+    pub fn submit(&self, message: Message, weight: u32) -> oneshot::Receiver<Stored> {
+        let (done, answer) = oneshot::channel();
+        self.push(message, weight, done, false);
+        answer
+    }
+
+    /// Submits the sender's side of a message that its recipient already has. While somebody waits for `done`, it is not
+    /// refused but retried, and nothing of its weight overtakes it. The senders' inboxes limit the number of these. On a busy
+    /// server it waits briefly to share the commit of another message.
+    pub fn submit_until_stored(&self, own: Message, weight: u32, done: oneshot::Sender<Stored>) {
+        self.push(own, weight, done, true);
+    }
+
+    fn push(&self, message: Message, weight: u32, done: oneshot::Sender<Stored>, is_retried: bool) {
+        fault::reached(Point::Queued);
+        let submission = Submission {
+            message,
+            since: Instant::now(),
+            done,
+            weight,
+            is_retried,
+        };
+        if let Some(limit) = self.closer.0.push(submission) {
+            self.metrics.refused(limit);
+        }
+    }
+
+    /// Waits until all earlier submissions are stored and delivered, or certainly not stored. Returns false if that takes
+    /// longer than a message may wait.
+    pub async fn settled(&self) -> bool {
+        let (settled, answer) = oneshot::channel();
+        self.closer.0.push_barrier(settled);
+        matches!(tokio::time::timeout(WAIT_MAX, answer).await, Ok(Ok(())))
+    }
+
+    /// Queues an account's acknowledgements for the next commit.
+    pub fn paid(&self, account: AccountId, acknowledged: Acknowledged) {
+        self.closer.0.push_paid(account, acknowledged);
+    }
+}
+
+/// The contents of one commit.
+#[derive(Default)]
+struct Batch {
+    messages: Vec<Submission>,
+    paid: Vec<(AccountId, Acknowledged)>,
+    /// Callers of [`Writer::settled`] to notify once this batch is written.
+    barriers: Vec<oneshot::Sender<()>>,
+}
+
+impl Batch {
+    fn is_empty(&self) -> bool {
+        self.messages.is_empty() && self.paid.is_empty() && self.barriers.is_empty()
+    }
+}
+
+impl WriterTask {
+    /// Runs until every [`Writer`] is dropped and the queue is empty.
+    pub async fn run(mut self) {
+        let mut ledger_due = Instant::now() + self.ledger_period;
+        let mut lingers_until = Instant::now();
+        while let Some(mut batch) = self.next_batch(lingers_until).await {
+            self.pulse.turn(Instant::now());
+            // Watermarks must be written even if the queue is never empty.
+            if ledger_due <= Instant::now() {
+                ledger_due = Instant::now() + self.ledger_period;
+                batch.paid.splice(..0, std::mem::take(&mut self.paid));
+                batch.paid.extend(self.deliver.paid());
+            }
+            if batch.is_empty() {
+                let _ = tokio::time::timeout_at(ledger_due, self.queue.news()).await;
+                continue;
+            }
+            let barriers = std::mem::take(&mut batch.barriers);
+            let urgent = batch.messages.iter().filter(|one| !one.is_retried).count();
+            let started = Instant::now();
+            if !self.write(batch).await {
+                // Dropping the barriers makes `settled` return false.
+                tokio::time::sleep(RETRY_PAUSE).await;
+                continue;
+            }
+            for settled in barriers {
+                let _ = settled.send(());
+            }
+            let now = Instant::now();
+            if urgent > 0 {
+                lingers_until = now + LINGER;
+            }
+            if let Some(pause) =
+                spacing::pause_after(urgent, now - started).filter(|_| self.is_member)
+            {
+                tokio::time::sleep_until(now + pause).await;
+            }
+        }
+        let mut paid = std::mem::take(&mut self.paid);
+        paid.extend(self.deliver.paid());
+        self.write(Batch {
+            paid,
+            ..Batch::default()
+        })
+        .await;
+    }
+
+    /// Takes the next batch. If it would hold only senders' rows, this first waits for another message until `deadline`.
+    async fn next_batch(&self, deadline: Instant) -> Option<Batch> {
+        while self.queue.may_linger() && Instant::now() < deadline {
+            let _ = tokio::time::timeout_at(deadline, self.queue.news()).await;
+        }
+        self.queue.take()
+    }
+
+    /// False if the commit failed and some of its messages are in the queue again.
+    async fn write(&mut self, mut batch: Batch) -> bool {
+        self.number(&mut batch.messages);
+        let commit = self.commit_of(&batch);
+        if commit.is_empty() {
+            self.deliver_batch(batch.messages, &[]);
+            return true;
+        }
+        let started = Instant::now();
+        let outcome = match self.storage.archive_commit(commit).await {
+            Ok(positions) => Ok(positions),
+            Err(CommitError::Failed(error)) => Err(error),
+            Err(CommitError::Unknown(unknown)) => self.resolve(&unknown).await,
+        };
+        self.metrics
+            .commit_seconds
+            .observe(started.elapsed().as_secs_f64());
+        self.metrics
+            .commit_messages
+            .observe(batch.messages.len() as f64);
+        let noted = if outcome.is_ok() {
+            Outcome::Written
+        } else {
+            Outcome::Failed
+        };
+        self.pulse.note(noted, Instant::now());
+        match outcome {
+            Ok(positions) => {
+                fault::reached(Point::Committed);
+                self.metrics.debts_made.inc_by(debts(&batch));
+                self.deliver_batch(batch.messages, &positions);
+                true
+            }
+            Err(error) => {
+                warn!(%error, messages = batch.messages.len(), "cannot store messages in the database");
+                self.metrics.commit_failures.inc();
+                let may_retry = may_pass(&error) && !self.queue.is_closed();
+                let messages = batch.messages.into_iter();
+                let (retried, refused): (Vec<_>, Vec<_>) =
+                    messages.partition(|one| may_retry && one.stays());
+                let is_settled = retried.is_empty();
+                self.queue.refused.inc_by(refused.len() as u64);
+                refuse(refused, &error);
+                self.queue.put_back(retried);
+                self.paid.extend(batch.paid);
+                // Messages that were queued behind a commit that timed out have waited just as long.
+                self.queue.refuse_older(Duration::ZERO);
+                is_settled
+            }
+        }
+    }
+
+    /// Assigns outbox sequence numbers, in the order in which the messages are committed and sent.
+    fn number(&self, messages: &mut [Submission]) {
+        for Submission { message, .. } in messages {
+            if let Some(number) = message.outward.as_mut().and_then(Outward::number) {
+                *number = self.deliver.number(message.to.domain());
+            }
+        }
+    }
+
+    fn commit_of(&self, batch: &Batch) -> Commit {
+        let mut commit = Commit::default();
+        let now = eider_base::clock::timestamp();
+        let stored = batch.messages.iter().map(|submission| &submission.message);
+        for message in stored.clone() {
+            commit.tombstones.extend(message.tombstones.iter().cloned());
+            commit.resend_keys.extend(message.resend_key.clone());
+        }
+        for stored in stored.filter(|message| message.is_stored()) {
+            let message = commit.messages.len();
+            commit.messages.push(NewMessage {
+                bytes: stored.stanza.as_bytes().clone(),
+                text: stored.text.clone(),
+            });
+            let acknowledged = |bare: &str, account| self.deliver.acknowledged(bare, account);
+            let rows = stored.rows.iter();
+            commit
+                .rows
+                .extend(rows.map(|row| row.owner_row(stored, message, now, acknowledged)));
+            let markers = stored.wakes.iter().flat_map(Wake::markers);
+            commit.push_due.extend(markers);
+            commit.hook_events.extend_from_slice(&stored.events);
+            let kept = stored.outward.and_then(Outward::kept);
+            commit.outbox.extend(kept.map(|seq| OutboxRow {
+                seq,
+                from: stored.from.domain().to_owned(),
+                to: stored.to.domain().to_owned(),
+                message,
+                at: now,
+            }));
+        }
+        commit.is_compact = (self.is_compact)();
+        commit.watermarks = batch
+            .paid
+            .iter()
+            .map(|(account, paid)| (*account, watermark(paid)))
+            .collect();
+        commit
+    }
+
+    fn deliver_batch(&self, messages: Vec<Submission>, positions: &[Position]) {
+        let mut rest = positions;
+        let mut own = Vec::with_capacity(2);
+        for submission in messages {
+            let (mine, others) = rest.split_at(submission.message.rows.len().min(rest.len()));
+            rest = others;
+            own.clear();
+            own.extend(mine.iter().map(|position| position.0));
+            self.committed(&submission.message, &own);
+            fault::reached(Point::Routed);
+            let _ = submission
+                .done
+                .send(Ok(own.last().copied().unwrap_or_default()));
+        }
+    }
+
+    /// Delivers a stored message. If that panics, the message remains owed and the writer continues, because all other messages
+    /// depend on this task.
+    fn committed(&self, message: &Message, positions: &[i64]) {
+        let delivered = catch_unwind(AssertUnwindSafe(|| {
+            self.deliver.committed(message, positions);
+        }));
+        if delivered.is_err() {
+            self.metrics.panics.inc();
+            error!(from = %message.from, "delivering a message panicked; the message is stored and will be delivered later");
+            let owed = catch_unwind(AssertUnwindSafe(|| self.deliver.failed(message, positions)));
+            if owed.is_err() {
+                error!(from = %message.from, "scheduling the redelivery also panicked; the message will be delivered after the next restart");
+            }
+        }
+    }
+
+    /// Queries the database until the outcome of a commit is known. The commit's senders get no answer in the meantime. Queued
+    /// messages are certainly not stored, so they are refused when they time out.
+    async fn resolve(&self, unknown: &Unknown) -> Result<Vec<Position>, eider_storage::Error> {
+        warn!("the outcome of a commit is unknown; checking the database");
+        loop {
+            self.pulse.note(Outcome::Unknown, Instant::now());
+            match self.storage.archive_resolve(unknown).await {
+                Ok(Some(positions)) => return Ok(positions),
+                Ok(None) => {
+                    return Err(eider_storage::Error::Unavailable(
+                        "the transaction was not committed".into(),
+                    ));
+                }
+                Err(error) => {
+                    error!(%error, "cannot determine the outcome of a commit yet; retrying")
+                }
+            }
+            self.queue.refuse_older(WAIT_MAX);
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
+    }
+}
+
+impl Drop for WriterTask {
+    /// Reports the exit to health checks, even after a panic or a cancellation.
+    fn drop(&mut self) {
+        self.pulse.end();
+    }
+}
+
+/// The number of delivery debts that a batch creates.
+fn debts(batch: &Batch) -> u64 {
+    let rows = batch
+        .messages
+        .iter()
+        .flat_map(|submission| &submission.message.rows);
+    rows.filter(|row| row.debt).count() as u64
+}
+
+fn refuse(messages: Vec<Submission>, error: &eider_storage::Error) {
+    let reason = match error {
+        eider_storage::Error::Fenced => NotStored::Fenced,
+        _ => NotStored::Unavailable,
+    };
+    for submission in messages {
+        let _ = submission.done.send(Err(reason));
+    }
+}
+
+/// Whether the same commit could succeed later. A full disk is among the `Other` errors.
+fn may_pass(error: &eider_storage::Error) -> bool {
+    error.is_transient() || matches!(error, eider_storage::Error::Other(_))
+}
+
+fn watermark(paid: &Acknowledged) -> Watermark {
+    Watermark {
+        acked_up_to: Position(paid.up_to),
+        acked_above: paid
+            .above
+            .iter()
+            .map(|(first, last)| PosRange {
+                first: Position(*first),
+                last: Position(*last),
+            })
+            .collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests;

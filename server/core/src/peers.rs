@@ -1,0 +1,542 @@
+//! Messages between the homes of a cluster, and the check whether a name is served locally.
+//!
+//! Work for a name on another member is sent there as a peer message (`messages.rs`). The message waits in the gate of its slot
+//! (`slot_queues.rs`), travels over the channel to the slot's home (`channel.rs`), and is started there in its sender's lane
+//! (`receiving.rs`, `lanes.rs`). A single server has no peers, and every name is local.
+
+mod channel;
+mod frame;
+mod host_slots;
+mod host_traffic;
+mod lanes;
+pub mod messages;
+mod nodes;
+mod open_slots;
+pub mod payload;
+mod protocol;
+mod receiving;
+mod repeats;
+mod reply;
+mod slot_changes;
+mod slot_queues;
+mod successors;
+#[cfg(test)]
+mod tests;
+mod traffic;
+mod versions;
+#[cfg(test)]
+mod wire_tests;
+
+use std::collections::{HashMap, VecDeque};
+use std::marker::PhantomData;
+use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use bytes::Bytes;
+use channel::Channel;
+pub use channel::Pipe;
+use eider_base::metrics::Metrics;
+use eider_base::slots::{Run, Slot, View};
+use eider_base::tasks;
+use eider_config::ConfigWatch;
+use eider_storage::Timestamp;
+use eider_xmpp::jid::Jid;
+use foldhash::fast::RandomState;
+use frame::Frame;
+use futures_util::future::join_all;
+use host_slots::HostSlots;
+use lanes::{Held, Lanes};
+pub use open_slots::Stay;
+use open_slots::{Doors, State};
+use parking_lot::{Mutex, RwLock};
+use protocol::Route;
+pub use protocol::{Encode, Handle, PeerMessage};
+pub use receiving::{Arrival, Push, Receipt, Source, Taker};
+use receiving::{Ask, Reading, Rejections};
+pub use repeats::Repeats;
+use reply::Reply;
+pub use reply::{ReplyKind, Verdict};
+use slot_queues::{GateOutput, Gates, Waiter, Waiting};
+pub use successors::{Haste, Heir};
+use tokio::sync::{oneshot, watch};
+use tokio::time::{Instant, timeout};
+use tokio_util::sync::CancellationToken;
+use traffic::Talkers;
+pub use versions::FeatureLevel;
+
+use crate::destination::{Destination, is_served};
+use crate::spec::Component;
+
+/// The limit for all unanswered messages. Beyond it, new messages fail.
+const PENDING_BYTES: usize = 64 * 1024 * 1024;
+/// Beyond this many unanswered bytes, bulk senders wait for each answer.
+const BUSY_BYTES: usize = 1024 * 1024;
+/// The timeout for answers that the caller can do without, because the message arrives in order anyway.
+const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
+/// The timeout for the answers to a message that is sent to all runs.
+const ASK_ALL_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Opens a connection to a run, if it is reachable now.
+pub type Connect = Box<dyn Fn(Run) -> Option<Box<dyn Pipe>> + Send + Sync>;
+
+/// This run's state for one other run.
+#[derive(Default)]
+struct Peer {
+    channel: Arc<Channel>,
+    reading: tokio::sync::Mutex<Reading>,
+    /// The stanzas that its mirrors got last.
+    repeats: Mutex<Repeats>,
+    /// Requests for slots that the peer already sees at this run, held until this run's view catches up.
+    early: Mutex<HashMap<Slot, VecDeque<Ask>, RandomState>>,
+}
+
+struct Shared {
+    own: Run,
+    /// The hash key of the cluster's slots.
+    key: u64,
+    host_slots: HostSlots,
+    config: ConfigWatch,
+    metrics: Arc<Metrics>,
+    connect: Connect,
+    /// Changed only while `gates` is locked.
+    view: watch::Sender<Arc<View>>,
+    doors: Doors,
+    gates: Mutex<Gates>,
+    /// `None` marks a dead run.
+    peers: RwLock<HashMap<Run, Option<Arc<Peer>>, RandomState>>,
+    lanes: Arc<Lanes>,
+    talkers: Mutex<Talkers>,
+    rejections: Mutex<Rejections>,
+    taker: OnceLock<Weak<dyn Taker>>,
+    /// See [`Peers::all_support`].
+    common_level: AtomicU32,
+    /// See [`Source::repeated`].
+    repeated: AtomicI64,
+    /// See [`Peers::inherited`].
+    inherited: Mutex<Option<(Instant, Timestamp)>>,
+    ending: CancellationToken,
+}
+
+impl Shared {
+    fn taker(&self) -> Option<Arc<dyn Taker>> {
+        self.taker.get()?.upgrade()
+    }
+
+    fn channel(&self, run: Run) -> Option<Arc<Channel>> {
+        Some(self.peers.read().get(&run)?.as_ref()?.channel.clone())
+    }
+
+    fn slot_of_author(&self, route: &Route<'_>) -> Option<Slot> {
+        route.author.map(|name| self.slot(name))
+    }
+
+    /// Whether a slot is closed for a move, but still assigned to this run.
+    fn is_going(&self, slot: Slot) -> bool {
+        !self.doors.of(slot).is(State::Leaving) && self.view.borrow().home(slot) == self.own
+    }
+
+    fn with_gates<R>(&self, work: impl FnOnce(&mut Gates, &View) -> R) -> R {
+        let mut gates = self.gates.lock();
+        work(&mut gates, &self.view.borrow())
+    }
+}
+
+impl GateOutput for Shared {
+    fn send(&self, run: Run, frame: &Frame) {
+        if let Some(channel) = self.channel(run) {
+            channel.send(frame);
+        }
+    }
+
+    fn is_busy(&self, slot: Slot, is_busy: bool) {
+        self.doors.of(slot).is_busy.store(is_busy, Ordering::SeqCst);
+    }
+}
+
+/// The reply to a message of type `M`, or `None` if it failed or its outcome is unknown.
+pub type Outcome<M> = Option<<<M as PeerMessage>::Reply as ReplyKind>::Value>;
+
+/// A pending reply of kind `K`.
+pub struct Answer<K = ()> {
+    reply: oneshot::Receiver<Reply>,
+    /// The sender's slot is moving. All its sessions are paused meanwhile, and the answer may itself be waiting for the move.
+    holds_move_up: bool,
+    kind: PhantomData<fn() -> K>,
+}
+
+impl<K: ReplyKind> Answer<K> {
+    /// Waits for the reply. `None` if the message failed or its outcome is unknown.
+    pub async fn get(self) -> Option<K::Value> {
+        K::decode(self.reply.await.ok()?)
+    }
+}
+
+fn reply_channel() -> (Waiter, oneshot::Receiver<Reply>) {
+    let (sender, receiver) = oneshot::channel();
+    (Box::new(|reply| drop(sender.send(reply))), receiver)
+}
+
+/// Waits until messages are handled, so that their effects precede what follows, as on a single server. It gives up on a home
+/// that does not answer promptly, and does not wait at all if the sender's slot is moving. The messages arrive anyway.
+pub async fn handled<K>(answers: impl IntoIterator<Item = Answer<K>>) {
+    let mut answers = answers
+        .into_iter()
+        .filter(|one| !one.holds_move_up)
+        .peekable();
+    if answers.peek().is_some() {
+        let replies: Vec<_> = answers.map(|answer| answer.reply).collect();
+        let all = async {
+            for reply in replies {
+                let _ = reply.await;
+            }
+        };
+        let _ = timeout(SHORT_TIMEOUT, all).await;
+    }
+}
+
+/// A handle for pushing stanzas to the mailboxes of sessions on another run.
+pub struct Mailboxes(Arc<Channel>);
+
+impl Mailboxes {
+    /// Queues a stanza for the session `key`. `origin` is the stanza's origin, and whether the session requested it. Returns
+    /// false if the backlog is too large.
+    pub fn put(&self, key: u64, origin: (u8, bool), position: i64, stanza: &Bytes) -> bool {
+        self.0.put(key, origin, position, stanza)
+    }
+
+    /// Sends the queued stanzas.
+    pub fn flush(&self) {
+        self.0.flush();
+    }
+}
+
+/// The interface through which the server talks to other homes. The default is that of a single server. Cheap to clone.
+#[derive(Clone, Default)]
+pub struct Peers(Option<Arc<Shared>>);
+
+impl Peers {
+    /// Creates the peers of the run `own`, which serves no slots yet. `key` is the hash key of the cluster's slots.
+    pub fn new(
+        own: Run,
+        key: u64,
+        config: ConfigWatch,
+        metrics: Arc<Metrics>,
+        connect: Connect,
+    ) -> Peers {
+        let shared = Arc::new(Shared {
+            own,
+            key,
+            host_slots: HostSlots::default(),
+            config,
+            metrics,
+            connect,
+            view: watch::Sender::default(),
+            doors: Doors::default(),
+            gates: Mutex::default(),
+            peers: RwLock::default(),
+            lanes: Arc::default(),
+            talkers: Mutex::new(Talkers::new(Instant::now())),
+            rejections: Mutex::default(),
+            taker: OnceLock::new(),
+            common_level: AtomicU32::new(FeatureLevel::V0_1.0),
+            repeated: AtomicI64::new(0),
+            inherited: Mutex::default(),
+            ending: CancellationToken::new(),
+        });
+        tasks::spawn(slot_changes::sweep(Arc::downgrade(&shared)));
+        Peers(Some(shared))
+    }
+
+    /// Sets the handler of incoming messages. Call it once, before any slot opens. Only a weak reference is kept.
+    pub fn open(&self, taker: &Arc<dyn Taker>) {
+        if let Some(shared) = &self.0 {
+            assert!(shared.taker.set(Arc::downgrade(taker)).is_ok(), "set once");
+        }
+    }
+
+    /// Whether this server is a member of a cluster.
+    pub fn is_member(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Whether `run` is this process. Always true on a single server.
+    pub fn is_own(&self, run: Run) -> bool {
+        self.0.as_ref().is_none_or(|shared| shared.own == run)
+    }
+
+    /// Subscribes to the view of which run serves each slot. `None` on a single server.
+    pub fn views(&self) -> Option<watch::Receiver<Arc<View>>> {
+        Some(self.0.as_ref()?.view.subscribe())
+    }
+
+    /// The slot of a remote server's domain, or the keeper's slot for a component's domain.
+    pub fn slot_of_domain(&self, domain: &str) -> Slot {
+        match &self.0 {
+            Some(shared) if shared.config.borrow().component(domain).is_none() => {
+                Slot::of_domain(shared.key, domain)
+            }
+            _ => Slot::KEEPER,
+        }
+    }
+
+    /// The account, room, remote domain or host with `keep_together` that an address belongs to, with its slot.
+    pub fn named(&self, address: &Jid) -> Option<(String, Slot)> {
+        let (name, domain) = (address.bare_str(), address.domain());
+        if !is_served(&self.0.as_ref()?.config.borrow(), address) {
+            return Some((domain.to_owned(), self.slot_of_domain(domain)));
+        }
+        if self.0.as_ref()?.config.borrow().keeps_together(name) {
+            return Some((name.to_owned(), self.slot(name)));
+        }
+        let slot = self.slot_at(address).unwrap_or(Slot::KEEPER);
+        address.localpart().map(|_| (name.to_owned(), slot))
+    }
+
+    /// The slot whose home handles stanzas for a local address. `None` if any member can handle them.
+    fn slot_at(&self, to: &Jid) -> Option<Slot> {
+        let shared = self.0.as_ref()?;
+        match Destination::of(&shared.config.borrow(), to) {
+            Destination::Account(_) | Destination::Component(Component::Rooms, _) => {
+                to.localpart().map(|_| self.slot(to.bare_str()))
+            }
+            Destination::Server(_) | Destination::Component(..) | Destination::Remote => None,
+        }
+    }
+
+    /// Keeps the slot of an address on this member while the caller works on it.
+    ///
+    /// # Errors
+    /// The slot, if the work must be sent to its home as a peer message. That includes a local slot with unanswered messages,
+    /// which must not be overtaken.
+    pub fn enter(&self, to: &Jid) -> Result<Stay, Slot> {
+        let slot = self.slot_at(to);
+        slot.map_or(Ok(Stay::default()), |slot| self.enter_slot(slot))
+    }
+
+    /// Like [`Peers::enter`], for a slot.
+    ///
+    /// # Errors
+    /// The slot, if the work must be sent to its home as a peer message.
+    pub fn enter_slot(&self, slot: Slot) -> Result<Stay, Slot> {
+        let stay = self.stay(slot);
+        let is_busy = |shared: &Arc<Shared>| shared.doors.of(slot).is_busy.load(Ordering::SeqCst);
+        let is_busy = self.0.as_ref().is_some_and(is_busy);
+        stay.filter(|_| !is_busy).ok_or(slot)
+    }
+
+    /// Keeps a slot on this member, for work that cannot overtake a peer message. `None` if the slot is not served here.
+    pub fn stay(&self, slot: Slot) -> Option<Stay> {
+        let shared = self.0.as_ref();
+        shared.map_or(Some(Stay::default()), |shared| shared.doors.enter(slot))
+    }
+
+    /// The slot of an address, if work for it must be sent as a peer message.
+    pub fn remote_slot(&self, to: &Jid) -> Option<Slot> {
+        self.enter(to).err()
+    }
+
+    /// Orders a message from a local s2s stream with those of the same sender that come in as [`messages::Arrived`].
+    pub async fn lane_of_arrivals(&self, from: &Jid) -> Option<Held> {
+        self.0.as_ref()?.lanes.hold(from.bare_str()).await
+    }
+
+    fn is(&self, slot: Slot, state: State) -> bool {
+        let shared = self.0.as_ref();
+        shared.is_none_or(|shared| shared.doors.of(slot).is(state))
+    }
+
+    /// Whether a slot is served here.
+    pub fn serves(&self, slot: Slot) -> bool {
+        self.is(slot, State::Leaving)
+    }
+
+    /// Whether a slot is served here, or is closing and still usable by the holders of a [`Stay`].
+    pub fn keeps(&self, slot: Slot) -> bool {
+        self.is(slot, State::Closing)
+    }
+
+    /// Whether a slot is served here and accepts new sessions.
+    pub fn admits(&self, slot: Slot) -> bool {
+        self.is(slot, State::Open)
+    }
+
+    /// The [`epoch`](messages::Who::epoch) for the sessions of an account that is served here.
+    pub fn epoch(&self, account: &str) -> u64 {
+        let shared = self.0.as_ref();
+        shared.map_or(0, |shared| shared.doors.of(self.slot(account)).opened())
+    }
+
+    /// Waits until the view satisfies a condition.
+    pub async fn until(&self, holds: impl Fn(&View) -> bool) {
+        if let Some(mut views) = self.views() {
+            let _ = views.wait_for(|view| holds(view)).await;
+        }
+    }
+
+    /// Sends a message to the home of a slot, after all earlier messages for that slot. `then` receives the outcome, in the order
+    /// of the answers, and must not block.
+    pub fn send<M: PeerMessage + 'static>(
+        &self,
+        slot: Slot,
+        message: &M,
+        then: impl FnOnce(Outcome<M>) + Send + 'static,
+    ) {
+        let then = move |reply| then(M::Reply::decode(reply));
+        self.send_raw(slot, message, Box::new(then));
+    }
+
+    fn send_raw(&self, slot: Slot, message: &dyn Encode, then: Waiter) {
+        let Some(shared) = &self.0 else {
+            return then(Reply::Failed);
+        };
+        let route = message.route();
+        let (from, message) = (shared.slot_of_author(&route), message.encode());
+        shared.count_sent(slot, &route, message.len());
+        let mut gates = shared.gates.lock();
+        if gates.is_abandoned {
+            drop(gates);
+            return then(Reply::Failed);
+        }
+        if gates.bytes > PENDING_BYTES {
+            drop(gates);
+            shared.metrics.refused("between_homes");
+            return then(Reply::Failed);
+        }
+        let waiting = match route.is_lasting {
+            true => Waiting::Lasting,
+            false => Waiting::Limited,
+        };
+        gates.hold((from, slot), message, waiting, then);
+        gates.open(slot, &shared.view.borrow(), &**shared);
+    }
+
+    /// Like [`Peers::send`], but returns an answer that the caller can await.
+    pub fn ask<M: PeerMessage>(&self, slot: Slot, message: &M) -> Answer<M::Reply> {
+        let (reply, holds_move_up) = self.ask_raw(slot, message);
+        Answer {
+            reply,
+            holds_move_up,
+            kind: PhantomData,
+        }
+    }
+
+    fn ask_raw(&self, slot: Slot, message: &dyn Encode) -> (oneshot::Receiver<Reply>, bool) {
+        let (waiter, reply) = reply_channel();
+        let holds_move_up = self.0.as_ref().is_some_and(|shared| {
+            let own = shared.slot_of_author(&message.route());
+            // Bulk senders must wait even then, because nothing else limits their rate.
+            own.is_some_and(|own| shared.is_going(own)) && !self.is_busy()
+        });
+        self.send_raw(slot, message, waiter);
+        (reply, holds_move_up)
+    }
+
+    /// Whether so many messages are unanswered that bulk senders should wait for each answer.
+    pub fn is_busy(&self) -> bool {
+        let shared = self.0.as_ref();
+        shared.is_some_and(|shared| shared.gates.lock().bytes > BUSY_BYTES)
+    }
+
+    fn channel(&self, run: Run) -> Option<Arc<Channel>> {
+        self.0.as_ref()?.channel(run)
+    }
+
+    /// Sends a message to a run without waiting for an answer. It is dropped if the run is dead.
+    pub fn tell_run(&self, run: Run, message: &dyn Encode) {
+        if let Some(channel) = self.channel(run) {
+            channel.send(&Frame::Tell(0, message.encode()));
+        }
+    }
+
+    /// Sends a message to a run, and returns the receiver of its reply.
+    fn ask_run(&self, run: Run, message: &dyn Encode) -> oneshot::Receiver<Reply> {
+        let (waiter, answer) = reply_channel();
+        if let Some((shared, channel)) = self.0.as_ref().zip(self.channel(run)) {
+            let number = shared.gates.lock().expect(run, waiter);
+            channel.send(&Frame::Tell(number, message.encode()));
+        }
+        answer
+    }
+
+    /// If this run took over slots from a dead run so recently that messages for them may still be repeated: the earliest time at
+    /// which the dead run can have handled those messages.
+    pub fn inherited(&self) -> Option<Timestamp> {
+        let (at, since) = (*self.0.as_ref()?.inherited.lock())?;
+        (at.elapsed() < slot_queues::SENT_MAX).then_some(since)
+    }
+
+    fn others(&self) -> Vec<Run> {
+        let Some(shared) = &self.0 else {
+            return Vec::new();
+        };
+        let view = shared.view.borrow();
+        let runs = view.runs.iter().copied();
+        runs.filter(|run| *run != shared.own).collect()
+    }
+
+    /// Sends a message to all other runs without waiting. The message is built only if there are any.
+    pub fn tell_all<M: PeerMessage>(&self, message: impl FnOnce() -> Option<M>) {
+        let others = self.others();
+        if let Some(message) = (!others.is_empty()).then(message).flatten() {
+            for run in others {
+                self.tell_run(run, &message);
+            }
+        }
+    }
+
+    /// Sends a message to all runs, including this one. Returns whether all acknowledged it promptly.
+    pub async fn give_all(&self, message: &dyn PeerMessage<Reply = ()>) -> bool {
+        let mut runs = self.others();
+        runs.extend(self.0.as_ref().map(|shared| shared.own));
+        let replies = self.ask_each(runs, message, SHORT_TIMEOUT).await;
+        replies.iter().all(|reply| matches!(reply, Reply::Done))
+    }
+
+    /// Sends a message to all other runs, and collects their replies.
+    pub async fn ask_all<M: PeerMessage>(&self, message: &M) -> Vec<Outcome<M>> {
+        let replies = self.ask_each(self.others(), message, ASK_ALL_TIMEOUT).await;
+        replies.into_iter().map(M::Reply::decode).collect()
+    }
+
+    /// Like [`Peers::ask_all`], but returns the run with each outcome.
+    pub async fn ask_all_by_run<M: PeerMessage>(&self, message: &M) -> Vec<(Run, Outcome<M>)> {
+        let runs = self.others();
+        let replies = self.ask_each(runs.clone(), message, ASK_ALL_TIMEOUT).await;
+        let outcomes = replies.into_iter().map(M::Reply::decode);
+        runs.into_iter().zip(outcomes).collect()
+    }
+
+    /// Like [`Peers::ask_all_by_run`], but only for the runs that support domain slots.
+    pub async fn ask_homes_of_domains<M: PeerMessage>(
+        &self,
+        message: &M,
+    ) -> Vec<(Run, Outcome<M>)> {
+        let mut runs = self.others();
+        runs.retain(|run| {
+            self.views()
+                .is_some_and(|view| view.borrow().knows_domains(*run))
+        });
+        let replies = self.ask_each(runs.clone(), message, ASK_ALL_TIMEOUT).await;
+        let outcomes = replies.into_iter().map(M::Reply::decode);
+        runs.into_iter().zip(outcomes).collect()
+    }
+
+    /// A run that does not answer in time yields [`Reply::Failed`].
+    async fn ask_each(
+        &self,
+        runs: Vec<Run>,
+        message: &dyn Encode,
+        time_limit: Duration,
+    ) -> Vec<Reply> {
+        let ask = |run| timeout(time_limit, self.ask_run(run, message));
+        let replies = join_all(runs.into_iter().map(ask)).await.into_iter();
+        let received = replies.map(|one| one.ok().and_then(Result::ok));
+        received.map(|one| one.unwrap_or(Reply::Failed)).collect()
+    }
+
+    /// A handle for the mailboxes of a run. `None` if the run is dead.
+    pub fn mailboxes(&self, run: Run) -> Option<Mailboxes> {
+        self.0.as_ref()?.channel(run).map(Mailboxes)
+    }
+}

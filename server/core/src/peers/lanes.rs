@@ -1,0 +1,93 @@
+//! Lanes start the incoming messages of each sender in order.
+//!
+//! Most handlers finish without waiting, and run directly in the channel's reader. A lane exists only while one of its sender's
+//! messages is waiting.
+
+use std::collections::hash_map::Entry;
+use std::collections::{HashMap, VecDeque};
+use std::hash::BuildHasher;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+
+use eider_base::tasks;
+use foldhash::fast::RandomState;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+
+use super::protocol::Route;
+
+type Work = BoxFuture<'static, ()>;
+
+/// Blocks a lane until it is dropped. Returned by [`Lanes::hold`].
+pub struct Held {
+    _wakes: oneshot::Sender<()>,
+}
+
+/// The queues of all senders that have a message in progress.
+#[derive(Default)]
+pub struct Lanes {
+    hasher: RandomState,
+    waiting: Mutex<HashMap<u64, VecDeque<Work>, RandomState>>,
+}
+
+impl Lanes {
+    /// The lane of a message's sender. Stanzas from remote servers and components have a separate lane, which may wait for other
+    /// members because no other lane waits for it.
+    pub fn of(&self, route: &Route<'_>) -> Option<u64> {
+        Some(self.lane(route.sender?, route.is_from_stream))
+    }
+
+    fn lane(&self, sender: &str, has_arrived: bool) -> u64 {
+        self.hasher.hash_one((sender, has_arrived))
+    }
+
+    /// Waits for this sender's earlier stanzas from streams, and blocks its later ones until the result is dropped.
+    pub async fn hold(self: &Arc<Self>, sender: &str) -> Option<Held> {
+        let (given, taken) = oneshot::channel();
+        let wait = async move {
+            let (held, let_go) = oneshot::channel();
+            drop(given.send(Held { _wakes: held }));
+            let _ = let_go.await;
+        };
+        self.run(Some(self.lane(sender, true)), Box::pin(wait));
+        taken.await.ok()
+    }
+
+    /// Runs the work after everything that is already in its lane. Never blocks.
+    pub fn run(self: &Arc<Self>, lane: Option<u64>, work: Work) {
+        if let Some(lane) = lane {
+            match self.waiting.lock().entry(lane) {
+                Entry::Occupied(mut busy) => return busy.get_mut().push_back(work),
+                Entry::Vacant(free) => drop(free.insert(VecDeque::new())),
+            }
+        }
+        let mut next = Some(work);
+        while let Some(work) = next {
+            // A panic loses only this message, and its sender gets a failure.
+            let mut work = AssertUnwindSafe(work).catch_unwind();
+            if (&mut work).now_or_never().is_none() {
+                let lanes = self.clone();
+                return drop(tasks::spawn(async move {
+                    let _ = work.await;
+                    while let Some(work) = lanes.next(lane) {
+                        let _ = AssertUnwindSafe(work).catch_unwind().await;
+                    }
+                }));
+            }
+            next = self.next(lane);
+        }
+    }
+
+    /// Takes the next work from a lane, or removes the lane if it is empty.
+    fn next(&self, lane: Option<u64>) -> Option<Work> {
+        let lane = lane?;
+        let mut waiting = self.waiting.lock();
+        let next = waiting.get_mut(&lane)?.pop_front();
+        if next.is_none() {
+            waiting.remove(&lane);
+        }
+        next
+    }
+}

@@ -1,0 +1,373 @@
+//! The messages that members send each other: number, fields, reply and route of each.
+//!
+//! Members of neighbouring versions talk to each other during a rolling upgrade, so the number, the fields and the reply of a
+//! released message never change, and a number is never reused. `docs/develop/recipes.md` describes how to add a message.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use eider_base::metrics::history::{Period, Row};
+use eider_base::slots::{Slot, Slots};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::stanza::Stanza;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::payload;
+use super::protocol::{self, Route};
+use super::reply::{Json, Verdict};
+
+/// Describes a session to other homes, which represent it as a remote session.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Who {
+    /// Identifies the session within the cluster.
+    pub key: u64,
+    /// The revision at which its slot moved to its home. If two homes speak for one client, the higher epoch wins.
+    pub epoch: u64,
+    pub full: Jid,
+    pub account: Option<i64>,
+    /// The weight of its traffic class.
+    pub weight: u32,
+    pub is_awake: bool,
+    pub peer: Option<IpAddr>,
+}
+
+/// Marks a message as a possible duplicate. `since` is the earliest time at which the original can have been sent. `failed` lists
+/// the sessions that its client could not resume, each as the digest of its JID and its start time.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Doubt {
+    /// The key of the session that raised the doubt; the client's next session raises its own. The values 0 and 1 are not the
+    /// keys of sessions.
+    pub by: u64,
+    pub since: i64,
+    pub failed: Vec<(u64, i64)>,
+}
+
+impl Doubt {
+    /// Whether a gate or a client may be repeating the message, as opposed to only an s2s stream.
+    pub fn is_repeated(&self) -> bool {
+        !self.failed.is_empty()
+    }
+}
+
+/// What the sender's account does with its own copy of a private message in a room.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub struct SenderCopy {
+    /// The account's id, if it archives the message.
+    pub archive: Option<i64>,
+    /// Whether its other clients get a carbon copy.
+    pub carbons: bool,
+}
+
+/// The changes to a session since the last update of its mirror.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct MirrorNews {
+    pub key: u64,
+    /// The rarely changing state, if it has changed: slot, id, account, and the saved session without its queue.
+    pub state: Option<(Slot, String, i64, String)>,
+    /// Whether this update replaces everything that the mirror has.
+    pub is_whole: bool,
+    /// Whether the client is inactive (XEP-0352).
+    pub is_inactive: bool,
+    pub handled: u32,
+    pub acknowledged: u32,
+    /// The stanzas sent to the client since the last update, each with its delivery debt and whether it is a copy.
+    pub sent: Vec<(String, Option<i64>, bool)>,
+    /// The session's read position in its rooms, each identified by its index in `state`.
+    pub heard: Vec<(u32, i64)>,
+    /// The delivery debts that the account has cleared: all up to a position, and ranges above it.
+    pub paid: (i64, Vec<(i64, i64)>),
+}
+
+/// An anonymous session whose slot is moving to another member.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Moving {
+    pub slot: Slot,
+    /// See [`Who::epoch`].
+    pub epoch: u64,
+    /// The id by which its stream finds it at the next home.
+    pub id: String,
+    /// The saved session.
+    pub state: String,
+}
+
+protocol::messages! {
+    /// A message stanza that has passed the sender's stages of the pipeline.
+    0 => Message {
+        stanza: Stanza,
+        /// The weight of the sender's traffic class.
+        weight: u32,
+        /// It must not overtake messages that wait for their commit.
+        is_behind: bool,
+        doubt: Option<Doubt>,
+    } -> Verdict, route: |m| Route::by(m.stanza.from()).to(m.stanza.to());
+
+    /// A message stanza for a room that has passed the sender's stages of the pipeline.
+    1 => RoomMessage { who: Who, stanza: Stanza, kept: SenderCopy, doubt: Option<Doubt> } -> (),
+        route: |m| Route::by_name(m.who.full.bare_str()).to(m.stanza.to());
+
+    /// A room has passed a private message on, and its sender's account stores it.
+    2 => Whispered { stanza: Stanza, kept: SenderCopy } -> (), route: |m| Route::by(m.stanza.from());
+
+    /// Any other stanza of a session that is handled at the home of its addressee.
+    3 => SessionStanza { who: Who, stanza: Stanza } -> (),
+        route: |m| Route::by_name(m.who.full.bare_str()).to(m.stanza.to()).lasting_if_presence(&m.stanza);
+
+    /// An error for a client whose stanza could not be delivered.
+    4 => Bounce { error: Stanza } -> (), route: |m| Route::by(m.error.from()).without_author();
+
+    /// A presence for the available clients of a contact.
+    5 => Presence { to: BareJid, stanza: Stanza } -> (),
+        route: |m| Route { addressee: Some(m.to.as_str()), ..Route::by(m.stanza.from()).lasting() };
+
+    /// A directed presence.
+    6 => Directed { to: Jid, stanza: Stanza } -> (),
+        route: |m| Route::by(m.stanza.from()).to(Some(&m.to)).lasting();
+
+    /// Shows the presence of a contact to a session.
+    7 => Show {
+        viewer: Who,
+        contact: BareJid,
+        /// Whether an unavailable presence is sent first: 0 never, 1 if the contact is offline, 2 always.
+        before: u8,
+    } -> (), route: |m| Route { author: Some(m.viewer.full.bare_str()), ..Route::default().lasting() };
+
+    /// A stanza that manages a subscription. The reply is `None` if the recipient ignores it.
+    8 => Subscription { stanza: Stanza } -> Json<Option<payload::Follows>>,
+        route: |m| Route::by(m.stanza.from()).to(m.stanza.to()).lasting();
+
+    /// Shows the presence of one account to another.
+    9 => ShowAccount {
+        from: BareJid,
+        to: BareJid,
+        /// Its clients are shown as unavailable.
+        gone: bool,
+        /// A subscription has changed.
+        is_news: bool,
+    } -> ();
+
+    /// Lists the available clients of an account, and whether each wants notifications from a pubsub node.
+    10 => Resources { account: BareJid, node: String } -> Json<Vec<(Jid, bool)>>;
+
+    /// A pubsub notification for the clients that are online now.
+    11 => Notice {
+        to: Jid,
+        stanza: Stanza,
+        /// The node belongs to an account, not to a pubsub service.
+        is_pep: bool,
+    } -> (), route: |m| Route::by(m.stanza.from()).to(Some(&m.to));
+
+    /// The viewer may now see more of an account, so its clients get that account's last items.
+    12 => LastItems { viewer: BareJid, account: BareJid } -> ();
+
+    /// A session or its room has a new home. The session is the occupant `address`, and has received the room's archive up
+    /// to `position`.
+    13 => Back { who: Who, address: Jid, position: i64 } -> (),
+        route: |m| Route::by_name(m.who.full.bare_str()).lasting();
+
+    /// A session has become inactive, or wants all traffic of a room again.
+    14 => Awake { who: Who, room: BareJid } -> (),
+        route: |m| Route::by_name(m.who.full.bare_str()).lasting();
+
+    /// An administrator changes or destroys a room.
+    15 => RoomOrder { room: BareJid, #[serde(with = "payload::json")] order: payload::Order } -> ();
+
+    /// Creates, changes or removes an account. The reply is the number of sessions that were closed.
+    16 => Change { account: BareJid, #[serde(with = "payload::json")] change: payload::Change }
+        -> Json<Result<usize, payload::Told>>;
+
+    /// An administrator closes one session, or all of an account. The reply is their number.
+    17 => Kick { jid: Jid } -> Json<usize>;
+
+    /// A stanza from a remote server or a component.
+    18 => Arrived { stanza: Stanza, doubt: Option<Doubt> } -> (), route: |m| Route {
+        is_from_stream: true,
+        ..Route::by(m.stanza.from()).to(m.stanza.to()).without_author().lasting_if_presence(&m.stanza)
+    };
+
+    /// A stanza for a remote server or a component.
+    19 => Outward {
+        stanza: Stanza,
+        /// It is stored in the outbox until it is delivered.
+        is_kept: bool,
+    } -> (), route: |m| Route::by(m.stanza.from()).to(m.stanza.to()).lasting_if_presence(&m.stanza);
+
+    /// An error for an account whose message never reached a remote server. The reply is whether the account exists, or
+    /// `None` if the database failed.
+    20 => Returned { error: Stanza } -> Json<Option<bool>>,
+        route: |m| Route::by(m.error.from()).without_author();
+
+    /// An IQ response to a host or a service, which any member may be waiting for.
+    21 => Answer { stanza: Stanza } -> ();
+
+    /// Presence may have been lost on the way to this domain.
+    22 => Gap { domain: String } -> ();
+
+    /// This domain has opened a stream.
+    23 => Met { domain: String } -> ();
+
+    /// A presence was not delivered.
+    24 => NotTold { from: Jid, to: Jid } -> (), route: |_m| Route::default().lasting();
+
+    /// The account cache's entry for an account is out of date.
+    25 => FactsChanged { account: BareJid } -> ();
+
+    /// The cached roster of an account is out of date.
+    26 => RosterChanged { account: i64 } -> ();
+
+    /// An account was removed.
+    27 => AccountGone { account: BareJid } -> ();
+
+    /// A command has added or removed components.
+    28 => ComponentsChanged {} -> ();
+
+    /// A ban list has gained and lost entries.
+    29 => BanList {
+        /// The address that subscribes to the list.
+        reader: String,
+        list: String,
+        added: Vec<u8>,
+        gone: Vec<u8>,
+        /// All earlier entries are removed.
+        is_purged: bool,
+    } -> (), route: |m| Route::by_name(&m.reader);
+
+    /// Lists the sessions of a run, or those of one account.
+    30 => Sessions { account: Option<String> } -> Json<Vec<payload::SessionInfo>>;
+
+    /// A room has admitted the session `key` as the occupant `address`, when its archive ended at `position`.
+    31 => Seated { key: u64, address: Jid, position: i64 } -> ();
+
+    /// The mailbox of the session behind a remote session is full, or has room again.
+    32 => Full { account: BareJid, key: u64, is_full: bool } -> ();
+
+    /// The session behind a remote session is no longer at the sending run.
+    33 => Gone { account: BareJid, key: u64 } -> ();
+
+    /// Updates the mirror of a session.
+    34 => Mirror { news: MirrorNews } -> ();
+
+    /// The session no longer needs this mirror.
+    35 => Unmirror { key: u64 } -> ();
+
+    /// These slots were closed for a move, and stay where they were.
+    36 => Reopened { slots: Slots } -> ();
+
+    /// A stanza from a room did not reach an occupant on a remote server or a component.
+    37 => Missed { room: BareJid, visitor: Jid } -> (), route: |_m| Route::default().lasting();
+
+    /// Answered once the queue to this domain is half empty.
+    38 => HalfEmpty { domain: String } -> ();
+
+    /// An anonymous session, for whichever run gets its slot.
+    39 => Anonymous { session: Moving } -> ();
+
+    /// An administrator lists, retries or closes a run's streams with remote servers.
+    40 => Federation { #[serde(with = "payload::json")] request: payload::FederationRequest }
+        -> Json<payload::Done>;
+
+    /// Lists the names that cause most of a run's traffic to other members, with their messages per second.
+    41 => Talkers {} -> Json<Vec<(String, f64)>>;
+
+    /// For a room's successor: the occupant `address` has joined or left, which may not be stored yet.
+    42 => OccupantChanged { address: Jid } -> ();
+
+    /// Lists an account's clients. With `revoke`, revokes the client with that id, and lists only that one.
+    43 => Clients { account: BareJid, revoke: Option<String> } -> Json<Vec<payload::Client>>;
+
+    /// Like [`Change`], but uses up the invitation with this id. The reply is `Missing` if it cannot be used.
+    44 => Redeem { account: BareJid, #[serde(with = "payload::json")] change: payload::Change, invitation: String }
+        -> Json<Result<usize, payload::Told>>;
+
+    /// Adds a contact to a roster because of an invitation. The reply is false if the account cannot have this contact.
+    45 => AddContact {
+        account: BareJid,
+        contact: BareJid,
+        /// The subscription becomes `both` at once. Otherwise the account approves the contact's request and sends its own.
+        is_mutual: bool,
+    } -> Json<bool>;
+
+    /// These devices of an account want a push notification, unless they have a live stream.
+    46 => Wake {
+        account: BareJid,
+        devices: Vec<i64>,
+        /// The event, as JSON.
+        summary: String,
+        /// The database has markers for it.
+        is_marked: bool,
+    } -> ();
+
+    /// A command has changed a message of the day or a welcome message.
+    47 => NoticesChanged {} -> ();
+
+    /// Sends a text to a host's available sessions on a run. The reply is their number.
+    48 => Announce { host: String, text: String } -> Json<u64>;
+
+    /// Asks for a run's alerts, limits and measured values. The reply is a `Report` of `admin/src/monitoring/alerts/`.
+    49 => AlertReport {} -> Json<serde_json::Value>;
+
+    /// Sends a text to an account's available sessions on a run, without the database. The reply is whether it reached one.
+    50 => Headline { account: String, text: String } -> Json<bool>;
+
+    /// Asks for a run's member id and the text of its `/metrics`.
+    51 => Scrape {} -> Json<(Option<String>, String)>;
+
+    /// Asks for a run's member id and the history of these series that it has in memory.
+    52 => RecentMetrics { keys: Vec<String>, period: Period } -> Json<(Option<String>, Vec<Row>)>;
+
+    /// Lists the first `limit` sessions of a run in the order of their JIDs, after the JID `after`, and only those of `host`.
+    53 => SessionPage { host: Option<String>, after: Option<String>, limit: u32 } -> Json<Vec<payload::SessionInfo>>;
+
+    /// A command has changed a stored host. The reply is whether the run serves this host after loading the change.
+    54 => HostsChanged { host: String } -> Json<bool>;
+
+    /// Asks for the state of each hook on a run. With `reload`, a command has changed the added hooks.
+    55 => HookStates { reload: bool } -> Json<Vec<payload::HookState>>;
+
+    /// Starts a transfer through the SOCKS5 proxy, if the run has its connections.
+    56 => ActivateBytestream { #[serde(with = "payload::json")] stream: payload::Bytestream } -> Json<payload::Activation>;
+
+    /// Brings an account in line with its shared groups. The database records whether that has succeeded.
+    57 => ApplyGroups { account: BareJid } -> ();
+
+    /// Lists the names of a service's occupied public rooms on a run, with their numbers of occupants.
+    58 => OccupantCounts { service: String } -> Json<Vec<(String, u32)>>;
+
+    /// An administrator retracts the next messages of `sender` after a position of a room's archive. The reply is their number, and
+    /// the position to continue after, unless the archive has ended. With `erase`, the sender is removed from them instead.
+    59 => RetractPage { room: BareJid, sender: BareJid, reason: Option<String>, after: i64, erase: bool }
+        -> Json<(u32, Option<i64>)>;
+
+    /// The access tokens of an account have expired, so its clients must log in again. The reply is their number.
+    60 => ResetSessions { jid: Jid } -> Json<usize>;
+
+    /// Asks for the recent traffic between members that a run has counted, by host.
+    61 => HostTraffic {} -> Json<BTreeMap<String, payload::HostRates>>;
+
+    /// A notification of a pubsub service, for the subscribers whose home is the receiving run. The reply lists the indices of
+    /// those whose copy cannot be accepted now.
+    62 => Notices {
+        stanza: Stanza,
+        /// Each address, with the subscription ids and the collections for the headers of its copy.
+        to: Vec<(Jid, Vec<String>, Vec<String>)>,
+        /// It is not stored for subscribers who are offline, whatever its type.
+        only_online: bool,
+    } -> Json<Vec<usize>>, route: |m| Route::by(m.stanza.from());
+
+    /// A pubsub node whose home is the receiving run may have new notifications in the database.
+    63 => NoticesPending {} -> ();
+
+    /// Like [`Mirror`], with a serial number for each stanza that may be repeated. An empty stanza is the one with its number.
+    64 => MirrorShared { news: MirrorNews, serials: Vec<Option<u64>> } -> ();
+}
+
+/// Encodes a message or a reply with postcard.
+pub fn encode(what: &impl Serialize) -> Vec<u8> {
+    let bytes = Vec::with_capacity(256);
+    postcard::to_extend(what, bytes).expect("lists know their lengths")
+}
+
+/// Decodes a message or a reply. `None` if the bytes do not fit the type, for example because a newer version sent them.
+pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    postcard::from_bytes(bytes).ok()
+}

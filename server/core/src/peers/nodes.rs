@@ -1,0 +1,46 @@
+//! The slots of pubsub nodes, and messages that reach the subscribers of many slots at once.
+
+use std::marker::PhantomData;
+use std::sync::atomic::Ordering;
+
+use eider_base::slots::{Run, Slot};
+
+use super::protocol::PeerMessage;
+use super::{Answer, Peers};
+use crate::spec::Component;
+
+impl Peers {
+    /// The slot whose home sends the notifications of a node of a pubsub service.
+    pub fn slot_of_node(&self, service: &str, node: &str) -> Slot {
+        self.slot(&format!("{service}/{node}"))
+    }
+
+    /// The slot that serves a node, if `name` has the form `service/node`.
+    pub fn named_node(&self, name: &str) -> Option<Slot> {
+        let (service, node) = name.split_once('/')?;
+        let config = self.0.as_ref()?.config.borrow().clone();
+        let (Component::Pubsub, _) = Component::of(&config, service)? else {
+            return None;
+        };
+        Some(self.slot_of_node(service, node))
+    }
+
+    /// The other run that serves a slot. `None` also if the slot's gate has messages, which [`Peers::ask_directly`] could
+    /// overtake.
+    pub fn direct_home(&self, slot: Slot) -> Option<Run> {
+        let shared = self.0.as_ref()?;
+        let is_idle = !shared.doors.of(slot).is_busy.load(Ordering::SeqCst);
+        let view = shared.view.borrow();
+        let home = view.home(slot);
+        (is_idle && home != shared.own && view.runs.contains(&home)).then_some(home)
+    }
+
+    /// Sends a message to a run, and not through a gate. It fails if the run dies, and is not repeated.
+    pub fn ask_directly<M: PeerMessage>(&self, run: Run, message: &M) -> Answer<M::Reply> {
+        Answer {
+            reply: self.ask_run(run, message),
+            holds_move_up: false,
+            kind: PhantomData,
+        }
+    }
+}

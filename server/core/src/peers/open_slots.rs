@@ -1,0 +1,104 @@
+//! Tracks which slots are served on this member, and how much work is running in each.
+//!
+//! A slot moves to another home only after all work in it has finished.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64};
+
+use eider_base::slots::Slot;
+
+/// The local state of a slot. Each state allows more than the previous one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum State {
+    /// It is not served here.
+    Closed,
+    /// It accepts no new work, but running work continues.
+    Closing,
+    /// It is about to move, and accepts no new sessions.
+    Leaving,
+    /// It is fully served.
+    Open,
+}
+
+/// Controls the entry of work into one slot.
+#[derive(Default)]
+pub struct Door {
+    state: AtomicU8,
+    /// The revision at which the slot was last opened.
+    opened: AtomicU64,
+    /// Whether this run has unanswered messages for the slot, which local work must not overtake.
+    pub is_busy: AtomicBool,
+    stays: AtomicU32,
+}
+
+impl Door {
+    /// Whether the slot is at least in this state.
+    pub fn is(&self, state: State) -> bool {
+        self.state.load(SeqCst) >= state as u8
+    }
+
+    /// Sets the slot's state.
+    pub fn set(&self, state: State) {
+        self.state.store(state as u8, SeqCst);
+    }
+
+    /// Records the revision at which the slot is about to open.
+    pub fn begin(&self, revision: u64) {
+        self.opened.store(revision, SeqCst);
+    }
+
+    /// The revision since which the slot has been served without interruption.
+    pub fn opened(&self) -> u64 {
+        self.opened.load(SeqCst)
+    }
+
+    /// Whether no work is running in the slot.
+    pub fn is_empty(&self) -> bool {
+        self.stays.load(SeqCst) == 0
+    }
+}
+
+/// The doors of all slots.
+pub struct Doors(Box<[Arc<Door>]>);
+
+impl Default for Doors {
+    fn default() -> Doors {
+        Doors(Slot::all().map(|_| Arc::default()).collect())
+    }
+}
+
+impl Doors {
+    /// The door of one slot.
+    pub fn of(&self, slot: Slot) -> &Arc<Door> {
+        &self.0[slot.index()]
+    }
+
+    /// Keeps a slot on this member. `None` if it is not served here.
+    pub fn enter(&self, slot: Slot) -> Option<Stay> {
+        let door = self.of(slot);
+        // Count first and then check the state. Closing does the reverse, so one of the two always sees the other.
+        door.stays.fetch_add(1, SeqCst);
+        let stay = Stay(Some(door.clone()));
+        door.is(State::Leaving).then_some(stay)
+    }
+}
+
+/// A guard that keeps a slot on this member until it is dropped.
+#[derive(Default)]
+pub struct Stay(Option<Arc<Door>>);
+
+impl Stay {
+    /// Whether this guard holds a slot. The default guard, as used on a single server, holds none.
+    pub fn matters(&self) -> bool {
+        self.0.is_some()
+    }
+}
+
+impl Drop for Stay {
+    fn drop(&mut self) {
+        if let Some(door) = &self.0 {
+            door.stays.fetch_sub(1, SeqCst);
+        }
+    }
+}

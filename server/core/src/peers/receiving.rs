@@ -1,0 +1,367 @@
+//! Reads the channels from other runs, and passes their messages to the handlers.
+//!
+//! The reader never waits for a handler, so answers always get through.
+
+use std::collections::VecDeque;
+use std::marker::PhantomData;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bytes::Bytes;
+use eider_base::slots::{Run, Slot, Slots};
+use eider_base::tasks;
+use eider_storage::Timestamp;
+use eider_xmpp::stanza::Stanza;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::channel::{Channel, Incoming, Pipe};
+use super::frame::{Address, Frame};
+use super::messages::{self, AnyMessage, Message, Outward};
+use super::open_slots::Stay;
+use super::protocol::DecodeError;
+use super::reply::{Reply, ReplyKind, Verdict};
+use super::{Peer, Peers, Shared};
+use crate::destination::is_served;
+
+/// Messages that cannot be decoded are logged at most once in this interval.
+pub(super) const REJECTION_LOG_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Handles what other homes send, and changes of the view.
+pub trait Taker: Send + Sync {
+    /// Handles a message. The sender's next message waits for the returned future, which must therefore not wait for other
+    /// members, unless the message came from a remote server or a component.
+    fn take(self: Arc<Self>, arrival: Arrival) -> BoxFuture<'static, ()>;
+
+    /// Delivers a stanza to a local session that is a remote session on `run`. Must not block.
+    fn pushed(&self, run: Run, key: u64, push: &Push);
+
+    /// Reports the slots that get a new home, and the runs that have died. Returns the messages that the new homes must receive
+    /// before all others. Must not block.
+    fn moved(&self, homes: &Slots, dead: &[Run]) -> Vec<(Slot, messages::Back)>;
+
+    /// Reports the slots that have a new successor. Must not block.
+    fn have_heirs(&self, slots: &Slots);
+}
+
+/// A stanza that another run has pushed to a session's mailbox.
+pub struct Push {
+    pub stanza: Stanza,
+    pub origin: u8,
+    pub position: i64,
+    /// Whether this is the first of the sessions that get the stanza.
+    pub is_first: bool,
+}
+
+/// A received message, with its source and the reply that it is owed.
+pub struct Arrival {
+    pub source: Source,
+    pub parcel: AnyMessage,
+    pub receipt: RawReceipt,
+}
+
+/// Where a message comes from.
+#[derive(Clone, Copy)]
+pub struct Source {
+    /// The run that sent it.
+    pub run: Run,
+    /// Set if the message was sent before, to a home that has since failed. It was first sent after this time.
+    pub repeated: Option<Timestamp>,
+}
+
+/// The untyped part of a [`Receipt`]. Dropping it without a reply sends [`Reply::Failed`].
+pub struct RawReceipt {
+    channel: Arc<Channel>,
+    /// The number to answer, or 0 if no answer is expected any more, and the guard that keeps the message's slot here.
+    owed: Mutex<(u64, Stay)>,
+    /// No delivery waits for the reply, so the link may hold it back briefly.
+    may_wait: bool,
+}
+
+impl std::fmt::Debug for RawReceipt {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Receipt({})", self.owed.lock().0)
+    }
+}
+
+impl RawReceipt {
+    /// Sends the reply. Only the first call has an effect.
+    pub(super) fn answer(&self, reply: &Reply) {
+        let number = std::mem::take(&mut self.owed.lock().0);
+        if number != 0 {
+            let frame = Frame::Answer(number, messages::encode(reply).into());
+            match self.may_wait {
+                true => self.channel.send_soon(&frame),
+                false => self.channel.send(&frame),
+            }
+        }
+    }
+
+    fn begun(&self) -> Stay {
+        let mut owed = self.owed.lock();
+        if owed.0 != 0 {
+            self.channel.send(&Frame::Begun(owed.0));
+        }
+        std::mem::take(&mut owed.1)
+    }
+}
+
+impl Drop for RawReceipt {
+    fn drop(&mut self) {
+        self.answer(&Reply::Failed);
+    }
+}
+
+/// The reply that a handler owes, of the kind that its message declares. Dropping it without a reply reports a failure.
+#[derive(Debug)]
+pub struct Receipt<K = ()>(RawReceipt, PhantomData<fn(K)>);
+
+impl<K: ReplyKind> Receipt<K> {
+    pub(super) fn new(raw: RawReceipt) -> Receipt<K> {
+        Receipt(raw, PhantomData)
+    }
+
+    /// Sends the reply. Only the first call has an effect.
+    pub fn answer(&self, value: K::Value) {
+        self.0.answer(&K::encode(value));
+    }
+
+    /// Releases the sender's gate, for a handler that may take long or wait for other members. The slot stays on this member
+    /// until the result is dropped.
+    pub fn begun(&self) -> Stay {
+        self.0.begun()
+    }
+}
+
+impl Receipt {
+    /// Acknowledges the message.
+    pub fn done(&self) {
+        self.0.answer(&Reply::Done);
+    }
+}
+
+impl Receipt<Verdict> {
+    /// For a stanza that can no longer be refused: [`Receipt::done`] on the result replies [`Verdict::Accepted`].
+    pub fn accepting(self) -> Receipt {
+        Receipt::new(self.0)
+    }
+}
+
+/// Limits the log to one line per interval about messages that cannot be decoded.
+#[derive(Default)]
+pub(super) struct Rejections {
+    logged: Option<Instant>,
+    /// Rejections since the last line.
+    suppressed: u64,
+}
+
+impl Rejections {
+    fn log(&mut self, run: Run, error: &DecodeError) {
+        if self
+            .logged
+            .is_some_and(|at| at.elapsed() < REJECTION_LOG_INTERVAL)
+        {
+            self.suppressed += 1;
+            return;
+        }
+        self.logged = Some(Instant::now());
+        let suppressed = std::mem::take(&mut self.suppressed);
+        tracing::warn!(
+            run,
+            %error,
+            suppressed,
+            "rejected a message from another member; if that member runs a newer version, upgrade this one"
+        );
+    }
+}
+
+/// A request for a slot: its number, its address and the encoded message.
+pub(super) type Ask = (u64, Address, Bytes);
+
+/// The reader's state for one channel, which is kept across connections.
+#[derive(Default)]
+pub(super) struct Reading {
+    incoming: Incoming,
+    pushed: Option<Push>,
+}
+
+impl Peers {
+    /// Reads the channel from another run until this connection closes.
+    pub async fn read(&self, run: Run, pipe: Box<dyn Pipe>) {
+        if let Some(shared) = &self.0 {
+            shared.read(run, pipe).await;
+        }
+    }
+}
+
+impl Shared {
+    pub(super) async fn read(self: &Arc<Self>, run: Run, mut pipe: Box<dyn Pipe>) {
+        let Some(peer) = self.peer(run) else { return };
+        let reading = async {
+            let mut reading = peer.reading.lock().await;
+            reading.incoming.begin(&mut *pipe).await?;
+            loop {
+                let frame = reading.incoming.next(&mut *pipe).await?;
+                self.arrived(run, &peer, &mut reading.pushed, frame);
+            }
+        };
+        let _: Option<std::io::Result<()>> = peer.channel.over.run_until_cancelled(reading).await;
+    }
+
+    fn arrived(
+        self: &Arc<Self>,
+        run: Run,
+        peer: &Arc<Peer>,
+        pushed: &mut Option<Push>,
+        frame: Frame,
+    ) {
+        let channel = &peer.channel;
+        let key = match frame {
+            Frame::Ask(number, address, encoded) => {
+                return self.handle_request(run, peer, (number, address, encoded));
+            }
+            Frame::Tell(number, encoded) => {
+                return self.take(run, channel, (number, Stay::default()), &encoded, false);
+            }
+            Frame::Begun(number) => {
+                return self.with_gates(|gates, view| gates.begun(number, view, &**self));
+            }
+            Frame::NotHere(number) => {
+                return self.with_gates(|gates, view| gates.not_here(number, view, &**self));
+            }
+            Frame::Answer(number, reply) => {
+                channel.is_slow.store(false, Ordering::Relaxed);
+                if let Some(waiter) =
+                    self.with_gates(|gates, view| gates.end(number, view, &**self))
+                {
+                    waiter(messages::decode(&reply).unwrap_or(Reply::Failed));
+                }
+                return;
+            }
+            Frame::Push(key, origin, position, stanza) => {
+                // Copy the stanza: a queue may hold it for a long time, and a slice would keep the whole read buffer alive.
+                let stanza = Stanza::parse_stored(Bytes::copy_from_slice(&stanza)).ok();
+                *pushed = stanza.map(|stanza| Push {
+                    stanza,
+                    origin,
+                    position,
+                    is_first: true,
+                });
+                key
+            }
+            Frame::PushAgain(key) => key,
+        };
+        if let Some((taker, push)) = self.taker().zip(pushed.as_mut()) {
+            taker.pushed(run, key, push);
+            push.is_first = false;
+        }
+    }
+
+    /// Handles a request, after earlier ones for its slot that are waiting for this run's view to catch up.
+    fn handle_request(self: &Arc<Self>, run: Run, peer: &Arc<Peer>, ask: Ask) {
+        let (slot, mut early) = (ask.1.slot, peer.early.lock());
+        if let Some(waiting) = early.get_mut(&slot) {
+            waiting.push_back(ask);
+        } else if let Some(ask) = self.admit(run, peer, ask) {
+            early.insert(slot, VecDeque::from([ask]));
+            let waiting = self.clone().admit_early(run, peer.clone(), slot);
+            tasks::spawn(peer.channel.over.clone().run_until_cancelled_owned(waiting));
+        }
+    }
+
+    /// Retries the held requests for a slot whenever the view changes. Opening a slot can take seconds, and must not delay
+    /// others.
+    async fn admit_early(self: Arc<Self>, run: Run, peer: Arc<Peer>, slot: Slot) {
+        let mut view = self.view.subscribe();
+        loop {
+            {
+                let mut early = peer.early.lock();
+                let mut waiting = early.remove(&slot).unwrap_or_default();
+                let mut asks = std::iter::from_fn(|| waiting.pop_front());
+                let Some(first) = asks.find_map(|ask| self.admit(run, &peer, ask)) else {
+                    return;
+                };
+                waiting.push_front(first);
+                early.insert(slot, waiting);
+            }
+            self.ending.run_until_cancelled(view.changed()).await;
+        }
+    }
+
+    /// Accepts a request if its slot is served here, and refuses it otherwise. Returns it unhandled if the slot is not open and
+    /// the sender's view is newer than this run's.
+    fn admit(&self, run: Run, peer: &Peer, ask: Ask) -> Option<Ask> {
+        let ((number, address, encoded), ends) = (&ask, self.ending.is_cancelled());
+        // Read the view first, because a slot opens before the view shows it.
+        let has_seen = self.view.borrow().revision >= address.revision;
+        let stay = self.doors.enter(address.slot);
+        if stay.is_none() && !has_seen && !ends {
+            return Some(ask);
+        }
+        let is_open = self.doors.of(address.slot).opened() <= address.revision;
+        let stay = stay.and_then(|stay| match self.meant(run, address.slot, encoded) {
+            Some(slot) => self.doors.enter(slot),
+            None => Some(stay),
+        });
+        match stay.filter(|_| is_open && !ends) {
+            Some(stay) => self.take(
+                run,
+                &peer.channel,
+                (*number, stay),
+                encoded,
+                address.is_repeated,
+            ),
+            None => peer.channel.send(&Frame::NotHere(*number)),
+        }
+        None
+    }
+
+    /// The domain slot that a message is really for, if its run does not support domain slots and has addressed the keeper's
+    /// slot.
+    fn meant(&self, run: Run, named: Slot, encoded: &[u8]) -> Option<Slot> {
+        if named != Slot::KEEPER || self.view.borrow().knows_domains(run) {
+            return None;
+        }
+        let (AnyMessage::Message(Message { stanza, .. })
+        | AnyMessage::Outward(Outward { stanza, .. })) = AnyMessage::decode(encoded).ok()?
+        else {
+            return None;
+        };
+        let to = stanza
+            .to()
+            .filter(|to| !is_served(&self.config.borrow(), to))?;
+        Some(Slot::of_domain(self.key, to.domain()))
+    }
+
+    fn take(
+        &self,
+        run: Run,
+        channel: &Arc<Channel>,
+        owed: (u64, Stay),
+        encoded: &[u8],
+        is_repeated: bool,
+    ) {
+        let mut receipt = RawReceipt {
+            channel: channel.clone(),
+            owed: Mutex::new(owed),
+            may_wait: false,
+        };
+        // An early return drops the receipt, which replies with a failure that every version understands.
+        let Some(taker) = self.taker() else { return };
+        let decoded = match AnyMessage::decode(encoded) {
+            Ok(decoded) => decoded,
+            Err(error) => return self.rejections.lock().log(run, &error),
+        };
+        receipt.may_wait = matches!(decoded, AnyMessage::Message(_));
+        let lane = self.lanes.of(&decoded.message().route());
+        let repeated = is_repeated.then(|| Timestamp(self.repeated.load(Ordering::Relaxed)));
+        let arrival = Arrival {
+            source: Source { run, repeated },
+            parcel: decoded,
+            receipt,
+        };
+        self.lanes.run(lane, taker.take(arrival));
+    }
+}

@@ -1,0 +1,253 @@
+//! Applies changes of the view to the peers: opens and closes slots, connects to new runs, and drops dead ones.
+
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use eider_base::metrics::Metrics;
+use eider_base::slots::{NOBODY, Run, Slot, Slots, View};
+use eider_base::tasks;
+use eider_base::tasks::until;
+use tokio::time::{Instant, sleep};
+
+use super::open_slots::State;
+use super::protocol::Encode as _;
+use super::reply::Reply;
+use super::slot_queues::Waiting;
+use super::{PENDING_BYTES, Peer, Peers, Shared, messages};
+
+/// How often waiting messages are checked for timeouts.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+/// The delay between attempts to connect to a run.
+const RETRY: Duration = Duration::from_millis(50);
+/// A repeated message was first sent at most this long before its slot moved here, including a margin for clock skew.
+const REPEATED_SECONDS: u64 = 180;
+/// The buffer size of a run's connection to itself.
+const LOOP_BYTES: usize = 64 * 1024;
+
+impl Peers {
+    /// Switches to a new view, in which the slots `opened` have moved to this run.
+    pub fn follow(&self, view: View, opened: &Slots) {
+        let Some(shared) = &self.0 else { return };
+        let before = shared.view.borrow().clone();
+        let dead: Vec<Run> = before.runs.difference(&view.runs).copied().collect();
+        let (homes, heirs) = shared.changes(&before, &view, opened);
+        for slot in opened {
+            shared.doors.of(*slot).begin(view.revision);
+        }
+        let first = shared.taker().map(|one| one.moved(&homes, &dead));
+        view.runs.iter().for_each(|run| drop(shared.peer(*run)));
+        for run in &dead {
+            shared.part(*run);
+        }
+        let homes_before = opened.iter().map(|slot| before.home(*slot));
+        let (moved, taken): (Vec<Run>, Vec<Run>) = homes_before
+            .filter(|home| *home != shared.own)
+            .partition(|home| view.runs.contains(home));
+        shared.metrics.slots_moved("move", moved.len());
+        shared.metrics.slots_moved("takeover", taken.len());
+        if !opened.is_empty() {
+            let since = eider_base::clock::timestamp().minus_seconds(REPEATED_SECONDS);
+            shared.repeated.store(since.0, Ordering::Relaxed);
+            if opened
+                .iter()
+                .any(|slot| !view.runs.contains(&before.home(*slot)))
+            {
+                *shared.inherited.lock() = Some((Instant::now(), since));
+            }
+        }
+        let mut gates = shared.gates.lock();
+        let lost: Vec<_> = dead.iter().flat_map(|run| gates.dead(*run)).collect();
+        for (slot, message) in first.unwrap_or_default() {
+            let (from, message) = (shared.slot_of_author(&message.route()), message.encode());
+            gates.hold((from, slot), message, Waiting::First, Box::new(drop));
+            shared.doors.of(slot).is_busy.store(true, Ordering::SeqCst);
+        }
+        self.set(opened, State::Open);
+        let view = Arc::new(view);
+        shared.view.send_replace(view.clone());
+        gates.open_all(&view, &**shared);
+        drop(gates);
+        for waiter in lost {
+            waiter(Reply::Failed);
+        }
+        if let Some(taker) = shared.taker().filter(|_| !heirs.is_empty()) {
+            taker.have_heirs(&heirs);
+        }
+        // These slots closed and reopened here, which other members cannot see from the view.
+        let stayed = opened
+            .iter()
+            .filter(|slot| before.home(**slot) == shared.own);
+        let stayed: Slots = stayed.copied().collect();
+        self.tell_all(|| (!stayed.is_empty()).then_some(messages::Reopened { slots: stayed }));
+    }
+
+    /// Stops accepting new sessions in these slots.
+    pub fn leave(&self, slots: &Slots) {
+        self.set(slots, State::Leaving);
+    }
+
+    /// Stops accepting work in these slots. Returns those in which all work has finished within the time limit.
+    pub async fn close(&self, slots: &Slots, time_limit: Duration) -> Slots {
+        let mut closed = slots.clone();
+        let Some(shared) = &self.0 else { return closed };
+        self.set(slots, State::Closing);
+        let is_empty = |slot: &Slot| shared.doors.of(*slot).is_empty();
+        if !until(time_limit, || slots.iter().all(is_empty)).await {
+            closed.retain(is_empty);
+        }
+        self.set(&closed, State::Closed);
+        closed
+    }
+
+    fn set(&self, slots: &Slots, state: State) {
+        if let Some(shared) = &self.0 {
+            for slot in slots {
+                shared.doors.of(*slot).set(state);
+            }
+        }
+    }
+
+    /// Refuses all further requests because this run is stopping. Their senders keep them for the next homes.
+    pub fn end(&self) {
+        if let Some(shared) = &self.0 {
+            shared.ending.cancel();
+        }
+    }
+
+    /// The whole cluster is stopping: waiting messages fail at the next sweep, and new ones at once.
+    pub fn abandon(&self) {
+        if let Some(shared) = &self.0 {
+            shared.gates.lock().is_abandoned = true;
+        }
+    }
+
+    /// Waits until other members have accepted everything sent to them so far.
+    pub async fn flush(&self, time_limit: Duration) {
+        self.flush_from(|_| true, time_limit).await;
+    }
+
+    /// Like [`Peers::flush`], but only for messages from names in these slots, so that their next home cannot overtake them.
+    /// Returns the slots that still have messages waiting. Messages from other names are not awaited, because they may be for the
+    /// closed slots of a member that is waiting for this one.
+    pub async fn flush_slots(&self, slots: &Slots, time_limit: Duration) -> Slots {
+        let is_theirs = |from: &Option<Slot>| from.is_some_and(|from| slots.contains(&from));
+        let left = self.flush_from(is_theirs, time_limit).await;
+        left.into_iter().flatten().collect()
+    }
+
+    /// Waits for the messages whose author's slot satisfies `counts`. Returns the authors' slots of those not accepted in time.
+    async fn flush_from(
+        &self,
+        counts: impl Fn(&Option<Slot>) -> bool,
+        time_limit: Duration,
+    ) -> Vec<Option<Slot>> {
+        let Some(shared) = &self.0 else {
+            return Vec::new();
+        };
+        let mark = shared.gates.lock().mark();
+        let left = || {
+            shared.with_gates(|gates, view| {
+                let is_away = |to: Slot| ![shared.own, NOBODY].contains(&view.home(to));
+                let untaken = gates.untaken(mark).filter(|(_, to)| is_away(*to));
+                untaken
+                    .map(|(from, _)| from)
+                    .filter(&counts)
+                    .collect::<Vec<_>>()
+            })
+        };
+        let is_written = |peer: &Arc<Peer>| peer.channel.is_written() || !peer.channel.is_prompt();
+        let are_written = || shared.peers.read().values().flatten().all(is_written);
+        until(time_limit, || are_written() && left().is_empty()).await;
+        left()
+    }
+
+    /// Reports the size of the messages that wait for a slot's home.
+    pub fn measure(&self, metrics: &Metrics) {
+        if let Some(shared) = &self.0 {
+            let bytes = shared.gates.lock().bytes;
+            metrics.limit("peer_queue_bytes", bytes, PENDING_BYTES);
+        }
+    }
+}
+
+impl Shared {
+    /// The slots that have a new home, and those that have a new successor.
+    fn changes(&self, before: &View, now: &View, opened: &Slots) -> (Slots, Slots) {
+        let homes = Slot::all().filter(|slot| {
+            let is_new = ![NOBODY, before.home(*slot)].contains(&now.home(*slot));
+            is_new || opened.contains(slot)
+        });
+        let heirs = Slot::all().filter(|slot| before.heir(*slot) != now.heir(*slot));
+        (
+            homes.collect(),
+            heirs.chain(opened.iter().copied()).collect(),
+        )
+    }
+
+    /// The state for a run, which is created and connected on first use. `None` if the run is dead.
+    pub(super) fn peer(self: &Arc<Self>, run: Run) -> Option<Arc<Peer>> {
+        let mut peers = self.peers.write();
+        let peer = peers.entry(run).or_insert_with(|| {
+            let peer = Arc::<Peer>::default();
+            tasks::spawn(carry(Arc::downgrade(self), run, peer.clone()));
+            Some(peer)
+        });
+        peer.clone()
+    }
+
+    /// Marks a run as dead permanently, and closes its channel. Nothing more is accepted from it.
+    fn part(&self, run: Run) {
+        if let Some(peer) = self.peers.write().insert(run, None).flatten() {
+            peer.channel.over.cancel();
+        }
+    }
+}
+
+/// Keeps the channel to a run connected until that run is dead.
+async fn carry(shared: Weak<Shared>, run: Run, peer: Arc<Peer>) {
+    let carrying = async {
+        while let Some(shared) = shared.upgrade() {
+            let pipe = match run == shared.own {
+                true => {
+                    let (here, there) = tokio::io::duplex(LOOP_BYTES);
+                    let reader = shared.clone();
+                    tasks::spawn(async move { reader.read(run, Box::new(there)).await });
+                    Some(Box::new(here) as _)
+                }
+                false => (shared.connect)(run),
+            };
+            let (metrics, is_own) = (shared.metrics.clone(), run == shared.own);
+            drop(shared);
+            if let Some(pipe) = pipe {
+                let count = |bytes| {
+                    if !is_own {
+                        metrics.between_homes_bytes.inc_by(bytes as u64);
+                    }
+                };
+                let _ = peer.channel.carry(pipe, count).await;
+            }
+            sleep(RETRY).await;
+        }
+    };
+    peer.channel.over.run_until_cancelled(carrying).await;
+}
+
+/// Periodically fails the messages that have timed out, until the peers are dropped.
+pub(super) async fn sweep(shared: Weak<Shared>) {
+    loop {
+        sleep(SWEEP_INTERVAL).await;
+        let Some(shared) = shared.upgrade() else {
+            return;
+        };
+        shared.talkers.lock().turn(Instant::now());
+        let late = shared.with_gates(|gates, view| gates.sweep(view, &*shared));
+        if !late.is_empty() {
+            let parcels = late.len();
+            tracing::warn!(parcels, "messages to other members timed out");
+        }
+        for waiter in late {
+            waiter(Reply::Failed);
+        }
+    }
+}

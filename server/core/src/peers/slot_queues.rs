@@ -1,0 +1,269 @@
+//! Gates: the sender's queues of peer messages, one per slot.
+//!
+//! Each message is kept until it is answered, and never overtakes an earlier one for the same slot. A gate either sends to one
+//! run or holds its messages. It switches to another run only after the first has answered everything or is dead. This file does
+//! no I/O.
+
+use std::collections::{BTreeSet, HashMap};
+use std::time::Duration;
+
+use bytes::Bytes;
+use eider_base::slots::{NOBODY, Run, Slot, View};
+use foldhash::fast::RandomState;
+use tokio::time::Instant;
+
+use super::frame::{Address, Frame};
+use super::reply::Reply;
+
+/// How long a message waits for its slot to have a home.
+const HELD_MAX: Duration = Duration::from_secs(15);
+/// How long a message waits for its answer once a home may have received it.
+pub const SENT_MAX: Duration = Duration::from_secs(60);
+/// While the gates hold more than this, lasting messages time out too, so that they leave room for message stanzas.
+const LASTING_BYTES: usize = 16 * 1024 * 1024;
+/// Messages with a number below this are sent before all others for their slot.
+const ORDINARY: u64 = 1 << 62;
+
+/// The callback that receives a message's reply.
+pub type Waiter = Box<dyn FnOnce(Reply) + Send>;
+
+/// How a message waits at its gate.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Waiting {
+    /// In order, until it times out.
+    Limited,
+    /// In order, without a timeout.
+    Lasting,
+    /// Ahead of the others, without a timeout.
+    First,
+}
+
+struct Pending {
+    /// The slot whose gate waits for this message, if any.
+    slot: Option<Slot>,
+    /// The slot of its [author](super::Route::author).
+    from: Option<Slot>,
+    message: Bytes,
+    /// The run that it was sent to, or [`NOBODY`] while it is held.
+    run: Run,
+    is_repeated: bool,
+    waiting: Waiting,
+    since: Instant,
+    waiter: Waiter,
+}
+
+/// The queue of one slot. It exists only while the slot has messages.
+#[derive(Default)]
+struct Gate {
+    /// The run that the unanswered messages were sent to, and the revision of the view at that time.
+    run: Run,
+    revision: u64,
+    unanswered: u32,
+    held: BTreeSet<u64>,
+    /// That run has refused a message, because it does not serve the slot at that revision.
+    has_bounced: bool,
+}
+
+/// The effects of the gates, which their owner carries out.
+pub trait GateOutput {
+    /// Sends a frame to a run.
+    fn send(&self, run: Run, frame: &Frame);
+    /// Reports whether a slot has waiting messages.
+    fn is_busy(&self, slot: Slot, is_busy: bool);
+}
+
+/// The gates of all slots, and all messages that wait for an answer.
+#[derive(Default)]
+pub struct Gates {
+    pending: HashMap<u64, Pending, RandomState>,
+    gates: HashMap<Slot, Gate, RandomState>,
+    last: u64,
+    /// The total size of the kept messages.
+    pub bytes: usize,
+    /// No home will answer any more, so every message counts as timed out.
+    pub is_abandoned: bool,
+}
+
+impl Gates {
+    fn keep(
+        &mut self,
+        waiting: Waiting,
+        [from, slot]: [Option<Slot>; 2],
+        message: Bytes,
+        waiter: Waiter,
+    ) -> u64 {
+        let base = if waiting == Waiting::First {
+            0
+        } else {
+            ORDINARY
+        };
+        self.last += 1;
+        self.bytes += message.len();
+        let pending = Pending {
+            slot,
+            from,
+            message,
+            run: NOBODY,
+            is_repeated: false,
+            waiting,
+            since: Instant::now(),
+            waiter,
+        };
+        self.pending.insert(base + self.last, pending);
+        base + self.last
+    }
+
+    /// Queues a message from an author in the slot `from` for `slot`. [`Gates::open`] sends it.
+    pub fn hold(
+        &mut self,
+        (from, slot): (Option<Slot>, Slot),
+        message: Bytes,
+        waiting: Waiting,
+        waiter: Waiter,
+    ) {
+        let number = self.keep(waiting, [from, Some(slot)], message, waiter);
+        self.gates.entry(slot).or_default().held.insert(number);
+    }
+
+    /// Registers a waiter for a message that is sent directly to a run, and returns the number for that message.
+    pub fn expect(&mut self, run: Run, waiter: Waiter) -> u64 {
+        let number = self.keep(Waiting::Limited, [None; 2], Bytes::new(), waiter);
+        self.pending.entry(number).and_modify(|one| one.run = run);
+        number
+    }
+
+    /// Sends a gate's held messages, if it may send to the slot's current home.
+    pub fn open(&mut self, slot: Slot, view: &View, output: &impl GateOutput) {
+        let Some(gate) = self.gates.get_mut(&slot) else {
+            return;
+        };
+        let home = view.home(slot);
+        if gate.unanswered == 0 {
+            if gate.held.is_empty() {
+                self.gates.remove(&slot);
+                return output.is_busy(slot, false);
+            }
+            gate.has_bounced &= gate.revision == view.revision;
+            (gate.run, gate.revision) = (home, view.revision);
+        }
+        output.is_busy(slot, true);
+        if gate.has_bounced || gate.run != home || !view.runs.contains(&home) {
+            return;
+        }
+        while let Some(number) = gate.held.pop_first()
+            && let Some(pending) = self.pending.get_mut(&number)
+        {
+            let address = Address {
+                slot: view.slot_for(home, slot),
+                // Use the revision of the earlier messages, so that a home that refused one of them refuses this one too.
+                revision: gate.revision,
+                is_repeated: pending.is_repeated,
+            };
+            pending.run = home;
+            gate.unanswered += 1;
+            output.send(home, &Frame::Ask(number, address, pending.message.clone()));
+        }
+    }
+
+    /// Calls [`Gates::open`] for every gate.
+    pub fn open_all(&mut self, view: &View, output: &impl GateOutput) {
+        for slot in self.gates.keys().copied().collect::<Vec<_>>() {
+            self.open(slot, view, output);
+        }
+    }
+
+    /// Records that a home has accepted a message. Its gate no longer waits for it, and it is never repeated.
+    pub fn begun(&mut self, number: u64, view: &View, output: &impl GateOutput) {
+        let Some(pending) = self.pending.get_mut(&number) else {
+            return;
+        };
+        self.bytes -= std::mem::take(&mut pending.message).len();
+        let Some(slot) = pending.slot.take() else {
+            return;
+        };
+        if let Some(gate) = self.gates.get_mut(&slot)
+            && !gate.held.remove(&number)
+        {
+            gate.unanswered -= 1;
+        }
+        self.open(slot, view, output);
+    }
+
+    /// Removes a message that is answered or has timed out, and returns its waiter.
+    pub fn end(&mut self, number: u64, view: &View, output: &impl GateOutput) -> Option<Waiter> {
+        self.begun(number, view, output);
+        Some(self.pending.remove(&number)?.waiter)
+    }
+
+    /// Holds a message again, because the run that received it does not serve its slot.
+    pub fn not_here(&mut self, number: u64, view: &View, output: &impl GateOutput) {
+        if let Some((slot, gate)) = self.hold_again(number) {
+            gate.has_bounced = true;
+            self.open(slot, view, output);
+        }
+    }
+
+    fn hold_again(&mut self, number: u64) -> Option<(Slot, &mut Gate)> {
+        let pending = self.pending.get_mut(&number)?;
+        let slot = pending.slot.filter(|_| pending.run != NOBODY)?;
+        pending.run = NOBODY;
+        let gate = self.gates.get_mut(&slot)?;
+        gate.unanswered -= 1;
+        gate.held.insert(number);
+        Some((slot, gate))
+    }
+
+    /// Holds the unanswered messages of a dead run for the next home. Returns the waiters of those that cannot be repeated.
+    pub fn dead(&mut self, run: Run) -> Vec<Waiter> {
+        let there = self.pending.iter_mut().filter(|(_, one)| one.run == run);
+        let repeat = |(number, one): (&u64, &mut Pending)| {
+            one.is_repeated = true;
+            *number
+        };
+        let there: Vec<u64> = there.map(repeat).collect();
+        let mut lost = Vec::new();
+        for number in there {
+            if self.hold_again(number).is_none() {
+                lost.extend(self.pending.remove(&number).map(|one| one.waiter));
+            }
+        }
+        lost
+    }
+
+    /// Removes the messages that have timed out and returns their waiters. Also retries refused messages.
+    pub fn sweep(&mut self, view: &View, output: &impl GateOutput) -> Vec<Waiter> {
+        let now = Instant::now();
+        // Messages that go first must time out later than all the messages behind them.
+        let is_late = |number: u64, one: &Pending| match one.run == NOBODY && !one.is_repeated {
+            _ if self.is_abandoned => true,
+            _ if one.waiting != Waiting::Limited && self.bytes <= LASTING_BYTES => false,
+            _ if number < ORDINARY => one.since + 2 * SENT_MAX < now,
+            true => one.since + HELD_MAX < now,
+            false => one.since + SENT_MAX < now,
+        };
+        let late = self
+            .pending
+            .iter()
+            .filter(|(number, one)| is_late(**number, one));
+        let late: Vec<u64> = late.map(|(number, _)| *number).collect();
+        let late = late.into_iter();
+        let waiters = late.filter_map(|number| self.end(number, view, output));
+        let waiters = waiters.collect();
+        for gate in self.gates.values_mut().filter(|gate| gate.unanswered == 0) {
+            gate.has_bounced = false;
+        }
+        self.open_all(view, output);
+        waiters
+    }
+
+    /// The position of the newest message, for [`Gates::untaken`].
+    pub fn mark(&self) -> u64 {
+        self.last
+    }
+
+    /// The source and target slots of the messages up to `mark` that no home has accepted yet.
+    pub fn untaken(&self, mark: u64) -> impl Iterator<Item = (Option<Slot>, Slot)> {
+        let earlier = (self.pending.iter()).filter(move |(number, _)| *number % ORDINARY <= mark);
+        earlier.filter_map(|(_, one)| Some((one.from, one.slot?)))
+    }
+}

@@ -1,0 +1,92 @@
+//! The run that would take over a slot, and the updates for its mirrors.
+
+use std::sync::atomic::Ordering;
+
+use eider_base::slots::{NOBODY, Run, Slot};
+use futures_util::future::BoxFuture;
+use tokio::time::timeout;
+
+use super::frame::Frame;
+use super::messages::{Mirror, MirrorNews};
+use super::reply::Reply;
+use super::{Encode, Peers, SHORT_TIMEOUT, reply_channel};
+
+/// A slot's successor, which takes it over if this run fails, and how well it can be reached.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Heir {
+    /// The slot has no successor.
+    Nobody,
+    /// Nothing can be sent to it now.
+    Unreached,
+    /// Messages will arrive, but the caller should not wait for them.
+    Slow(Run),
+    /// It answers promptly.
+    Prompt(Run),
+}
+
+/// How urgent an update of a mirror is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Haste {
+    /// The link may hold it back briefly.
+    Soon,
+    /// It is sent at once.
+    Now,
+    /// The session waits for its confirmation.
+    Awaited,
+}
+
+impl Peers {
+    /// The run that takes over a slot if this run fails.
+    pub fn heir(&self, slot: Slot) -> Heir {
+        let Some(shared) = &self.0 else {
+            return Heir::Nobody;
+        };
+        let run = shared.view.borrow().heir(slot);
+        if run == shared.own || run == NOBODY {
+            return Heir::Nobody;
+        }
+        match shared.channel(run).filter(|channel| !channel.is_full()) {
+            Some(channel) if channel.is_prompt() => Heir::Prompt(run),
+            Some(_) => Heir::Slow(run),
+            None => Heir::Unreached,
+        }
+    }
+
+    /// Sends an update to the run that has a session's mirror. For [`Haste::Awaited`], the result waits briefly for the reply: it
+    /// is false if the update failed, and true if it was confirmed or timed out. After a timeout, the run counts as slow until it
+    /// answers anything.
+    pub fn update_mirror(
+        &self,
+        run: Run,
+        news: MirrorNews,
+        haste: Haste,
+    ) -> Option<BoxFuture<'static, bool>> {
+        let shared = self.0.as_ref()?;
+        let is_awaited = haste == Haste::Awaited;
+        let Some(peer) = shared.peers.read().get(&run).cloned().flatten() else {
+            return is_awaited.then(|| Box::pin(async { false }) as _);
+        };
+        let (waiter, answer) = is_awaited.then(reply_channel).unzip();
+        let number = waiter.map_or(0, |waiter| shared.gates.lock().expect(run, waiter));
+        let send = |message: &dyn Encode| match haste {
+            Haste::Soon => (peer.channel).send_soon(&Frame::Tell(number, message.encode())),
+            _ => peer.channel.send(&Frame::Tell(number, message.encode())),
+        };
+        let may_repeat = !news.is_whole && news.sent.iter().any(|(_, debt, _)| debt.is_none());
+        if may_repeat {
+            // The lock keeps the updates in the order in which they were packed.
+            let mut repeats = peer.repeats.lock();
+            send(&repeats.pack(news));
+        } else {
+            send(&Mirror { news });
+        }
+        let answer = answer?;
+        Some(Box::pin(async move {
+            let reply = timeout(SHORT_TIMEOUT, answer).await;
+            if reply.is_err() {
+                peer.channel.is_slow.store(true, Ordering::Relaxed);
+            }
+            matches!(reply, Ok(Ok(Reply::Done)) | Err(_))
+        }))
+    }
+}

@@ -1,0 +1,454 @@
+//! Tests of the real [`Peers`] over in-memory connections, including a seeded simulation.
+//!
+//! In the simulation, homes start, fail, freeze and lose their connections, and each learns of changes late. The test assigns the
+//! slots itself, with the same order of steps as `cluster/src/rebalancer.rs`.
+//!
+//! `SEEDS=n cargo test -p eider --lib peers` runs n seeds. It checks that a message is handled only where its slot is served, in
+//! its sender's order, and only once unless it is marked as repeated, and that every message is answered.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::slots::{NOBODY, Slots, mixed};
+use eider_xmpp::stanza::Stanza;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use raft_store::simulation::seed_count;
+use tokio::io::duplex;
+use tokio::sync::watch;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
+
+use super::messages::AnyMessage;
+use super::*;
+
+const SLOTS: u16 = 4;
+const MEMBERS: usize = 3;
+const FAULTS: usize = 12;
+
+#[derive(Default)]
+struct State {
+    random: u64,
+    table: View,
+    homes: BTreeMap<Run, Arc<Home>>,
+    /// Who may write in each slot.
+    writers: BTreeMap<Slot, Run>,
+    /// The last number that was taken, by sender and slot.
+    taken: BTreeMap<(Run, Slot), u64>,
+    /// Ends all connections that there are now.
+    connections: CancellationToken,
+    faults: Vec<String>,
+    repeated: u32,
+}
+
+#[derive(Default)]
+struct World {
+    state: Mutex<State>,
+    revision: watch::Sender<u64>,
+}
+
+struct Home {
+    run: Run,
+    world: Arc<World>,
+    peers: Peers,
+    /// Held while it follows the table, and while it writes that or is frozen.
+    served: tokio::sync::Mutex<Slots>,
+    dead: CancellationToken,
+    /// Sent and not answered.
+    waiting: Mutex<u32>,
+}
+
+fn slots() -> impl Iterator<Item = Slot> {
+    (0..SLOTS).filter_map(Slot::numbered)
+}
+
+impl World {
+    fn below(&self, bound: u64) -> u64 {
+        let mut state = self.state.lock();
+        state.random += 1;
+        mixed(state.random) % bound
+    }
+
+    async fn pause(&self, most_ms: u64) {
+        sleep(Duration::from_millis(self.below(most_ms))).await;
+    }
+
+    fn someone(&self) -> Arc<Home> {
+        let homes: Vec<_> = self.state.lock().homes.values().cloned().collect();
+        homes[self.below(homes.len() as u64) as usize].clone()
+    }
+
+    fn write(&self, change: impl FnOnce(&mut View)) {
+        let table = &mut self.state.lock().table;
+        change(table);
+        table.revision += 1;
+        self.revision.send_replace(table.revision);
+    }
+
+    /// A connection that breaks in the middle of whatever it carries.
+    fn connect(&self, from: Run, to: Run) -> Option<Box<dyn Pipe>> {
+        let state = self.state.lock();
+        let (sender, home) = (
+            state.homes.get(&from)?.clone(),
+            state.homes.get(&to)?.clone(),
+        );
+        let ((near, mut a), (mut b, far)) = (duplex(64), duplex(64));
+        let (broken, ends) = (
+            state.connections.clone(),
+            [sender.dead.clone(), home.dead.clone()],
+        );
+        tokio::spawn(async move { home.peers.read(from, Box::new(far)).await });
+        tokio::spawn(async move {
+            tokio::select! {
+                biased;
+                () = broken.cancelled() => {}
+                () = ends[0].cancelled() => {}
+                () = ends[1].cancelled() => {}
+                _ = tokio::io::copy_bidirectional_with_sizes(&mut a, &mut b, 23, 23) => {}
+            }
+        });
+        Some(Box::new(near))
+    }
+
+    fn start(self: &Arc<Self>, run: Run) {
+        let (world, config) = (Arc::downgrade(self), watch::channel(Arc::default()).1);
+        let connect = Box::new(move |to| world.upgrade()?.connect(run, to));
+        let home = Arc::new(Home {
+            run,
+            world: self.clone(),
+            peers: Peers::new(run, 0, config, Arc::new(Metrics::new()), connect),
+            served: tokio::sync::Mutex::default(),
+            dead: CancellationToken::new(),
+            waiting: Mutex::default(),
+        });
+        home.peers.open(&(home.clone() as Arc<dyn Taker>));
+        self.state.lock().homes.insert(run, home.clone());
+        self.write(|table| _ = table.runs.insert(run));
+        tokio::spawn(home.dead.clone().run_until_cancelled_owned(home.follow()));
+    }
+
+    /// It is fenced before anybody serves in its place.
+    async fn kill(self: &Arc<Self>, home: &Home, next: Run) {
+        home.dead.cancel();
+        self.state.lock().homes.remove(&home.run);
+        self.pause(500).await;
+        self.state.lock().writers.retain(|_, run| *run != home.run);
+        let heir = self.someone().run;
+        self.write(|table| {
+            table.runs.remove(&home.run);
+            let free = table.homes.iter_mut().filter(|run| **run == home.run);
+            free.for_each(|run| *run = heir);
+        });
+        self.start(next);
+    }
+}
+
+impl Home {
+    async fn follow(self: Arc<Self>) {
+        let mut revision = self.world.revision.subscribe();
+        loop {
+            self.world.pause(40).await;
+            let mut served = self.served.lock().await;
+            revision.mark_unchanged();
+            let view = self.world.state.lock().table.clone();
+            let is_new = |slot: &Slot| view.home(*slot) == self.run && !served.contains(slot);
+            let opened: Slots = slots().filter(is_new).collect();
+            self.world.pause(10).await;
+            let writers = opened.iter().map(|slot| (*slot, self.run));
+            self.world.state.lock().writers.extend(writers);
+            served.extend(&opened);
+            self.peers.follow(view, &opened);
+            drop(served);
+            let _ = revision.changed().await;
+        }
+    }
+
+    /// Gives a slot to another, or closes it and thinks better of it.
+    async fn give(&self, to: Run) {
+        let Some(slot) = self.served.lock().await.first().copied() else {
+            return;
+        };
+        let closed = self
+            .peers
+            .close(&Slots::from([slot]), Duration::from_secs(3))
+            .await;
+        assert_eq!(closed.len(), 1, "nothing here waits for another home");
+        self.world.state.lock().writers.remove(&slot);
+        self.world.pause(60).await;
+        let mut served = self.served.lock().await;
+        self.world.write(|table| table.homes[slot.index()] = to);
+        served.remove(&slot);
+    }
+
+    /// Sends numbered messages as a session does, using the local shortcut when it may.
+    async fn talk(self: Arc<Self>, stop: CancellationToken) {
+        for number in (1..).take_while(|_| !stop.is_cancelled() && !self.dead.is_cancelled()) {
+            let slot = slots()
+                .nth(self.world.below(SLOTS.into()) as usize)
+                .expect("a slot");
+            if self.peers.enter_slot(slot).is_ok() {
+                self.note((self.run, slot), number, false);
+            } else {
+                let text = format!(
+                    "<presence from='{}@h' id='{} {number}'/>",
+                    self.run,
+                    slot.index()
+                );
+                let error = Stanza::parse_stored(text.into()).expect("a stanza");
+                *self.waiting.lock() += 1;
+                let home = self.clone();
+                let then = move |reply| *home.waiting.lock() -= u32::from(reply == Some(()));
+                self.peers.send(slot, &messages::Bounce { error }, then);
+            }
+            self.world.pause(30).await;
+        }
+    }
+
+    fn note(&self, (sender, slot): (Run, Slot), number: u64, is_repeated: bool) {
+        let mut state = self.world.state.lock();
+        if self.dead.is_cancelled() || !state.homes.contains_key(&sender) {
+            return;
+        }
+        let last = state.taken.entry((sender, slot)).or_default();
+        let is_again = std::mem::replace(last, number.max(*last)) >= number;
+        state.repeated += u32::from(is_again);
+        if (is_again && !is_repeated) || state.writers.get(&slot) != Some(&self.run) {
+            let fault = format!("{} takes {number} of {sender} for {slot:?}", self.run);
+            state.faults.push(fault);
+        }
+    }
+}
+
+impl Taker for Home {
+    fn take(self: Arc<Self>, arrival: Arrival) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let AnyMessage::Bounce(messages::Bounce { error: stanza }) = &arrival.parcel else {
+                return;
+            };
+            if self.world.below(8) == 0 {
+                // The database.
+                self.world.pause(30).await;
+            }
+            let id = stanza.id().expect("an id").into_owned();
+            let (slot, number) = id.split_once(' ').expect("two numbers");
+            let slot = slot.parse().ok().and_then(Slot::numbered).expect("a slot");
+            let number = number.parse().expect("a number");
+            let Source { run, repeated } = arrival.source;
+            self.note((run, slot), number, repeated.is_some());
+            arrival.receipt.answer(&Reply::Done);
+        })
+    }
+
+    fn pushed(&self, _: Run, _: u64, _: &Push) {}
+
+    fn moved(&self, _: &Slots, _: &[Run]) -> Vec<(Slot, messages::Back)> {
+        Vec::new()
+    }
+
+    fn have_heirs(&self, _: &Slots) {}
+}
+
+/// Runs one seed, and returns how many messages were handled twice.
+async fn simulate(seed: u64) -> u32 {
+    let (world, stop) = (Arc::<World>::default(), CancellationToken::new());
+    world.state.lock().random = seed << 32;
+    let talk = |run| {
+        let home = world.state.lock().homes[&run].clone();
+        tokio::spawn(home.talk(stop.clone()));
+    };
+    for run in 1..=MEMBERS as Run {
+        world.start(run);
+        talk(run);
+    }
+    world.write(|table| slots().for_each(|slot| table.homes[slot.index()] = 1));
+    for next in (MEMBERS as Run + 1..).take(FAULTS) {
+        world.pause(200).await;
+        let home = world.someone();
+        match world.below(6) {
+            0 => {
+                world.kill(&home, next).await;
+                talk(next);
+            }
+            1 => std::mem::take(&mut world.state.lock().connections).cancel(),
+            2 => {
+                let _frozen = home.served.lock().await;
+                world.pause(400).await;
+            }
+            _ => home.give(world.someone().run).await,
+        }
+    }
+    stop.cancel();
+    sleep(Duration::from_secs(5)).await;
+    let mut state = world.state.lock();
+    assert!(slots().all(|slot| state.table.home(slot) != NOBODY));
+    assert_eq!(state.faults, [""; 0], "seed {seed}");
+    for home in std::mem::take(&mut state.homes).values() {
+        assert_eq!(*home.waiting.lock(), 0, "seed {seed}: {} waits", home.run);
+    }
+    state.repeated
+}
+
+#[test]
+fn messages_are_handled_in_order_whatever_homes_do() {
+    let seeds =
+        std::env::var("SEEDS").map_or(seed_count(200), |seeds| seeds.parse().expect("a number"));
+    let one = |seed| {
+        let mut builder = tokio::runtime::Builder::new_current_thread();
+        let runtime = builder.enable_time().start_paused(true).build();
+        runtime.expect("a runtime").block_on(simulate(seed))
+    };
+    let repeated: u32 = (0..seeds).map(one).sum();
+    println!("{seeds} seeds; {repeated} messages were taken again after a death");
+}
+
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Two homes, with a slot each.
+async fn two_homes() -> (Arc<World>, [(Peers, Slot); 2]) {
+    let world = Arc::<World>::default();
+    [1, 2].into_iter().for_each(|run| world.start(run));
+    world.write(|table| table.homes[..2].copy_from_slice(&[1, 2]));
+    sleep(Duration::from_secs(1)).await;
+    let home = |run: Run| world.state.lock().homes[&run].peers.clone();
+    let homes = [1, 2].map(|run| (home(run), Slot::numbered(run as u16 - 1).expect("a slot")));
+    (world, homes)
+}
+
+fn subscription(stanza: Stanza) -> messages::Subscription {
+    messages::Subscription { stanza }
+}
+
+/// Of a name in such a slot.
+fn presence(peers: &Peers, fits: impl Fn(Slot) -> bool) -> Stanza {
+    let mut names = (0..).map(|number| format!("{number}@h"));
+    let name = names.find(|name| fits(peers.slot(name))).expect("a name");
+    Stanza::parse_stored(format!("<presence from='{name}'/>").into()).expect("a stanza")
+}
+
+#[tokio::test(start_paused = true)]
+async fn two_that_give_away_at_once_wait_only_for_what_their_slots_have_sent() {
+    let (_world, [one, other]) = two_homes().await;
+    for (peers, own) in [&one, &other] {
+        peers.close(&Slots::from([*own]), TIMEOUT).await;
+    }
+    for ((peers, own), (_, closed)) in [(&one, &other), (&other, &one)] {
+        let slots = Slots::from([*own]);
+        let of_who_stays = presence(peers, |slot| slot != *own);
+        let of_who_goes = presence(peers, |slot| slot == *own);
+        peers.send(*closed, &subscription(of_who_stays), drop);
+        let (stanza, doubt) = (of_who_goes.clone(), None);
+        peers.send(*closed, &messages::Arrived { stanza, doubt }, drop);
+        let began = Instant::now();
+        assert_eq!(peers.flush_slots(&slots, TIMEOUT).await, Slots::new());
+        assert!(began.elapsed() < TIMEOUT);
+        peers.send(*closed, &subscription(of_who_goes), drop);
+        assert_eq!(peers.flush_slots(&slots, TIMEOUT).await, slots);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn work_in_one_slot_keeps_no_other() {
+    let (world, [(peers, busy), (_, idle)]) = two_homes().await;
+    world.write(|table| table.homes[idle.index()] = 1);
+    peers.until(|view| view.home(idle) == 1).await;
+    let _stay = peers.stay(busy).expect("it is served");
+    let closed = peers.close(&Slots::from([busy, idle]), TIMEOUT).await;
+    assert_eq!(closed, Slots::from([idle]));
+    assert!(peers.keeps(busy) && !peers.keeps(idle));
+}
+
+#[tokio::test(start_paused = true)]
+async fn who_ends_in_a_closed_slot_does_not_wait_for_its_presence() {
+    let (_world, [(peers, own), _]) = two_homes().await;
+    peers.close(&Slots::from([own]), TIMEOUT).await;
+    for (is_in_it, waits) in [(true, Duration::ZERO), (false, SHORT_TIMEOUT)] {
+        let gone = presence(&peers, |slot| (slot == own) == is_in_it);
+        let began = Instant::now();
+        handled([peers.ask(own, &subscription(gone))]).await;
+        assert_eq!(began.elapsed(), waits);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn presence_outlasts_an_outage_in_which_requests_time_out() {
+    let (_world, [(peers, _), (other, slot)]) = two_homes().await;
+    other.close(&Slots::from([slot]), TIMEOUT).await;
+    let stanza = presence(&peers, |_| true);
+    let to = stanza.from().expect("a sender").clone();
+    let request = peers.ask(slot, &messages::Kick { jid: to.clone() });
+    let mut subscribed = peers.ask(slot, &subscription(stanza.clone())).reply;
+    let mut reply = peers.ask(slot, &messages::Directed { to, stanza }).reply;
+    assert!(request.get().await.is_none());
+    tokio::time::sleep(Duration::from_secs(600)).await;
+    assert!(reply.try_recv().is_err(), "the presence has timed out");
+    assert!(subscribed.try_recv().is_err(), "it has timed out");
+    assert_eq!(
+        peers
+            .0
+            .as_ref()
+            .expect("a member")
+            .gates
+            .lock()
+            .untaken(u64::MAX)
+            .count(),
+        2
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn nothing_waits_for_a_home_once_the_cluster_is_abandoned() {
+    let (_world, [(peers, _), (other, slot)]) = two_homes().await;
+    other.end();
+    let (began, request) = (Instant::now(), subscription(presence(&peers, |_| true)));
+    let waiting = peers.ask(slot, &request);
+    peers.abandon();
+    assert!(peers.ask(slot, &request).get().await.is_none());
+    assert_eq!(began.elapsed(), Duration::ZERO);
+    assert!(waiting.get().await.is_none());
+    assert!(began.elapsed() <= Duration::from_secs(1));
+}
+
+/// A message that only a newer version declares.
+struct Newer;
+
+impl Encode for Newer {
+    fn encode(&self) -> Bytes {
+        messages::encode(&(1000_u32, "a field")).into()
+    }
+}
+
+/// Counts the warnings of the receiving side.
+struct Warnings(Arc<Mutex<u32>>);
+
+impl<S: tracing::Subscriber> Layer<S> for Warnings {
+    fn on_event(&self, event: &tracing::Event<'_>, _: Context<'_, S>) {
+        let about = event.metadata();
+        if *about.level() == tracing::Level::WARN && about.target().ends_with("peers::receiving") {
+            *self.0.lock() += 1;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unknown_message_fails_and_is_logged_and_the_channel_goes_on() {
+    let warnings = Arc::new(Mutex::new(0));
+    let subscriber = tracing_subscriber::registry().with(Warnings(warnings.clone()));
+    let _logging = tracing::subscriber::set_default(subscriber);
+    let (_world, [(peers, _), (_, there)]) = two_homes().await;
+    for round in 1..=2 {
+        let began = Instant::now();
+        peers.tell_run(2, &Newer);
+        let (for_run, (for_slot, _)) = (peers.ask_run(2, &Newer), peers.ask_raw(there, &Newer));
+        let text = format!("<presence id='{} {round}'/>", there.index());
+        let error = Stanza::parse_stored(text.into()).expect("a stanza");
+        let known = peers.ask(there, &messages::Bounce { error });
+        assert!(matches!(for_run.await, Ok(Reply::Failed)));
+        assert!(matches!(for_slot.await, Ok(Reply::Failed)));
+        assert_eq!(known.get().await, Some(()));
+        assert!(began.elapsed() < TIMEOUT, "replies, not timeouts");
+        assert_eq!(*warnings.lock(), round, "one line for three messages");
+        sleep(receiving::REJECTION_LOG_INTERVAL).await;
+    }
+}

@@ -1,0 +1,148 @@
+//! Counts recent peer messages by sender and recipient, to find the names that cause the most traffic between homes.
+//!
+//! The number of counters is limited by the Misra-Gries algorithm: if there is no room for a new name, all counts are
+//! decremented. A name with more than a thousandth of the total is never dropped, and its count is too low by at most that much.
+
+use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
+
+use eider_base::slots::Slot;
+use foldhash::fast::RandomState;
+use tokio::time::Instant;
+
+use super::host_slots::domain_of;
+use super::host_traffic::{Flow, Flows, by_host};
+use super::open_slots::State;
+use super::payload::HostRates;
+use super::protocol::Route;
+use super::{Peers, Shared};
+
+const NAMES_MAX: usize = 1_000;
+/// A message is counted for between one and two periods.
+const PERIOD: Duration = Duration::from_secs(60);
+
+type Counts = HashMap<Box<str>, u32, RandomState>;
+
+/// The approximate message counts of the busiest names.
+pub struct Talkers {
+    /// The counts of the previous and the current period, each with its start time.
+    periods: [(Instant, Counts); 2],
+    /// The traffic between domains in the same periods.
+    flows: [Flows; 2],
+}
+
+impl Talkers {
+    /// Starts with no counts.
+    pub fn new(now: Instant) -> Talkers {
+        Talkers {
+            periods: [(now, Counts::default()), (now, Counts::default())],
+            flows: Default::default(),
+        }
+    }
+
+    /// Counts one message from or to this name.
+    pub fn count(&mut self, name: &str) {
+        let counts = &mut self.periods[1].1;
+        if let Some(count) = counts.get_mut(name) {
+            *count = count.saturating_add(1);
+        } else if counts.len() < NAMES_MAX {
+            counts.insert(name.into(), 1);
+        } else {
+            counts.values_mut().for_each(|count| *count -= 1);
+            counts.retain(|_, count| *count > 0);
+        }
+    }
+
+    /// Starts the next period if the current one is over.
+    pub fn turn(&mut self, now: Instant) {
+        if self.periods[1].0 + PERIOD <= now {
+            self.periods[0] = std::mem::replace(&mut self.periods[1], (now, Counts::default()));
+            self.flows[0] = std::mem::take(&mut self.flows[1]);
+        }
+    }
+
+    fn seconds(&self, now: Instant) -> f64 {
+        (now - self.periods[0].0).as_secs_f64().max(1.0)
+    }
+
+    /// The messages per second for each name. A name can appear twice, once per period.
+    pub fn rates(&self, now: Instant) -> Vec<(String, f64)> {
+        let seconds = self.seconds(now);
+        let all = self.periods.iter().flat_map(|(_, counts)| counts);
+        all.map(|(name, count)| (name.to_string(), f64::from(*count) / seconds))
+            .collect()
+    }
+}
+
+impl Shared {
+    /// Counts a peer message of so many bytes, unless its slot is served here and it only waits behind others.
+    pub(super) fn count_sent(&self, slot: Slot, route: &Route<'_>, bytes: usize) {
+        let names = [route.sender, route.addressee];
+        if names == [None, None] || self.doors.of(slot).is(State::Leaving) {
+            return;
+        }
+        let [from, to] = names.map(|name| name.map_or("", domain_of));
+        let mut talkers = self.talkers.lock();
+        for name in names.into_iter().flatten() {
+            talkers.count(name);
+        }
+        talkers.flows[1].count(from, to, bytes);
+    }
+}
+
+impl Peers {
+    /// Counts a stanza from one domain to another that crosses between members without passing a gate. A room or a pubsub node
+    /// sends it once for all recipients on a member, so the first of them stands for all.
+    pub fn count_pushed(&self, from: &str, to: &str, bytes: usize) {
+        if let Some(shared) = &self.0 {
+            shared.talkers.lock().flows[1].count(from, to, bytes);
+        }
+    }
+
+    /// The messages per second that this run has recently sent, for the busiest senders and recipients. A name can appear twice.
+    pub fn talkers(&self) -> Vec<(String, f64)> {
+        let Some(shared) = &self.0 else {
+            return Vec::new();
+        };
+        shared.talkers.lock().rates(Instant::now())
+    }
+
+    /// The recent traffic between members that this run has counted, by host.
+    pub fn host_traffic(&self) -> BTreeMap<String, HostRates> {
+        let Some(shared) = &self.0 else {
+            return BTreeMap::new();
+        };
+        let talkers = shared.talkers.lock();
+        let flows: Vec<Flow> = talkers.flows.iter().flat_map(Flows::all).collect();
+        let seconds = talkers.seconds(Instant::now());
+        drop(talkers);
+        let config = shared.config.borrow().clone();
+        by_host(&flows, seconds, &config)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_busy_name_is_found_among_many_and_forgotten_in_time() {
+        let start = Instant::now();
+        let mut talkers = Talkers::new(start);
+        for number in 0..60_000 {
+            talkers.count(&format!("{number}@h"));
+            if number % 10 == 0 {
+                talkers.count("busy@h");
+            }
+        }
+        let mut busy = |now| {
+            talkers.turn(now);
+            let rates = talkers.rates(now);
+            assert!(rates.len() <= NAMES_MAX);
+            let found = rates.into_iter().find(|(name, _)| name == "busy@h");
+            found.map(|(_, rate)| rate)
+        };
+        assert!(busy(start + PERIOD).is_some_and(|rate| (98.0..=100.0).contains(&rate)));
+        assert_eq!(busy(start + 2 * PERIOD), None);
+    }
+}

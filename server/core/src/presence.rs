@@ -1,0 +1,572 @@
+//! RFC 6121 §4: the presence of local sessions, from initial presence to the end of the session.
+//!
+//! A resource's presence is changed, and read for sending to others, under the lock of its account's entry in `sessions/`. A
+//! recipient therefore gets a resource's presence stanzas in order.
+
+mod backlog;
+mod blocked;
+mod broadcast;
+mod cross_member;
+mod directed;
+mod extensions;
+mod inbound;
+mod invited;
+mod last_activity;
+mod lost_requests;
+mod privacy;
+mod recent;
+mod records;
+mod resync;
+pub(crate) mod rules;
+mod shared;
+mod subscriptions;
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
+
+use backlog::Backlog;
+use eider_base::errors::storage_error;
+use eider_base::metrics::Metrics;
+use eider_base::tasks;
+use eider_config::{Config, ConfigWatch, Feature};
+use eider_storage::{AccountId, LastActivity, Storage};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::vcard;
+use eider_xmpp::stanza::{Child, Fragment, PresenceType, Stanza};
+pub use extensions::{PresenceStamp, PresenceWatcher, RoomChange, RoomOrder, RoomPresence};
+use last_activity::LastActivities;
+use recent::Recent;
+use records::Records;
+use resync::Gaps;
+pub use subscriptions::{Effects, roster_limits, roster_push};
+
+use crate::account::cache::{AccountCache, CachedAccount, Known};
+use crate::destination::Destination;
+use crate::messages::federation::RemoteDomains;
+use crate::peers::messages;
+use crate::push::Push;
+use crate::roster::Rosters;
+use crate::roster::contacts::Contacts;
+use crate::roster::subscription::Request;
+use crate::sessions::mailbox::Delivery;
+use crate::sessions::{SessionHandle, Sessions};
+use crate::spec::Component;
+
+/// Handles presence and subscription stanzas, and notifies rooms and [`PresenceWatcher`]s of changes.
+pub struct Presence {
+    /// Wakes devices, for subscription requests and for all other events.
+    pub push: Arc<Push>,
+    pub(crate) config: ConfigWatch,
+    sessions: Arc<Sessions>,
+    facts: Arc<AccountCache>,
+    pub(crate) rosters: Arc<Rosters>,
+    storage: Arc<dyn Storage>,
+    metrics: Arc<Metrics>,
+    remote_domains: Arc<RemoteDomains>,
+    last_activities: LastActivities,
+    backlog: Backlog,
+    gaps: Gaps,
+    recent: Recent,
+    records: Records,
+    watchers: OnceLock<Vec<Arc<dyn PresenceWatcher>>>,
+    stamp: OnceLock<Arc<dyn PresenceStamp>>,
+    rooms: OnceLock<Arc<dyn RoomPresence>>,
+}
+
+/// What an account's own side says of who sees what.
+#[derive(Default)]
+struct Own {
+    facts: Known,
+    contacts: Contacts,
+}
+
+impl Own {
+    fn blocks(&self, jid: &Jid) -> bool {
+        self.facts.as_deref().is_some_and(|facts| facts.blocks(jid))
+    }
+}
+
+impl Presence {
+    /// Presence among `sessions`, by what the rosters say.
+    pub fn new(
+        config: ConfigWatch,
+        sessions: Arc<Sessions>,
+        facts: Arc<AccountCache>,
+        rosters: Arc<Rosters>,
+        storage: Arc<dyn Storage>,
+        metrics: Arc<Metrics>,
+        remote_domains: Arc<RemoteDomains>,
+    ) -> Presence {
+        Presence {
+            push: Push::new(
+                &config,
+                &storage,
+                &sessions,
+                &facts,
+                &remote_domains,
+                &metrics,
+            ),
+            config,
+            sessions,
+            facts,
+            rosters,
+            last_activities: LastActivities::new(storage.clone()),
+            storage,
+            metrics,
+            remote_domains,
+            backlog: Backlog::default(),
+            gaps: Gaps::default(),
+            recent: Recent::default(),
+            records: Records::default(),
+            watchers: OnceLock::new(),
+            stamp: OnceLock::new(),
+            rooms: OnceLock::new(),
+        }
+    }
+
+    /// Says who hears of presence, who completes it, and who takes it for rooms. Once, before any session is served.
+    pub fn extend(
+        &self,
+        watchers: Vec<Arc<dyn PresenceWatcher>>,
+        stamp: Arc<dyn PresenceStamp>,
+        rooms: Arc<dyn RoomPresence>,
+    ) {
+        let set = self.watchers.set(watchers).is_ok() && self.stamp.set(stamp).is_ok();
+        assert!(set && self.rooms.set(rooms).is_ok(), "set once");
+    }
+
+    /// Keeps what people elsewhere see true, for as long as this is polled.
+    pub async fn look_after(self: Arc<Self>) {
+        tokio::join!(
+            self.write_records(),
+            self.close_gaps(),
+            self.retry_backlog()
+        );
+    }
+
+    /// Makes the loaded rooms of all members drop the affiliations of a removed account, or of an erased host's domain.
+    pub async fn end_affiliations(&self, gone: &BareJid) {
+        if let Some(rooms) = self.rooms.get() {
+            rooms.account_gone(gone).await;
+        }
+    }
+
+    /// Ends or changes a room where rooms are served here.
+    pub async fn order_room(&self, room: &BareJid, order: RoomOrder) {
+        if let Some(rooms) = self.rooms.get() {
+            rooms.order(room, order).await;
+        }
+    }
+
+    /// Who takes presence for this address, where it belongs to a room.
+    fn room_of(&self, to: &Jid) -> Option<&Arc<dyn RoomPresence>> {
+        self.rooms.get().filter(|_| self.is_room(to))
+    }
+
+    /// Whether an address belongs to a room of ours.
+    pub fn is_room(&self, jid: &Jid) -> bool {
+        let config = self.config.borrow();
+        let destination = Destination::of(&config, jid);
+        matches!(destination, Destination::Component(Component::Rooms, _))
+    }
+
+    fn watchers(&self) -> &[Arc<dyn PresenceWatcher>] {
+        self.watchers.get().map_or(&[], Vec::as_slice)
+    }
+
+    /// A presence that a session of ours sent, with where it goes if it has an address. What only a host may say is
+    /// taken out.
+    ///
+    /// # Errors
+    /// What its sender is told.
+    pub async fn sent(
+        self: &Arc<Self>,
+        config: &Arc<Config>,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+        destination: Option<Destination<'_>>,
+    ) -> Result<(), StanzaError> {
+        let kind = stanza.presence_type();
+        let kind = kind.map_err(|_| StanzaError::new(StanzaCondition::BadRequest))?;
+        if stanza.bad_to() {
+            return Err(StanzaError::new(StanzaCondition::JidMalformed));
+        }
+        let host = config.host(from.bare.domain());
+        if !host.is_some_and(|host| host.has(Feature::Presence)) {
+            return Err(StanzaError::new(StanzaCondition::ServiceUnavailable));
+        }
+        if !from.privacy.is_loaded() && kind != PresenceType::Unavailable {
+            let loaded = Box::pin(self.load_privacy(from)).await;
+            loaded.map_err(|error| storage_error(&error))?;
+        }
+        let forged = |child: &Child<'_>| forged_delay(config, child);
+        let stanza = &stanza.rewrite().strip(&forged).build();
+        match (stanza.to().zip(destination), request_of(kind)) {
+            (Some((to, destination)), Some(request)) => {
+                let to = to.bare();
+                self.request(config, from, stanza, request, to, destination)
+                    .await
+            }
+            (Some((to, destination)), None) => {
+                self.directed(config, from, stanza, kind, to, destination)
+                    .await
+            }
+            (None, Some(_)) => Err(StanzaError::new(StanzaCondition::BadRequest)),
+            (None, None) if kind == PresenceType::Available => {
+                self.available(config, from, stanza).await
+            }
+            (None, None) => {
+                if kind == PresenceType::Unavailable {
+                    self.unavailable(from, stanza).await;
+                }
+                Ok(())
+            }
+        }
+    }
+
+    /// RFC 6121 §4.2.2 and §4.4.2.
+    async fn available(
+        &self,
+        config: &Config,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+    ) -> Result<(), StanzaError> {
+        let priority = priority(stanza)?;
+        // Initial presence needs the roster at once. It is read first, so that a failure leaves nothing half done.
+        let before = match from.priority() {
+            None => self.own(&from.bare).await.map_err(|e| storage_error(&e))?,
+            Some(_) => Own::default(),
+        };
+        let update = stanza.child("x", ns::VCARD_UPDATE);
+        from.set_hides_avatar(vcard::parse_update(update.as_ref()) == vcard::Update::NoPhoto);
+        let stamped = self.stamped(config, from, stanza).await;
+        let stamped = with_caps(from, stamped.rewrite().no_to().build());
+        let has_record = from.priority().is_none() && self.record_arrival(from, &before).await;
+        let initial = self.sessions.with(from.bare.as_str(), |_| {
+            let initial = from.priority().is_none();
+            from.set_presence(Some((stamped.clone(), priority)));
+            initial
+        });
+        from.set_arriving(false);
+        self.sessions.hooks.presence(&from.full, &stamped);
+        self.note_change(from);
+        // Read again: who was approved meanwhile either finds the presence set or stands here.
+        let own = self.own(&from.bare).await;
+        self.to_own(from, &stamped);
+        match &own {
+            Ok(own) => self.broadcast(own, &from.privacy, &stamped, None).await,
+            Err(_) => self.backlog.defer(from),
+        }
+        if initial {
+            let own = own.unwrap_or(before);
+            let mut seers = own.contacts.iter().filter(|contact| contact.state.from());
+            // In a cluster every contact may outlive this home.
+            let may_be_seen = self.sessions.peers.is_member()
+                || seers.any(|contact| config.host(contact.jid.domain()).is_none());
+            if may_be_seen && !has_record {
+                self.records.note(from);
+            }
+            self.introduce(from, &own).await;
+            self.show_requests(from, own.facts.as_deref()).await;
+        }
+        for watcher in self.watchers() {
+            watcher.available(from, &stamped, initial);
+        }
+        Ok(())
+    }
+
+    /// An available presence as it goes to others: `from` stamped, the avatar's hash put in.
+    async fn stamped(&self, config: &Config, from: &SessionHandle, stanza: &Stanza) -> Stanza {
+        let stanza = stanza.rewrite().from(from.full.clone()).build();
+        let host = config.host(from.bare.domain());
+        match (from.account, self.stamp.get()) {
+            (Some(account), Some(stamp)) if host.is_some_and(|h| h.has(Feature::Vcard)) => {
+                stamp.stamp(account, &stanza).await
+            }
+            _ => stanza,
+        }
+    }
+
+    /// The account's avatar has changed: every presence it has out is said again, completed anew.
+    pub async fn announce_again(&self, account: &BareJid) {
+        let config = self.config.borrow().clone();
+        for session in self.sessions.of(account.as_str()) {
+            let Some((said, priority)) = session.presence().zip(session.priority()) else {
+                continue;
+            };
+            if session.hides_avatar() {
+                continue;
+            }
+            let bare = said
+                .rewrite()
+                .strip(&|child| child.is("x", ns::VCARD_UPDATE))
+                .build();
+            let stamped = self.stamped(&config, &session, &bare).await;
+            let is_news = self.sessions.with(account.as_str(), |_| {
+                let is_news = session.presence().as_ref() == Some(&said) && stamped != said;
+                if is_news {
+                    session.set_presence(Some((stamped.clone(), priority)));
+                }
+                is_news
+            });
+            if is_news {
+                self.to_own(&session, &stamped);
+                match self.own(account).await {
+                    Ok(own) => {
+                        self.broadcast(&own, &session.privacy, &stamped, Some(&session))
+                            .await
+                    }
+                    Err(_) => self.backlog.defer(&session),
+                }
+            }
+        }
+    }
+
+    /// RFC 6121 §4.5.2, as the client said it.
+    async fn unavailable(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
+        let stamped = stanza.rewrite().from(from.full.clone()).no_to().build();
+        let addressed = stamped.rewrite().to(from.full.clone()).build();
+        show(from, addressed);
+        self.gone(from, &stamped).await;
+    }
+
+    /// A session has ended: unavailable to everyone who saw it (RFC 6121 §4.5.2).
+    pub async fn ended(&self, handle: &Arc<SessionHandle>) {
+        self.gone(handle, &unavailable_of(&handle.full.clone()))
+            .await;
+    }
+
+    /// `stanza` is the unavailable presence, without `to`.
+    async fn gone(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
+        let (was_shown, was_available, is_last) = self.sessions.with(from.bare.as_str(), |entry| {
+            let was_available = from.priority().is_some();
+            let was_shown = from.presence().is_some();
+            from.set_presence(None);
+            let others = entry.is_some_and(|entry| {
+                let mut sessions = entry.sessions.iter();
+                sessions.any(|other| {
+                    other.key != from.key && other.priority().is_some() && !other.is_hiding()
+                })
+            });
+            (was_shown, was_available, !others)
+        });
+        let status = stanza.child("status", ns::CLIENT);
+        let status = status.map(|status| status.text()).unwrap_or_default();
+        // Who is unavailable already and has something to say about it, as when it disconnects, is heard.
+        if is_last
+            && !from.is_hiding()
+            && (was_available || !status.is_empty())
+            && let Some(account) = from.account
+        {
+            self.last_activities.note(account, status);
+        }
+        if was_shown || from.has_any_directed() {
+            self.tell_gone(from, stanza, was_shown).await;
+        }
+        if from.is_recorded() {
+            self.records.note(from);
+        }
+    }
+
+    /// A session of an earlier run has its client again: what is sent to it because of what the
+    /// client is (XEP-0163 §4.3) has to be learnt anew.
+    pub fn resumed(&self, handle: &Arc<SessionHandle>) {
+        if let Some(presence) = handle.presence().filter(|_| handle.interests().is_none()) {
+            for watcher in self.watchers() {
+                watcher.available(handle, &presence, false);
+            }
+        }
+    }
+
+    /// A client has fallen asleep (XEP-0352), or is away: rooms of other homes cannot see that.
+    pub fn asleep(&self, client: &Arc<SessionHandle>) {
+        for seat in client.with_seats(|seats| seats.0.clone()) {
+            let asleep = || messages::Awake {
+                who: self.sessions.who(client),
+                room: seat.address.bare(),
+            };
+            self.ask_remote_home(&seat.address, asleep);
+        }
+    }
+
+    /// A client is active again (XEP-0352), or back: rooms tell it what can wait for that.
+    pub fn awake(&self, client: &Arc<SessionHandle>) {
+        let directed = client.directed();
+        let rooms = directed.iter().filter(|to| self.room_of(to).is_some());
+        let rooms: BTreeSet<BareJid> = rooms.map(Jid::bare).collect();
+        if let Some(service) = self.rooms.get().filter(|_| !rooms.is_empty()) {
+            let (service, client) = (service.clone(), client.clone());
+            tasks::spawn(async move {
+                for room in &rooms {
+                    service.awake(&client, room).await;
+                }
+            });
+        }
+    }
+
+    async fn tell_gone(&self, from: &Arc<SessionHandle>, stanza: &Stanza, was_shown: bool) {
+        // Whatever the configuration says by now: who was shown its presence is to learn of the end.
+        let own = self.stored(&from.bare).await;
+        if own.is_err() && was_shown {
+            self.backlog.defer(from);
+        }
+        let own = own.unwrap_or_default();
+        if was_shown {
+            self.note_change(from);
+            self.sessions.hooks.presence(&from.full, stanza);
+            self.to_own(from, stanza);
+            self.broadcast(&own, &from.privacy, stanza, None).await;
+        }
+        for to in from.take_directed() {
+            let told = was_shown && own.contacts.state(to.bare_str()).from() && from.shows_to(&to);
+            if !told && (!own.blocks(&to) || self.is_room(&to)) {
+                self.deliver(&to, stanza).await;
+            }
+        }
+        for watcher in self.watchers() {
+            watcher.unavailable(from);
+        }
+    }
+
+    /// What the account's own side says; nothing for anonymous users and hosts without rosters.
+    async fn own(&self, account: &BareJid) -> Result<Own, eider_storage::Error> {
+        let facts = self.facts.load(account).await?;
+        let contacts = match &facts {
+            Some(facts) if self.has_rosters(account) => self.rosters.contacts(facts.id).await?,
+            _ => Contacts::default(),
+        };
+        Ok(Own { facts, contacts })
+    }
+
+    /// The same also where the host's rosters, or the host itself, have been taken away.
+    async fn stored(&self, account: &BareJid) -> Result<Own, eider_storage::Error> {
+        let facts = self.facts.load(account).await?;
+        let contacts = match &facts {
+            Some(facts) => self.rosters.contacts(facts.id).await?,
+            None => Contacts::default(),
+        };
+        Ok(Own { facts, contacts })
+    }
+
+    fn has_rosters(&self, account: &BareJid) -> bool {
+        let config = self.config.borrow();
+        let host = config.host(account.domain());
+        host.is_some_and(|host| host.has(Feature::Roster))
+    }
+
+    /// The contacts of an account of ours; none where it does not exist.
+    ///
+    /// # Errors
+    /// Storage's.
+    pub async fn contacts(&self, account: &BareJid) -> Result<Contacts, eider_storage::Error> {
+        Ok(self.own(account).await?.contacts)
+    }
+
+    /// XEP-0012: when an account was last available, and its last words.
+    ///
+    /// # Errors
+    /// Storage's.
+    pub async fn last_activity(
+        &self,
+        account: AccountId,
+    ) -> Result<Option<LastActivity>, eider_storage::Error> {
+        if let Some(last) = self.last_activities.waiting(account) {
+            return Ok(Some(last));
+        }
+        let record = self.storage.account_by_id(account).await?;
+        Ok(record.and_then(|record| record.last_activity))
+    }
+
+    /// Whether `viewer` may see the presence of `owner`: itself, subscribed to it, or shown
+    /// directed presence. `None` where that is not in memory: [`Presence::contacts`] reads it.
+    pub fn may_see(&self, owner: &BareJid, viewer: &BareJid) -> Option<bool> {
+        if owner == viewer {
+            return Some(true);
+        }
+        let shown = self.sessions.with(owner.as_str(), |entry| {
+            entry.is_some_and(|entry| {
+                let mut sessions = entry.sessions.iter();
+                sessions.any(|handle| handle.has_directed(viewer.as_str()))
+            })
+        });
+        if shown {
+            return Some(true);
+        }
+        let Some(facts) = self.facts.cached(owner.as_str())? else {
+            return Some(false);
+        };
+        let contacts = self.rosters.cached_contacts(facts.id)?;
+        Some(contacts.state(viewer.as_str()).from())
+    }
+}
+
+/// What a presence of this type does to a subscription.
+fn request_of(kind: PresenceType) -> Option<Request> {
+    match kind {
+        PresenceType::Subscribe => Some(Request::Subscribe),
+        PresenceType::Subscribed => Some(Request::Subscribed),
+        PresenceType::Unsubscribe => Some(Request::Unsubscribe),
+        PresenceType::Unsubscribed => Some(Request::Unsubscribed),
+        _ => None,
+    }
+}
+
+/// Whether a known account refuses what comes from `jid`.
+fn refuses(facts: Option<&CachedAccount>, jid: &Jid) -> bool {
+    facts.is_some_and(|facts| facts.blocks(jid))
+}
+
+/// XEP-0115 §8.4: a client may leave out capabilities that have not changed. They are added again, because the first presence
+/// that a contact gets must have them.
+fn with_caps(from: &SessionHandle, presence: Stanza) -> Stanza {
+    let before = from.presence().filter(|_| !presence.has("c", ns::CAPS));
+    let Some(caps) = before.and_then(|before| before.child("c", ns::CAPS)) else {
+        return presence;
+    };
+    let caps = Fragment::new(&caps);
+    presence.rewrite().append(&caps).build()
+}
+
+/// RFC 6121 §4.7.2.3: -128 to 127, 0 where absent.
+fn priority(stanza: &Stanza) -> Result<i8, StanzaError> {
+    match stanza.child("priority", ns::CLIENT) {
+        None => Ok(0),
+        Some(element) => element.text().trim().parse().map_err(|_| {
+            StanzaError::new(StanzaCondition::BadRequest)
+                .kind(ErrorType::Modify)
+                .text("the priority must be an integer from -128 to 127")
+        }),
+    }
+}
+
+/// A presence of type unavailable and nothing else.
+pub fn unavailable_of(from: &Jid) -> Stanza {
+    let gone = Element::new("presence", ns::CLIENT)
+        .with_attr("from", from.as_str())
+        .with_attr("type", "unavailable");
+    Stanza::from_element(&gone)
+}
+
+/// What the session itself asked for, by its own presence or a probe.
+fn show(to: &SessionHandle, stanza: Stanza) {
+    let _ = to.mailbox.push(Delivery::answer(stanza));
+}
+
+/// Presence that a session has no room for is dropped; once it has, it is shown what is so then
+/// ([`Presence::make_good`]).
+fn push(to: &SessionHandle, stanza: Stanza) {
+    let _ = to.mailbox.push(Delivery::copy(stanza));
+}
+
+/// A delay by a host of ours, which only the host may assert.
+pub fn forged_delay(config: &Config, child: &Child<'_>) -> bool {
+    let says = |child: &Child<'_>| {
+        let element = child.element();
+        let from = element.attr("from").map(Jid::parse);
+        from.is_some_and(|from| from.is_ok_and(|from| config.host(from.domain()).is_some()))
+    };
+    child.is("delay", ns::DELAY) && says(child)
+}

@@ -1,0 +1,523 @@
+//! RFC 6121 §4.2 to §4.5: broadcasts a session's presence, and sends its contacts' presence to a newly available session.
+//!
+//! There is no database query per contact. Local contacts without sessions are skipped, and the data of the others has been in
+//! memory since they came online.
+
+use std::sync::Arc;
+
+use eider_base::slots::Slot;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::privacy::Traffic;
+use eider_xmpp::stanza::{Kind, Stanza};
+
+use super::{Own, Presence, push, refuses, show, unavailable_of};
+use crate::account::cache::CachedAccount;
+use crate::peers::{Answer, handled, messages};
+use crate::sessions::SessionHandle;
+use crate::sessions::mailbox::{Delivery, Missed};
+use crate::sessions::privacy::PrivacyCell;
+
+/// What one presence may have under way to other homes: all accounts share the room for that.
+const CROSS_MEMBER_BYTES: usize = 256 * 1024;
+
+/// Contacts told in one go before others get their turn on this thread.
+const CONTACTS_AT_ONCE: usize = 128;
+
+/// How often a contact's roster is read before its presence is deferred. Arriving slots clear the cache, also during a read.
+const LOAD_ATTEMPTS: usize = 8;
+
+/// What is said of a contact before its presence.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Before {
+    Nothing,
+    /// That there is none, where that is so.
+    GoneIfNone,
+    /// That there is none: all that was shown of it before is over.
+    Gone,
+    /// Nothing, and each available resource is shown as unavailable, because the viewer's privacy list now denies it.
+    Withdrawn,
+}
+
+impl Before {
+    /// As another home has numbered it.
+    pub(super) fn numbered(number: u8) -> Before {
+        let mut all = [Before::GoneIfNone, Before::Gone, Before::Withdrawn].into_iter();
+        all.find(|one| *one as u8 == number)
+            .unwrap_or(Before::Nothing)
+    }
+}
+
+fn show_gone(from: &Jid, viewer: &SessionHandle) {
+    let gone = unavailable_of(from);
+    show(viewer, gone.rewrite().to(viewer.full.clone()).build());
+}
+
+/// RFC 6121 §4.3.1: asks another server for the presence of a contact.
+pub(super) fn probe(viewer: &BareJid, contact: &BareJid) -> Stanza {
+    let presence = Stanza::empty(Kind::Presence);
+    let probe = presence.rewrite().type_attr("probe");
+    probe.from(viewer).to(contact).build()
+}
+
+impl Presence {
+    /// To every available resource of the account, the sender included (RFC 6121 §4.2.2): what it hears of itself
+    /// answers what it said.
+    pub(super) fn to_own(&self, from: &SessionHandle, stanza: &Stanza) {
+        self.sessions.with(from.bare.as_str(), |entry| {
+            let sessions = entry.map(|entry| entry.sessions.as_slice());
+            for handle in sessions.unwrap_or_default() {
+                let addressed = || stanza.rewrite().to(handle.full.clone()).build();
+                if handle.priority().is_none() {
+                    continue;
+                }
+                if handle.key == from.key {
+                    show(handle, addressed());
+                } else {
+                    push(handle, addressed());
+                }
+            }
+        });
+    }
+
+    /// To every contact who is subscribed to the account; where it is not the session itself that
+    /// says it, only `while_current`: what the session says meanwhile must not be overtaken.
+    pub(super) async fn broadcast(
+        &self,
+        own: &Own,
+        privacy: &PrivacyCell,
+        stanza: &Stanza,
+        while_current: Option<&SessionHandle>,
+    ) {
+        let Some(from) = stanza.from() else { return };
+        let (mut unknown, mut told) = (Vec::new(), Vec::new());
+        let is_current = |session: &SessionHandle| session.presence().as_ref() == Some(stanza);
+        let peers = &self.sessions.peers;
+        let presence = |to: &BareJid| messages::Presence {
+            to: to.clone(),
+            stanza: stanza.clone(),
+        };
+        let subscribed = own.contacts.iter().filter(|contact| contact.state.from());
+        for (number, contact) in subscribed.enumerate() {
+            if number % CONTACTS_AT_ONCE == CONTACTS_AT_ONCE - 1 {
+                tokio::task::yield_now().await;
+            }
+            if told.len() * stanza.as_bytes().len() > CROSS_MEMBER_BYTES {
+                handled(told.drain(..)).await;
+            }
+            let to = contact.jid.to_jid();
+            if own.blocks(&to) || !privacy.shows(from, &to) || !while_current.is_none_or(is_current)
+            {
+                continue;
+            }
+            match peers.enter(&to) {
+                Ok(_stay) if self.tell(&contact.jid, from, stanza, while_current) => {}
+                Ok(_) => unknown.push(&contact.jid),
+                Err(slot) => told.push(peers.ask(slot, &presence(&contact.jid))),
+            }
+        }
+        for contact in unknown {
+            // The contact may have moved by now, and must not move while the database is read.
+            match peers.enter(&contact.to_jid()) {
+                Ok(_stay) => {
+                    self.load_and_tell(contact, from, stanza, while_current)
+                        .await
+                }
+                Err(slot) if while_current.is_none_or(is_current) => {
+                    told.push(peers.ask(slot, &presence(contact)));
+                }
+                Err(_) => {}
+            }
+        }
+        handled(told).await;
+    }
+
+    /// Reads the block list that [`Presence::tell`] needs. If that fails, the presence is delivered later.
+    pub(super) async fn load_and_tell(
+        &self,
+        to: &BareJid,
+        from: &Jid,
+        stanza: &Stanza,
+        while_current: Option<&SessionHandle>,
+    ) {
+        if self.facts.load(to).await.is_ok() && self.tell(to, from, stanza, while_current) {
+            return;
+        }
+        if while_current.is_none_or(|session| session.presence().as_ref() == Some(stanza)) {
+            let addressed = stanza.rewrite().to(to.clone()).build();
+            self.backlog.hold(to.clone(), Delivery::copy(addressed));
+        }
+    }
+
+    /// To every available resource of an account that does not block the sender. False where
+    /// that is not in memory.
+    pub(super) fn tell(
+        &self,
+        to: &BareJid,
+        from: &Jid,
+        stanza: &Stanza,
+        while_current: Option<&SessionHandle>,
+    ) -> bool {
+        let is_current = |session: &SessionHandle| session.presence().as_ref() == Some(stanza);
+        let told = self.sessions.with(to.as_str(), |entry| {
+            let entry = entry?;
+            let Some(known) = self.facts.cached(to.as_str()) else {
+                return Some(false);
+            };
+            self.backlog
+                .release(to.as_str(), Some(entry), known.as_deref());
+            if refuses(known.as_deref(), from) || !while_current.is_none_or(is_current) {
+                return Some(true);
+            }
+            let mut addressed: Option<Stanza> = None;
+            for handle in entry.sessions.iter().filter(|h| h.priority().is_some()) {
+                let stanza =
+                    addressed.get_or_insert_with(|| stanza.rewrite().to(to.clone()).build());
+                push(handle, stanza.clone());
+            }
+            Some(true)
+        });
+        told.unwrap_or_else(|| {
+            let to = to.to_jid();
+            if self.remote_domains.has(&to) && while_current.is_none_or(is_current) {
+                self.remote_domains.tell(stanza.rewrite().to(to).build());
+            }
+            true
+        })
+    }
+
+    /// RFC 6121 §4.3: a resource that has come online is shown the presence of the account's
+    /// other resources and of the contacts the account is subscribed to.
+    pub(super) async fn introduce(&self, viewer: &Arc<SessionHandle>, own: &Own) {
+        self.show_others_of_own(viewer);
+        if !viewer.probes() {
+            return;
+        }
+        let (mut unknown, mut asked) = (Vec::new(), Vec::new());
+        let seen = own.contacts.iter().filter(|contact| contact.state.to());
+        for (number, contact) in seen.enumerate() {
+            if number % CONTACTS_AT_ONCE == CONTACTS_AT_ONCE - 1 {
+                handled(asked.drain(..)).await;
+                tokio::task::yield_now().await;
+            }
+            match self.sessions.peers.enter(&contact.jid.to_jid()) {
+                Ok(_stay) if self.show(&contact.jid, viewer, own, Before::Nothing) => {}
+                Ok(_) => unknown.push(&contact.jid),
+                Err(slot) => {
+                    asked.push(self.show_cross_member(slot, &contact.jid, viewer, Before::Nothing))
+                }
+            }
+            viewer.mailbox.taken().await;
+        }
+        handled(asked).await;
+        for contact in unknown {
+            self.show_contact(contact, viewer, own, Before::Nothing)
+                .await;
+            viewer.mailbox.taken().await;
+        }
+    }
+
+    /// Shows a contact's presence, wherever its home is now. A contact that is here cannot move while the database is read.
+    pub(super) async fn show_contact(
+        &self,
+        contact: &BareJid,
+        viewer: &Arc<SessionHandle>,
+        own: &Own,
+        before: Before,
+    ) {
+        match self.sessions.peers.enter(&contact.to_jid()) {
+            Ok(_stay) if self.show(contact, viewer, own, before) => {}
+            Ok(_stay) => self.load_and_show(contact, viewer, own, before).await,
+            Err(slot) => handled([self.show_cross_member(slot, contact, viewer, before)]).await,
+        }
+    }
+
+    /// Asks the home of a contact's slot to show its presence.
+    fn show_cross_member(
+        &self,
+        slot: Slot,
+        contact: &BareJid,
+        viewer: &Arc<SessionHandle>,
+        before: Before,
+    ) -> Answer {
+        let show = messages::Show {
+            viewer: self.sessions.who(viewer),
+            contact: contact.clone(),
+            before: before as u8,
+        };
+        self.sessions.peers.ask(slot, &show)
+    }
+
+    /// The presence of the account's other resources.
+    fn show_others_of_own(&self, viewer: &SessionHandle) {
+        self.show_own(viewer, |other| other.key != viewer.key);
+    }
+
+    fn show_own(&self, viewer: &SessionHandle, which: impl Fn(&SessionHandle) -> bool) {
+        self.sessions.with(viewer.bare.as_str(), |entry| {
+            let sessions = entry.map(|entry| entry.sessions.as_slice());
+            for handle in sessions.unwrap_or_default() {
+                if which(handle)
+                    && let Some(presence) = handle.presence()
+                {
+                    show(viewer, presence.rewrite().to(viewer.full.clone()).build());
+                }
+            }
+        });
+    }
+
+    /// A resource had no room for what others sent: it gets what is so now.
+    pub fn make_good(self: &Arc<Self>, viewer: &Arc<SessionHandle>, missed: Missed) {
+        if missed.presence {
+            self.show_again(viewer);
+        }
+        if missed.events {
+            for watcher in self.watchers() {
+                watcher.missed_events(viewer);
+            }
+        }
+    }
+
+    /// Who has gone unavailable, then the presence of the account's other resources and of every contact as it is
+    /// now, of contacts also where it is none, as the client takes it. Where more have gone than are remembered,
+    /// an account's bare JID goes before its resources come.
+    fn show_again(self: &Arc<Self>, viewer: &Arc<SessionHandle>) {
+        let (this, to) = (self.clone(), viewer.clone());
+        viewer.shows_again.start(viewer.ended(), async move {
+            to.mailbox.half_empty().await;
+            let gone = to.mailbox.take_gone();
+            for jid in &gone.from {
+                show_gone(jid, &to);
+            }
+            let own = this.own_when_available(&to.bare).await;
+            if to.priority().is_some() && gone.more > 0 {
+                show_gone(&to.bare.to_jid(), &to);
+                this.show_own(&to, |_| true);
+            } else if to.priority().is_some() {
+                this.show_others_of_own(&to);
+            }
+            let gone_before = match gone.more {
+                0 => Before::GoneIfNone,
+                _ => Before::Gone,
+            };
+            for contact in own.contacts.iter().filter(|contact| contact.state.to()) {
+                to.mailbox.half_empty().await;
+                if to.priority().is_none() {
+                    break;
+                }
+                this.show_contact(&contact.jid, &to, &own, gone_before)
+                    .await;
+            }
+            to.mailbox.gone_are_told(gone.more);
+        });
+    }
+
+    /// Reads what [`Presence::show`] needs. If that fails, the contact's presence is broadcast again later.
+    pub(super) async fn load_and_show(
+        &self,
+        contact: &BareJid,
+        viewer: &SessionHandle,
+        own: &Own,
+        mut before: Before,
+    ) {
+        for _ in 0..LOAD_ATTEMPTS {
+            if self.own(contact).await.is_err() {
+                break;
+            }
+            if self.show(contact, viewer, own, before) {
+                return;
+            }
+            if before != Before::Withdrawn {
+                before = Before::Nothing;
+            }
+        }
+        self.defer_account(contact.as_str());
+    }
+
+    /// Shows a contact's presence, where the contact's own roster lets it be seen. False where that is not in
+    /// memory.
+    pub(super) fn show(
+        &self,
+        contact: &BareJid,
+        viewer: &SessionHandle,
+        own: &Own,
+        before: Before,
+    ) -> bool {
+        let viewer_jid = viewer.full.clone();
+        if self.remote_domains.has(&contact.to_jid()) {
+            self.show_remote(contact, viewer, own, before);
+            return true;
+        }
+        self.sessions.with(contact.as_str(), |entry| {
+            let is_none = entry
+                .as_ref()
+                .is_none_or(|entry| !entry.is_available_to(&viewer_jid));
+            if before == Before::Gone || (is_none && before == Before::GoneIfNone) {
+                show_gone(&contact.to_jid(), viewer);
+            }
+            let Some(entry) = entry else { return true };
+            let Some(known) = self.facts.cached(contact.as_str()) else {
+                return false;
+            };
+            let Some(facts) = known.filter(|facts| !facts.blocks(&viewer_jid)) else {
+                return true;
+            };
+            let Some(contacts) = self.rosters.cached_contacts(facts.id) else {
+                return false;
+            };
+            if !contacts.state(viewer.bare.as_str()).from() {
+                return true;
+            }
+            for handle in &entry.sessions {
+                if let Some(presence) = handle.presence()
+                    && !own.blocks(&handle.full.clone())
+                    && handle.shows_to(&viewer_jid)
+                {
+                    match before {
+                        Before::Withdrawn => show_gone(&handle.full, viewer),
+                        _ => show(viewer, presence.rewrite().to(viewer.full.clone()).build()),
+                    }
+                }
+            }
+            true
+        })
+    }
+
+    /// Asks a remote contact's server for its presence.
+    fn show_remote(&self, contact: &BareJid, viewer: &SessionHandle, own: &Own, before: Before) {
+        let address = contact.to_jid();
+        if before == Before::Withdrawn {
+            let known = self.remote_domains.present(contact);
+            for resource in &known {
+                show_gone(&resource.full, viewer);
+            }
+            if known.is_empty() {
+                show_gone(&address, viewer);
+            }
+            return;
+        }
+        if before == Before::Gone {
+            show_gone(&address, viewer);
+        }
+        // A probe tells that server that the account is online.
+        let is_wanted = viewer.probes() && !viewer.denies(&address, Traffic::PresenceIn);
+        if is_wanted && !own.blocks(&address) {
+            self.remote_domains.tell(probe(&viewer.bare, contact));
+        }
+    }
+
+    /// RFC 6121 §3.1.3: the requests that wait for an answer, to a resource that came online.
+    pub(super) async fn show_requests(&self, to: &SessionHandle, facts: Option<&CachedAccount>) {
+        let Some(facts) = facts.filter(|facts| facts.pending_requests > 0) else {
+            return;
+        };
+        match self.rosters.requests(facts.id).await {
+            Ok(requests) => {
+                let kept = requests.into_iter().map(|request| request.stanza);
+                let kept = kept.filter_map(|bytes| Stanza::parse_stored(bytes).ok());
+                for stanza in kept {
+                    // The request may be older than the block or the contact policy.
+                    if stanza.from().is_some_and(|from| facts.blocks(from)) {
+                        continue;
+                    }
+                    show(to, stanza);
+                    to.mailbox.taken().await;
+                }
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot read pending subscription requests; they are not sent to the client")
+            }
+        }
+    }
+
+    /// The presence of each available resource of `from`, to the available resources of `to`:
+    /// as it is, or, with `gone`, as unavailable. `is_news`: because a subscription has changed.
+    pub(super) async fn shown_to(&self, from: &BareJid, to: &BareJid, gone: bool, is_news: bool) {
+        let shown = || messages::ShowAccount {
+            from: from.clone(),
+            to: to.clone(),
+            gone,
+            is_news,
+        };
+        match self.ask_remote_home(&from.to_jid(), shown) {
+            Some(answer) => _ = answer.get().await,
+            None => self.shown_locally(from, to, gone, is_news).await,
+        }
+    }
+
+    /// The same at the home of `from`.
+    pub async fn shown_locally(&self, from: &BareJid, to: &BareJid, gone: bool, is_news: bool) {
+        // An approval that was delayed by an outage can be overtaken by the cancellation that followed it.
+        if is_news && !gone && self.is_subscriber(from, to).await == Some(false) {
+            return;
+        }
+        handled(self.show_account(from, to, gone)).await;
+        for watcher in self.watchers().iter().filter(|_| is_news) {
+            watcher.subscription_changed(from, to, !gone).await;
+        }
+    }
+
+    /// Whether `contact` is subscribed to the presence of `account`. `None` if the roster cannot be read.
+    async fn is_subscriber(&self, account: &BareJid, contact: &BareJid) -> Option<bool> {
+        let id = self.facts.load(account).await.ok()??.id;
+        let entry = self.rosters.entry(id, contact).await.ok()?;
+        Some(entry.state.from())
+    }
+
+    fn show_account(&self, from: &BareJid, to: &BareJid, gone: bool) -> Vec<Answer> {
+        let (peers, mut told) = (&self.sessions.peers, Vec::new());
+        let remote_slot = peers.remote_slot(&to.to_jid());
+        // The viewers are taken first: two entries are never locked at once.
+        let mut viewers: Vec<Arc<SessionHandle>> = self.sessions.of(to.as_str());
+        viewers.retain(|_| remote_slot.is_none());
+        let is_remote = viewers.is_empty() && self.remote_domains.has(&to.to_jid());
+        if viewers.is_empty() && !is_remote && remote_slot.is_none() {
+            return told;
+        }
+        self.sessions.with(from.as_str(), |entry| {
+            let sessions = entry.map(|entry| entry.sessions.as_slice());
+            for handle in sessions.unwrap_or_default() {
+                let is_seen =
+                    handle.shows_to(&to.to_jid()) || (gone && handle.has_directed(to.as_str()));
+                let Some(mut presence) = handle.presence().filter(|_| is_seen) else {
+                    continue;
+                };
+                if gone {
+                    handle.remove_directed_account(to.as_str());
+                    presence = unavailable_of(&handle.full.clone());
+                }
+                let presence = presence.rewrite().to(to.clone()).build();
+                if is_remote {
+                    self.records.note(handle);
+                    self.remote_domains.tell(presence.clone());
+                }
+                for viewer in viewers.iter().filter(|v| v.priority().is_some()) {
+                    push(viewer, presence.clone());
+                }
+                if let Some(slot) = remote_slot {
+                    let (to, stanza) = (to.clone(), presence);
+                    told.push(peers.ask(slot, &messages::Presence { to, stanza }));
+                }
+            }
+        });
+        told
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The number is sent to other members, which may run another version.
+    #[test]
+    fn before_keeps_its_numbers() {
+        for (before, number) in [
+            (Before::Nothing, 0),
+            (Before::GoneIfNone, 1),
+            (Before::Gone, 2),
+            (Before::Withdrawn, 3),
+        ] {
+            assert_eq!(before as u8, number);
+            assert!(Before::numbered(number) == before);
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! Presence between accounts with different homes. Each step runs at the home of the account that it concerns, and the member
+//! that started the exchange continues with the next step.
+
+use std::sync::Arc;
+
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::stanza::Stanza;
+
+use super::broadcast::Before;
+use super::{Own, Presence};
+use crate::peers::payload::Follows;
+use crate::peers::{Answer, PeerMessage};
+use crate::sessions::SessionHandle;
+
+impl Presence {
+    /// Sends a parcel to the home of an address, where that is another one.
+    pub(super) fn ask_remote_home<M: PeerMessage>(
+        &self,
+        to: &Jid,
+        message: impl FnOnce() -> M,
+    ) -> Option<Answer<M::Reply>> {
+        let peers = &self.sessions.peers;
+        Some(peers.ask(peers.remote_slot(to)?, &message()))
+    }
+
+    /// Of somebody elsewhere only the block list matters here.
+    async fn of_remote_session(&self, session: &SessionHandle) -> Own {
+        Own {
+            facts: self.facts.load(&session.bare).await.unwrap_or_default(),
+            ..Own::default()
+        }
+    }
+
+    /// Delivers presence that another member broadcast to a contact whose home is this member.
+    pub async fn tell_locally(&self, to: &BareJid, stanza: &Stanza) {
+        if let Some(from) = stanza.from()
+            && !self.tell(to, from, stanza, None)
+        {
+            self.load_and_tell(to, from, stanza, None).await;
+        }
+    }
+
+    /// Sends the presence of a contact on this member to a session on another member.
+    pub async fn show_to_remote_session(
+        &self,
+        viewer: &SessionHandle,
+        contact: &BareJid,
+        before: u8,
+    ) {
+        let before = Before::numbered(before);
+        let own = match self.sessions.of(contact.as_str()).is_empty() {
+            true => Own::default(),
+            false => self.of_remote_session(viewer).await,
+        };
+        if !self.show(contact, viewer, &own, before) {
+            self.load_and_show(contact, viewer, &own, before).await;
+        }
+    }
+
+    /// A probe of a session of another home. `None` is a failure.
+    pub async fn probed(self: &Arc<Self>, from: &Arc<SessionHandle>, probe: &Stanza) -> Option<()> {
+        let config = self.config.borrow().clone();
+        let (Some(to), Ok(own)) = (probe.to(), self.own(&from.bare).await) else {
+            return None;
+        };
+        self.probe(&config, from, probe, to, &own).await.ok()
+    }
+
+    /// Applies a subscription stanza from another member to its recipient's roster. The outer `None` means that this failed.
+    pub async fn receive_subscription(
+        self: &Arc<Self>,
+        stanza: &Stanza,
+    ) -> Option<Option<Follows>> {
+        let config = self.config.borrow().clone();
+        let request = stanza.presence_type().ok().and_then(super::request_of);
+        let (Some(from), Some(to), Some(request)) = (stanza.from(), stanza.to(), request) else {
+            return None;
+        };
+        let (from, to) = (from.bare(), to.bare());
+        let received = self.receive(&config, &from, &to, request, stanza).await;
+        received.ok()
+    }
+}

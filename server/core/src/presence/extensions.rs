@@ -1,0 +1,97 @@
+//! The traits through which extensions and rooms take part in presence.
+
+use std::sync::Arc;
+
+use eider_storage::{AccountId, RoomGone, Timestamp};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::stanza::Stanza;
+use futures_util::future::BoxFuture;
+
+use crate::peers::payload::Order;
+use crate::sessions::SessionHandle;
+
+/// Hears of presence: what is sent to resources because of what they are (XEP-0163 §4.3).
+/// Called by the session whose presence it is.
+pub trait PresenceWatcher: Send + Sync {
+    /// An available resource sent a presence; `initial` where it was not available before. Must not wait.
+    fn available(&self, session: &Arc<SessionHandle>, presence: &Stanza, initial: bool);
+    /// The resource is not available any more. Must not wait.
+    fn unavailable(&self, session: &Arc<SessionHandle>);
+    /// Some of what was sent to the resource because of what it is was dropped for lack of room, and there is room
+    /// again. Must not wait.
+    fn missed_events(&self, session: &Arc<SessionHandle>);
+    /// From now on, or no longer, `contact` sees the presence of `account`. May wait for storage, not for clients.
+    fn subscription_changed<'a>(
+        &'a self,
+        account: &'a BareJid,
+        contact: &'a BareJid,
+        sees_presence: bool,
+    ) -> BoxFuture<'a, ()>;
+    /// Through a shared group, `contact` now sees the presence of `account`. Must not wait.
+    fn subscribed(&self, _account: &BareJid, _contact: &BareJid) {}
+    /// The roster of an account is another one: `<query/>` of the push. Under the roster's lock, so it must not wait.
+    fn roster_changed(&self, _account: &BareJid, _query: &Element) {}
+}
+
+/// Completes what a client says of itself before others see it (XEP-0398 §4).
+pub trait PresenceStamp: Send + Sync {
+    /// The presence as others shall see it.
+    fn stamp<'a>(&'a self, account: AccountId, presence: &'a Stanza) -> BoxFuture<'a, Stanza>;
+}
+
+/// What an administrator of the server does to a room.
+#[derive(Debug, Clone)]
+pub enum RoomOrder {
+    /// It is no more.
+    End(RoomGone),
+    /// It is another one from now on.
+    Set(RoomChange),
+}
+
+impl From<RoomOrder> for Order {
+    fn from(order: RoomOrder) -> Order {
+        match order {
+            RoomOrder::End(gone) => Order::End(gone.until.0, gone.address, gone.reason),
+            RoomOrder::Set(change) => Order::Set(change.fields, change.affiliations),
+        }
+    }
+}
+
+impl From<Order> for RoomOrder {
+    fn from(order: Order) -> RoomOrder {
+        match order {
+            Order::End(until, address, reason) => RoomOrder::End(RoomGone {
+                until: Timestamp(until),
+                address,
+                reason,
+                owner: None,
+            }),
+            Order::Set(fields, affiliations) => RoomOrder::Set(RoomChange {
+                fields,
+                affiliations,
+            }),
+        }
+    }
+}
+
+/// Fields of a room's form with their values, and JIDs with their affiliations.
+#[derive(Debug, Clone, Default)]
+pub struct RoomChange {
+    /// By their names, without what all of them begin with.
+    pub fields: Vec<(String, String)>,
+    /// As XEP-0045 spells them.
+    pub affiliations: Vec<(String, String)>,
+}
+
+/// Takes presence for rooms (XEP-0045).
+pub trait RoomPresence: Send + Sync {
+    /// A presence of a session for a room or one of its occupants. May wait for the room, not for clients.
+    fn presence<'a>(&'a self, from: &'a Arc<SessionHandle>, stanza: Stanza) -> BoxFuture<'a, ()>;
+    /// A client wants to hear everything at once again: what a room did not tell it while its phone slept too.
+    fn awake<'a>(&'a self, client: &'a Arc<SessionHandle>, room: &'a BareJid) -> BoxFuture<'a, ()>;
+    /// An account is being removed: it is nobody in rooms any more.
+    fn account_gone<'a>(&'a self, account: &'a BareJid) -> BoxFuture<'a, ()>;
+    /// An administrator of the server ends or changes a room. Done once it is.
+    fn order<'a>(&'a self, room: &'a BareJid, order: RoomOrder) -> BoxFuture<'a, ()>;
+}

@@ -1,0 +1,99 @@
+//! RFC 6121 §3, §4: presence and subscription stanzas that remote users send to this server.
+
+use std::sync::Arc;
+
+use eider_config::Config;
+use eider_xmpp::error::StanzaError;
+use eider_xmpp::ns;
+use eider_xmpp::stanza::{Child, PresenceType, Stanza};
+
+use super::{Own, Presence, forged_delay};
+use crate::roster::subscription::Request;
+use crate::sessions::SessionHandle;
+
+/// Accounts here that one client elsewhere has shown itself to, as far as they are remembered.
+const SEEN_MAX: usize = 1_000;
+/// What is kept of its presence: addresses and capabilities.
+const WISHES_BYTES: usize = 1_024;
+
+impl Presence {
+    /// Takes a presence of a visitor. What is wrong with it ends in silence, as for whoever is no contact.
+    ///
+    /// # Errors
+    /// What should last could not be stored.
+    pub async fn arrived(
+        self: &Arc<Self>,
+        config: &Arc<Config>,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+    ) -> Result<(), StanzaError> {
+        let (Ok(kind), Some(to)) = (stanza.presence_type(), stanza.to()) else {
+            return Ok(());
+        };
+        let forged = |child: &Child<'_>| forged_delay(config, child);
+        let stanza = &stanza.rewrite().strip(&forged).build();
+        let request = match kind {
+            PresenceType::Subscribe => Request::Subscribe,
+            PresenceType::Subscribed => Request::Subscribed,
+            PresenceType::Unsubscribe => Request::Unsubscribe,
+            PresenceType::Unsubscribed => Request::Unsubscribed,
+            PresenceType::Probe => {
+                let probed = self.probe(config, from, stanza, to, &Own::default()).await;
+                if probed.is_err() {
+                    self.defer_account(to.bare_str());
+                }
+                return Ok(());
+            }
+            PresenceType::Available | PresenceType::Unavailable | PresenceType::Error => {
+                match self.room_of(to) {
+                    // Only a client enters a room.
+                    Some(rooms) if from.full.resource().is_some() => {
+                        rooms.presence(from, stanza.clone()).await;
+                    }
+                    Some(_) => {}
+                    None => {
+                        self.deliver(to, stanza).await;
+                        self.note_visitor(from, stanza, kind).await;
+                    }
+                }
+                return Ok(());
+            }
+        };
+        let ends = (&from.bare, &to.bare());
+        self.arrived_request(config, ends, request, stanza).await
+    }
+
+    /// What their clients want to hear of shows in their presence, as that of ours does (XEP-0163 §4.3). Only that is kept, and
+    /// only of contacts: anybody can send presence.
+    async fn note_visitor(&self, from: &Arc<SessionHandle>, stanza: &Stanza, kind: PresenceType) {
+        let Some(to) = stanza.to().filter(|_| from.full.resource().is_some()) else {
+            return;
+        };
+        let account = to.bare();
+        if kind != PresenceType::Available {
+            from.remove_directed(&account.to_jid());
+            // Rooms that it is in have a nick.
+            if from.directed().iter().all(|to| to.resource().is_some()) {
+                self.remote_domains.note(from, false);
+                from.set_presence(None);
+                from.set_interests(None);
+            }
+            return;
+        }
+        let contacts = self.contacts(&account).await.unwrap_or_default();
+        let wishes = stanza.rewrite().strip(&|child| !child.is("c", ns::CAPS));
+        // With bytes of its own: those it came with may be a part of many.
+        let wishes = Stanza::from_element(&wishes.build().element());
+        if contacts.find(from.bare.as_str()).is_none() || wishes.as_bytes().len() > WISHES_BYTES {
+            return;
+        }
+        let is_news = self.remote_domains.note(from, true);
+        // Whose items it is sent: of those to whom it has shown itself.
+        let is_new_here = !from.has_directed(account.as_str());
+        from.add_directed(account.to_jid(), SEEN_MAX);
+        from.set_presence(Some((wishes.clone(), 0)));
+        for watcher in self.watchers() {
+            watcher.available(from, &wishes, is_news || is_new_here);
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! Makes an inviter and an invitee contacts, after a registration (XEP-0401 §5.5) or a subscription request with a token (XEP-0379).
+//!
+//! The two rosters can have different homes. The invitation therefore stays pending in the database until both have changed, and
+//! every step here can be repeated.
+
+use std::sync::Arc;
+
+use eider_base::{clock, tasks};
+use eider_config::Config;
+use eider_storage::{AccountId, InvitationKind, PendingContact, Subscription};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::stanza::Stanza;
+
+use super::subscriptions::subscription_stanza;
+use super::{Presence, roster_limits};
+use crate::account::invitations::{is_enabled, token};
+use crate::peers::messages;
+use crate::roster::Error;
+use crate::roster::subscription::Request;
+
+impl Presence {
+    /// Uses up the token in a subscription request, and starts to approve the request. Returns false if there is no valid token
+    /// from the recipient; the request is then an ordinary one (XEP-0379 §4.1).
+    pub(super) async fn use_token(
+        self: &Arc<Self>,
+        config: &Config,
+        (from, to): (&BareJid, &BareJid),
+        inviter: AccountId,
+        stanza: &Stanza,
+    ) -> Result<bool, Error> {
+        let preauth = stanza.child("preauth", ns::PREAUTH);
+        let Some(id) = preauth.and_then(|preauth| token::id_of(preauth.attr("token")?)) else {
+            return Ok(false);
+        };
+        let found = self.storage.invitation_get(&id).await?;
+        let is_valid = found.is_some_and(|found| found.expires_at > clock::timestamp())
+            && is_enabled(config, to.domain(), InvitationKind::Contact);
+        let (storage, invitee) = (&self.storage, from.as_str());
+        if !is_valid || !storage.invitation_subscribe(&id, inviter, invitee).await? {
+            return Ok(false);
+        }
+        tracing::info!(id, inviter = %to, invitee, "subscription approved by an invitation");
+        self.finish_later(PendingContact {
+            id,
+            inviter: to.as_str().to_owned(),
+            invitee: invitee.to_owned(),
+            has_registered: false,
+        });
+        Ok(true)
+    }
+
+    /// The caller may be in a lane, which must not wait for other members.
+    fn finish_later(self: &Arc<Self>, pending: PendingContact) {
+        let this = self.clone();
+        tasks::spawn(async move { this.finish_invitation(&pending).await });
+    }
+
+    /// Changes the rosters for a used invitation. If that fails, the invitation stays pending.
+    pub async fn finish_invitation(self: &Arc<Self>, pending: &PendingContact) {
+        let is_done = self.connect(pending).await.is_some()
+            && self.storage.invitation_finish(&pending.id).await.is_ok();
+        if !is_done {
+            let (inviter, invitee) = (&pending.inviter, &pending.invitee);
+            tracing::warn!(
+                inviter,
+                invitee,
+                "cannot make an inviter and an invitee contacts yet; will retry"
+            );
+        }
+    }
+
+    /// Returns `None` if the database or a home has failed.
+    async fn connect(self: &Arc<Self>, pending: &PendingContact) -> Option<()> {
+        let inviter = BareJid::parse(&pending.inviter).ok()?;
+        let invitee = BareJid::parse(&pending.invitee).ok()?;
+        if !pending.has_registered {
+            return self.add_contact(&inviter, &invitee, false).await.map(drop);
+        }
+        // A subscription for a removed account would benefit the next owner of its name.
+        let name = invitee.localpart().unwrap_or_default();
+        let account = self.storage.account_id(invitee.domain(), name).await.ok()?;
+        if account.is_some()
+            && self.has_rosters(&invitee)
+            && self.add_contact(&inviter, &invitee, true).await?
+            && self.add_contact(&invitee, &inviter, true).await?
+        {
+            self.shown_to(&inviter, &invitee, false, true).await;
+            self.shown_to(&invitee, &inviter, false, true).await;
+        }
+        Some(())
+    }
+
+    async fn add_contact(
+        self: &Arc<Self>,
+        account: &BareJid,
+        contact: &BareJid,
+        is_mutual: bool,
+    ) -> Option<bool> {
+        let message = || messages::AddContact {
+            account: account.clone(),
+            contact: contact.clone(),
+            is_mutual,
+        };
+        match self.ask_remote_home(&account.to_jid(), message) {
+            Some(answer) => answer.get().await,
+            None => self.add_contact_locally(account, contact, is_mutual).await,
+        }
+    }
+
+    /// Handles [`messages::AddContact`] at the account's home. Returns false if the account cannot have this contact, and `None` if
+    /// the attempt should be repeated.
+    pub async fn add_contact_locally(
+        self: &Arc<Self>,
+        account: &BareJid,
+        contact: &BareJid,
+        is_mutual: bool,
+    ) -> Option<bool> {
+        let config = self.config.borrow().clone();
+        let own = self.own(account).await.ok()?;
+        let is_allowed = self.has_rosters(account) && !own.blocks(&contact.to_jid());
+        let Some(facts) = own.facts.as_ref().filter(|_| is_allowed) else {
+            return Some(false);
+        };
+        let is_listed = own.contacts.find(contact.as_str()).is_some();
+        if !is_listed && own.contacts.len() >= config.limits.roster_items as usize {
+            tracing::info!(%account, %contact, "an invitation adds no contact, because the roster is full");
+            if !is_mutual {
+                // XEP-0379 §5.2: the request then waits for manual approval.
+                let request = subscription_stanza(contact, account, Request::Subscribe);
+                self.arrived_request(&config, (contact, account), Request::Subscribe, &request)
+                    .await
+                    .ok()?;
+            }
+            return Some(false);
+        }
+        let pair = (account, contact);
+        let is_new = self.grant(&config, facts.id, pair, is_mutual).await.ok()?;
+        if !is_mutual {
+            self.approve_and_ask(&config, facts.id, pair, is_new)
+                .await?;
+        }
+        Some(true)
+    }
+
+    /// Subscribes the contact to the account, and with `is_mutual` also the reverse. Returns false if that was already so.
+    ///
+    /// It writes the roster item directly. A pre-approval (RFC 6121 §3.4) would also let the contact subscribe again later.
+    async fn grant(
+        self: &Arc<Self>,
+        config: &Config,
+        id: AccountId,
+        (account, contact): (&BareJid, &BareJid),
+        is_mutual: bool,
+    ) -> Result<bool, Error> {
+        let _lock = self.rosters.lock(id).await;
+        let state = self.rosters.entry(id, contact).await?.state;
+        if state.from() && (state.to() || !is_mutual) {
+            return Ok(false);
+        }
+        let subscription = match is_mutual || state.to() {
+            true => Subscription::Both,
+            false => Subscription::From,
+        };
+        self.storage.pending_remove(id, contact.as_str()).await?;
+        self.facts.forget(account.as_str());
+        let item = self.storage.roster_item(id, contact.as_str()).await?;
+        let (item, jid) = (item.unwrap_or_default(), contact.to_jid());
+        let (labels, limits) = ((item.name.as_deref(), &*item.groups), roster_limits(config));
+        let push = self
+            .rosters
+            .put(id, &jid, labels, Some(subscription), limits);
+        self.push_roster(account, &push.await?);
+        Ok(true)
+    }
+
+    /// XEP-0379 §3.5: tells the contact that its request is approved, and sends one in return. A new subscriber also gets the
+    /// account's presence.
+    async fn approve_and_ask(
+        self: &Arc<Self>,
+        config: &Arc<Config>,
+        id: AccountId,
+        (account, contact): (&BareJid, &BareJid),
+        is_new: bool,
+    ) -> Option<()> {
+        let approval = self.told(account, contact, Request::Subscribed);
+        let is_told = self.carry_out(config, approval).await;
+        if is_new {
+            self.shown_to(account, contact, false, true).await;
+        }
+        if !is_told {
+            return None;
+        }
+        let request = subscription_stanza(account, contact, Request::Subscribe);
+        let (from, to) = (account.clone(), contact.clone());
+        let sent = self.send(config, id, from, to, Request::Subscribe, request);
+        sent.await.ok().map(drop)
+    }
+}

@@ -1,0 +1,295 @@
+//! Keeps the privacy state of sessions current, and corrects presence when it changes (XEP-0016 §2.10 and §2.11, XEP-0186 §3).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::tasks;
+use eider_storage::Error;
+use eider_xmpp::element::Element;
+use eider_xmpp::error::StanzaError;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::blocking::blocked_error;
+use eider_xmpp::payload::privacy::{Subscription, Traffic, denied};
+use eider_xmpp::stanza::PresenceType;
+
+use super::broadcast::Before;
+use super::{Own, Presence, unavailable_of};
+use crate::account::privacy::apply;
+use crate::roster::subscription::State;
+use crate::sessions::SessionHandle;
+use crate::sessions::privacy::{Privacy, Relation, Transition, needs_roster};
+
+/// The pause before the lists are read again after a storage error.
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+
+impl Presence {
+    /// Gives a session its account's default list, before its first presence or IQ to another account.
+    ///
+    /// # Errors
+    /// The lists cannot be read.
+    pub async fn load_privacy(&self, session: &SessionHandle) -> Result<(), Error> {
+        let facts = self.facts.load(&session.bare).await?;
+        if facts.is_some_and(|facts| facts.privacy.is_some()) {
+            self.apply_lists(&session.bare, None).await?;
+        }
+        session.privacy.set_loaded();
+        Ok(())
+    }
+
+    /// Applies the stored lists to all sessions of an account, and corrects presence. `active` changes the active list of the
+    /// session with that key.
+    ///
+    /// # Errors
+    /// The lists cannot be read. No session has changed then.
+    pub async fn apply_lists(
+        &self,
+        account: &BareJid,
+        active: Option<(u64, Option<String>)>,
+    ) -> Result<(), Error> {
+        let Some(id) = self.facts.load(account).await?.map(|facts| facts.id) else {
+            return Ok(());
+        };
+        // The lock keeps an older copy of the lists or the roster from replacing a newer one.
+        let lock = self.rosters.lock(id).await;
+        let own = self.own(account).await?;
+        let lists = own.facts.as_ref().and_then(|all| all.privacy.as_deref());
+        let mut changed: Vec<(Arc<SessionHandle>, Transition)> = Vec::new();
+        for session in self.sessions.of(account.as_str()) {
+            let transition = session.change_privacy(|state| {
+                if let Some((_, name)) = active.as_ref().filter(|(key, _)| *key == session.key) {
+                    state.active.clone_from(name);
+                }
+                apply(lists, state);
+            });
+            changed.extend(transition.map(|transition| (session, transition)));
+        }
+        drop(lock);
+        // The previous list may have left messages in storage.
+        self.sessions.with(account.as_str(), |entry| {
+            if let Some(entry) = entry.filter(|_| {
+                changed
+                    .iter()
+                    .any(|(_, (before, _))| before.active.is_some())
+            }) {
+                entry.pass_on();
+            }
+        });
+        for (session, transition) in &changed {
+            self.correct(session, &own, transition).await;
+        }
+        Ok(())
+    }
+
+    /// Like [`Presence::apply_lists`], in the background and until the database answers.
+    pub fn apply_lists_later(self: &Arc<Self>, account: &BareJid) {
+        let (this, account) = (self.clone(), account.clone());
+        tasks::spawn(async move {
+            while let Err(error) = this.apply_lists(&account, None).await {
+                if !error.is_transient() {
+                    return tracing::warn!(%account, %error, "cannot read the privacy lists of an account");
+                }
+                tokio::time::sleep(RETRY_INTERVAL).await;
+            }
+        });
+    }
+
+    /// XEP-0016 §2.2, rule 9: applies a roster push to the lists that refer to the roster. Called under the roster's lock.
+    pub(super) fn apply_roster_push(self: &Arc<Self>, account: &BareJid, query: &Element) {
+        let is_stale = self.facts.cached(account.as_str()).is_none_or(|known| {
+            known.is_some_and(|facts| facts.privacy.as_ref().is_some_and(|all| all.has_roster()))
+        });
+        if !is_stale {
+            return;
+        }
+        self.facts.forget(account.as_str());
+        let Some((contact, relation)) = query.first_child().and_then(pushed_relation) else {
+            return;
+        };
+        for session in self.sessions.of(account.as_str()) {
+            let transition = session.change_privacy(|state| match &relation {
+                Some(relation) if needs_roster(&state.items) => {
+                    state.roster.insert(contact.to_string(), relation.clone());
+                }
+                _ => drop(state.roster.remove(contact.as_str())),
+            });
+            let Some(transition) = transition else {
+                continue;
+            };
+            let was = transition.0.roster.get(contact.as_str());
+            let was = was.map(|one| one.subscription).unwrap_or_default();
+            let to = matches!(was, Subscription::To | Subscription::Both);
+            let from = matches!(was, Subscription::From | Subscription::Both);
+            let (this, contact) = (self.clone(), contact.clone());
+            tasks::spawn(async move {
+                let own = this.own_when_available(&session.bare).await;
+                this.note_privacy(&session, &transition);
+                let was = State::new(to, from, false, false);
+                this.correct_contact(&session, &own, &transition, &contact, was)
+                    .await;
+            });
+        }
+    }
+
+    /// XEP-0186 §3.1.
+    ///
+    /// # Errors
+    /// The roster cannot be read. The session is unchanged then.
+    pub async fn become_invisible(
+        &self,
+        session: &Arc<SessionHandle>,
+        probes: bool,
+    ) -> Result<(), Error> {
+        let own = self.own(&session.bare).await?;
+        let transition = session
+            .change_privacy(|state| (state.is_invisible, state.skips_probes) = (true, !probes));
+        if let Some(transition) = transition {
+            self.correct(session, &own, &transition).await;
+        }
+        Ok(())
+    }
+
+    /// XEP-0186 §3.2: the session is as it was before its initial presence, but keeps its directed presence.
+    pub fn become_visible(&self, session: &Arc<SessionHandle>) {
+        if !session
+            .privacy
+            .get()
+            .is_some_and(|state| state.is_invisible)
+        {
+            return;
+        }
+        let was_available = self.sessions.with(session.bare.as_str(), |_| {
+            let presence = session.presence();
+            if presence.is_some() {
+                session.set_presence(None);
+            }
+            presence.is_some()
+        });
+        if was_available {
+            let gone = unavailable_of(&session.full);
+            self.sessions.hooks.presence(&session.full, &gone);
+            self.to_own(session, &gone);
+            for watcher in self.watchers() {
+                watcher.unavailable(session);
+            }
+        }
+        session.change_privacy(|state| (state.is_invisible, state.skips_probes) = (false, false));
+        if session.is_recorded() {
+            self.records.note(session);
+        }
+    }
+
+    /// XEP-0016 §2.14: refuses directed presence that the block list or the session's list denies. A room can always be left.
+    pub(super) fn check_lists(
+        &self,
+        from: &SessionHandle,
+        own: &Own,
+        kind: PresenceType,
+        to: &Jid,
+    ) -> Result<(), StanzaError> {
+        let withdraws = kind == PresenceType::Unavailable && from.has_directed(to.bare_str());
+        if own.blocks(to) && !(withdraws && self.is_room(to)) {
+            return Err(blocked_error());
+        }
+        let traffic = match kind {
+            _ if withdraws || from.privacy.get().is_none() => return Ok(()),
+            PresenceType::Available | PresenceType::Unavailable if !self.may_be_room(own, to) => {
+                Traffic::PresenceOut
+            }
+            _ => Traffic::Other,
+        };
+        match from.denies(to, traffic) {
+            true => Err(denied()),
+            false => Ok(()),
+        }
+    }
+
+    /// Whether directed presence to this address may be for a room. Items for presence do not apply to rooms.
+    fn may_be_room(&self, own: &Own, to: &Jid) -> bool {
+        let is_contact = || own.contacts.state(to.bare_str()).from();
+        self.is_room(to) || (!to.is_bare() && self.remote_domains.has(to) && !is_contact())
+    }
+
+    /// Sends the presence that follows from a change of the session's list or invisibility.
+    async fn correct(&self, session: &Arc<SessionHandle>, own: &Own, transition: &Transition) {
+        self.note_privacy(session, transition);
+        let (before, after) = transition;
+        let denies =
+            |state: &Privacy, to: &Jid| state.denies(&session.full, to, Traffic::PresenceOut);
+        for to in session.directed() {
+            let is_withdrawn = (after.is_invisible && !before.is_invisible)
+                || (denies(after, &to) && !denies(before, &to));
+            if is_withdrawn && !self.may_be_room(own, &to) {
+                session.remove_directed(&to);
+                self.deliver(&to, &unavailable_of(&session.full)).await;
+            }
+        }
+        for contact in own.contacts.iter() {
+            self.correct_contact(session, own, transition, &contact.jid, contact.state)
+                .await;
+        }
+    }
+
+    /// Updates what outlives the session: the account's last activity, and the data for presence after a crash.
+    fn note_privacy(&self, session: &SessionHandle, (before, after): &Transition) {
+        if session.is_recorded() {
+            self.records.note(session);
+        }
+        let Some(account) = session.account.filter(|_| session.presence().is_some()) else {
+            return;
+        };
+        self.note_change_from(session, Some(before.clone()));
+        if after.is_hiding() && !before.is_hiding() {
+            self.last_activities.note(account, String::new());
+        }
+    }
+
+    /// Corrects presence in both directions. `was` is the subscription before the change; a new one sends presence by itself.
+    async fn correct_contact(
+        &self,
+        session: &Arc<SessionHandle>,
+        own: &Own,
+        (before, after): &Transition,
+        contact: &BareJid,
+        was: State,
+    ) {
+        let (owner, to) = (&session.full, contact.to_jid());
+        if session.presence().is_none() || own.blocks(&to) {
+            return;
+        }
+        let (saw, sees) = (before.shows(owner, &to), after.shows(owner, &to));
+        let is_subscribed = own.contacts.state(contact.as_str()).from();
+        if was.from() && saw != sees && (saw || is_subscribed) {
+            let current =
+                || (session.presence()).filter(|_| is_subscribed && session.shows_to(&to));
+            loop {
+                let presence = current();
+                let stanza = presence.clone().unwrap_or_else(|| unavailable_of(owner));
+                self.deliver(&to, &stanza).await;
+                // Otherwise it may have overtaken a newer presence.
+                if current() == presence {
+                    break;
+                }
+            }
+        }
+        let denies = |state: &Privacy| state.denies(owner, &to, Traffic::PresenceIn);
+        let how = match (denies(before), denies(after)) {
+            (false, true) if was.to() => Before::Withdrawn,
+            (true, false) if was.to() => Before::Nothing,
+            _ => return,
+        };
+        self.show_contact(contact, session, own, how).await;
+    }
+}
+
+/// The contact of a pushed roster item, and its relation unless it was removed.
+fn pushed_relation(item: &Element) -> Option<(BareJid, Option<Relation>)> {
+    let contact = Jid::parse(item.attr("jid")?).ok()?.to_bare()?;
+    let groups = item.children().filter(|one| one.is("group", ns::ROSTER));
+    let subscription = Subscription::parse(item.attr("subscription").unwrap_or("none"));
+    let relation = subscription.map(|subscription| Relation {
+        subscription,
+        groups: groups.map(Element::text).collect(),
+    });
+    Some((contact, relation))
+}

@@ -1,0 +1,119 @@
+//! Repeats recent presence after a failover.
+//!
+//! A home accepts a presence before the recipient's mirror has it. If the home fails in between, the recipient resumes its session
+//! without that presence. So each member remembers which of its sessions have recently changed their presence, and sends their
+//! current state again to the contacts of a failed home.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::metrics::Metrics;
+use eider_base::slots::Slots;
+use eider_storage::AccountId;
+use eider_xmpp::jid::Jid;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::{Presence, unavailable_of};
+use crate::peers::messages;
+use crate::sessions::SessionHandle;
+use crate::sessions::privacy::Privacy;
+
+/// How long a change is remembered: longer than it takes to detect a failure and to take over the slots.
+const RETENTION: Duration = Duration::from_secs(30);
+/// After this time a presence has reached the mirrors of its recipients on this member.
+const MIRRORED_AFTER: Duration = Duration::from_secs(3);
+/// Sessions that are remembered; changes of further ones are not repeated.
+const SESSIONS_MAX: usize = 100_000;
+
+/// The sessions whose presence has recently changed, with the time of the last change.
+#[derive(Default)]
+pub(super) struct Recent(Mutex<Changes>);
+
+#[derive(Default)]
+struct Changes {
+    /// With the privacy state that decided who was sent the change.
+    by_session: HashMap<Jid, (AccountId, Instant, Option<Arc<Privacy>>)>,
+    swept_at: Option<Instant>,
+}
+
+impl Recent {
+    fn add(&self, session: Jid, account: AccountId, privacy: Option<Arc<Privacy>>) {
+        let (mut changes, now) = (self.0.lock(), Instant::now());
+        if changes.swept_at.is_none_or(|at| at + RETENTION <= now) {
+            changes.swept_at = Some(now);
+            changes
+                .by_session
+                .retain(|_, (_, at, _)| *at + RETENTION > now);
+        }
+        if changes.by_session.len() < SESSIONS_MAX {
+            changes.by_session.insert(session, (account, now, privacy));
+        }
+    }
+
+    /// Whether the session's last change could still be lost together with this member.
+    pub(super) fn is_unmirrored(&self, session: &Jid) -> bool {
+        let changed = self.0.lock().by_session.get(session).map(|one| one.1);
+        changed.is_some_and(|at| at.elapsed() < MIRRORED_AFTER)
+    }
+
+    /// Reports its size.
+    pub(super) fn measure(&self, metrics: &Metrics) {
+        let sessions = self.0.lock().by_session.len();
+        metrics.cache("presence_changes", sessions as u64, SESSIONS_MAX as u64);
+    }
+}
+
+impl Presence {
+    /// Remembers that a session has broadcast its presence.
+    pub(super) fn note_change(&self, session: &SessionHandle) {
+        self.note_change_from(session, session.privacy.get());
+    }
+
+    /// Remembers that the session's presence has changed for the contacts to which `privacy` shows it.
+    pub(super) fn note_change_from(&self, session: &SessionHandle, privacy: Option<Arc<Privacy>>) {
+        if let Some(account) = session.account.filter(|_| self.sessions.peers.is_member()) {
+            self.recent.add(session.full.clone(), account, privacy);
+        }
+    }
+
+    /// Sends recently changed presence again to the contacts in these slots, whose home has failed.
+    pub async fn repeat_recent(self: Arc<Self>, slots: Slots) {
+        let mut changes = self.recent.0.lock().by_session.clone();
+        changes.retain(|_, (_, at, _)| at.elapsed() < RETENTION);
+        let peers = &self.sessions.peers;
+        for (jid, (account, _, privacy)) in changes {
+            let own = self.own_when_available(&jid.bare()).await;
+            // The account may have been removed, and its name registered again.
+            if own.facts.as_ref().is_none_or(|facts| facts.id != account) {
+                continue;
+            }
+            for contact in own.contacts.iter().filter(|contact| contact.state.from()) {
+                let slot = peers.slot(contact.jid.as_str());
+                let address = contact.jid.to_jid();
+                if !slots.contains(&slot)
+                    || self.remote_domains.has(&address)
+                    || own.blocks(&address)
+                {
+                    continue;
+                }
+                if peers.is_busy() {
+                    self.gaps.pace().await;
+                }
+                // Under the account's lock, so that it overtakes no newer presence.
+                self.sessions.with(jid.bare_str(), |entry| {
+                    let session = entry.and_then(|entry| entry.find(jid.resource()?));
+                    let current = session.filter(|one| one.shows_to(&address));
+                    let current = current.and_then(|one| one.presence());
+                    let was_shown = privacy.as_ref().is_none_or(|one| one.shows(&jid, &address));
+                    if (was_shown || current.is_some()) && self.is_served(&jid) {
+                        let stanza = current.unwrap_or_else(|| unavailable_of(&jid));
+                        let to = contact.jid.clone();
+                        peers.send(slot, &messages::Presence { to, stanza }, drop);
+                    }
+                });
+            }
+        }
+    }
+}

@@ -1,0 +1,344 @@
+//! Session records: the stored list of sessions that remote contacts and rooms see as available.
+//!
+//! Those contacts and rooms outlive a crash of this server, so after the restart they are sent unavailable presence for the
+//! clients that do not return. In a cluster, the same applies to contacts with another home. Only sessions that such a contact
+//! or room sees have a record. Records are written in the background, with the session's state at the time of writing. Only
+//! initial presence waits for its record.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::slots::Slots;
+use eider_storage::{AccountId, SessionRecord, Timestamp};
+use eider_xmpp::jid::Jid;
+use parking_lot::Mutex;
+use tokio::sync::{Notify, mpsc, oneshot, watch};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use super::{Own, Presence, unavailable_of};
+use crate::peers::messages;
+use crate::sessions::privacy::Privacy;
+use crate::sessions::{Entry, SessionHandle};
+
+/// Between two commits.
+const GATHER: Duration = Duration::from_millis(250);
+/// The same while a session waits for its record.
+const GATHER_AWAITED: Duration = Duration::from_millis(10);
+/// How long initial presence waits for a database that neither answers nor fails.
+const WAIT_MAX: Duration = Duration::from_secs(15);
+/// After this time a database that did not answer is asked again.
+const RETRY: Duration = Duration::from_secs(2);
+/// Slots that are given to this home within this time have their records read together.
+const GIVEN: Duration = Duration::from_secs(10);
+/// The same while clients of a failed member may be due.
+const GIVEN_AFTER_TAKEOVER: Duration = Duration::from_secs(1);
+/// Records that are read or written at once.
+const PAGE: usize = 1_000;
+/// Precedes the session's privacy state, which is stored among its directed presence. No address starts like this.
+const PRIVACY_PREFIX: &str = "@";
+
+/// Records that may be other than stored.
+#[derive(Default)]
+pub(super) struct Records {
+    changed: Mutex<HashMap<Jid, AccountId>>,
+    news: Notify,
+    /// Sessions that wait for the next commit, which drops their senders. Closed or `None` while no task writes records.
+    waiters: Mutex<Option<mpsc::UnboundedSender<oneshot::Sender<()>>>>,
+    /// Slots that were given to this home, whose records are not read yet.
+    unread: Mutex<Slots>,
+    /// How many read what a dead home has left: the record of a client that comes anew would take the place of its last one.
+    readers: watch::Sender<u32>,
+}
+
+impl Records {
+    /// Somebody elsewhere sees this session from now on, or no longer.
+    pub(super) fn note(&self, session: &SessionHandle) {
+        if let Some(account) = session.account {
+            session.set_recorded();
+            self.change(session.full.clone(), account);
+        }
+    }
+
+    /// Schedules the record of a full JID to be written or removed.
+    pub(super) fn change(&self, jid: Jid, account: AccountId) {
+        self.changed.lock().insert(jid, account);
+        self.news.notify_one();
+    }
+
+    /// Waits until the changes scheduled so far are stored, or an attempt to store them has failed.
+    async fn stored(&self) {
+        let (waiter, stored) = oneshot::channel();
+        match &*self.waiters.lock() {
+            Some(waiters) => drop(waiters.send(waiter)),
+            None => return,
+        }
+        self.news.notify_one();
+        let _ = timeout(WAIT_MAX, stored).await;
+    }
+}
+
+impl Presence {
+    /// Whether somebody who is shown a presence may outlive this home, and does not find out by itself, as our rooms do.
+    pub(super) fn may_outlive(&self, to: &Jid) -> bool {
+        self.remote_domains.has(to) || (self.sessions.peers.is_member() && !self.is_room(to))
+    }
+
+    /// Stores a session's record before its initial presence is shown, if a viewer may outlive this home. Otherwise a crash
+    /// between the two would leave the session online for that viewer. Returns whether the record was needed; the caller must
+    /// then clear [`SessionHandle::is_arriving`] once the presence is set.
+    pub(super) async fn record_arrival(&self, session: &SessionHandle, own: &Own) -> bool {
+        let mut subscribers = own.contacts.iter().filter(|contact| contact.state.from());
+        let has_siblings = || self.sessions.of(session.bare.as_str()).len() > 1;
+        let is_needed = subscribers.any(|contact| self.may_outlive(&contact.jid.to_jid()))
+            || (self.sessions.peers.is_member() && has_siblings());
+        if is_needed {
+            session.set_arriving(true);
+            self.records.note(session);
+            self.records.stored().await;
+        }
+        is_needed
+    }
+
+    /// A session has come from another home.
+    pub fn taken_up(self: &Arc<Self>, session: &Arc<SessionHandle>) {
+        // Its copy of the lists or the roster may be older than the stored ones.
+        if session.privacy.get().is_some() {
+            self.apply_lists_later(&session.bare);
+        }
+        if self.sessions.peers.is_member() {
+            self.records.note(session);
+            self.gap_of(session);
+        }
+    }
+
+    /// Slots have come here, given by their last home or after its death. What is returned tells of their sessions that have
+    /// died, now or earlier; their clients need not wait for it. `takeover`: when any member last took over slots of a failed
+    /// one. Clients' time to come back counts from then, so a move does not start it again.
+    pub fn look_for_left(
+        self: &Arc<Self>,
+        slots: &Slots,
+        is_given: bool,
+        takeover: Timestamp,
+    ) -> impl Future<Output = ()> + use<> {
+        let (this, mut slots) = (self.clone(), slots.clone());
+        match is_given {
+            true => self.records.unread.lock().append(&mut slots),
+            false => self.records.readers.send_modify(|readers| *readers += 1),
+        }
+        let micros = eider_base::clock::timestamp().0.saturating_sub(takeover.0);
+        let elapsed = Duration::from_micros(micros.try_into().unwrap_or_default());
+        let due = Instant::now() + self.return_time().saturating_sub(elapsed);
+        let is_recent = elapsed < self.return_time() + GIVEN;
+        async move {
+            if is_given {
+                sleep(if is_recent {
+                    GIVEN_AFTER_TAKEOVER
+                } else {
+                    GIVEN
+                })
+                .await;
+                slots = std::mem::take(&mut *this.records.unread.lock());
+            }
+            let (mut left, taken, taken_at) =
+                (Vec::new(), slots.clone(), eider_base::clock::timestamp());
+            while !slots.is_empty() {
+                let is_wanted = |name: &str| slots.contains(&this.sessions.peers.slot(name));
+                match this.left_records(is_wanted).await {
+                    Ok(read) => (left, slots) = (read, Slots::new()),
+                    Err(_) => sleep(RETRY).await,
+                }
+            }
+            if !is_given {
+                this.records.readers.send_modify(|readers| *readers -= 1);
+            }
+            let gone: Vec<String> = left.iter().map(|record| record.bare.clone()).collect();
+            this.tell_of_left(left, due).await;
+            if !is_given {
+                this.repeat_requests(&taken, &gone, taken_at).await;
+            }
+        }
+    }
+
+    /// The records that earlier homes have left of the accounts that are wanted, but for sessions that are here by now.
+    ///
+    /// # Errors
+    /// Storage's.
+    pub async fn left_records(
+        &self,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<Vec<SessionRecord>, eider_storage::Error> {
+        let (mut all, mut last, began) = (Vec::new(), None, eider_base::clock::now());
+        let is_here = |record: &SessionRecord| {
+            let since = |entry: Option<&mut Entry>| Some(entry?.find(&record.resource)?.since);
+            self.sessions.peers.is_member()
+                && self
+                    .sessions
+                    .with(&record.bare, since)
+                    .is_some_and(|since| since < began)
+        };
+        loop {
+            let page = self.storage.session_records(last.as_ref(), PAGE as u32);
+            let page = page.await?;
+            if page.is_empty() {
+                return Ok(all);
+            }
+            last = page.last().cloned();
+            all.extend(
+                page.into_iter()
+                    .filter(|one| is_wanted(&one.bare) && !is_here(one)),
+            );
+        }
+    }
+
+    /// Writes records as they change.
+    pub(super) async fn write_records(&self) {
+        let (waiters, mut arriving) = mpsc::unbounded_channel();
+        *self.records.waiters.lock() = Some(waiters);
+        let mut waiting = Vec::new();
+        loop {
+            self.records.news.notified().await;
+            // Waiters are taken before the changes, so that this round includes the records of all of them.
+            waiting.extend(std::iter::from_fn(|| arriving.try_recv().ok()));
+            let changed: Vec<_> = self.records.changed.lock().drain().collect();
+            for some in changed.chunks(PAGE) {
+                let mut readers = self.records.readers.subscribe();
+                let _ = readers.wait_for(|readers| *readers == 0).await;
+                let (mut kept, mut removed) = (Vec::new(), Vec::new());
+                let peers = &self.sessions.peers;
+                let slot = |jid: &Jid| peers.slot(jid.bare_str());
+                let slots = some.iter().map(|(jid, _)| slot(jid)).collect();
+                let unsent = peers.flush_slots(&slots, Duration::ZERO).await;
+                for (jid, account) in some.iter().filter(|(jid, _)| self.is_served(jid)) {
+                    match self.record_of(jid, *account) {
+                        (record, true) => kept.push(record),
+                        // A record stays until the unavailable presence has arrived: if this run dies, the next home sends it.
+                        _ if unsent.contains(&slot(jid))
+                            || self.backlog.is_deferred(jid)
+                            || self.recent.is_unmirrored(jid) =>
+                        {
+                            self.records.change(jid.clone(), *account);
+                        }
+                        (record, false) => removed.push(record),
+                    }
+                }
+                if kept.is_empty() && removed.is_empty() {
+                    continue;
+                }
+                while let Err(error) = self.storage.session_records_set(&kept, &removed).await {
+                    tracing::warn!(%error, "cannot write session records; retrying");
+                    waiting.clear();
+                    let release = async { while arriving.recv().await.is_some() {} };
+                    let _ = timeout(RETRY, release).await;
+                }
+            }
+            waiting.clear();
+            sleep(GATHER_AWAITED).await;
+            let first = timeout(GATHER - GATHER_AWAITED, arriving.recv()).await;
+            waiting.extend(first.ok().flatten());
+        }
+    }
+
+    /// Else its next home looks after its record.
+    pub(super) fn is_served(&self, session: &Jid) -> bool {
+        let peers = &self.sessions.peers;
+        peers.serves(peers.slot(session.bare_str()))
+    }
+
+    /// The record of a full JID as it is now, and whether anybody may see it.
+    fn record_of(&self, jid: &Jid, account: AccountId) -> (SessionRecord, bool) {
+        let session = jid.to_full().and_then(|full| self.sessions.find(&full));
+        let session = session.filter(|session| session.account == Some(account));
+        let directed = session.iter().flat_map(|session| session.directed());
+        let directed = directed.filter(|to| self.may_outlive(to));
+        let mut record = SessionRecord {
+            account,
+            resource: jid.resource().unwrap_or_default().to_owned(),
+            bare: jid.bare_str().to_owned(),
+            directed: directed.map(|to| to.as_str().to_owned()).collect(),
+        };
+        // In this order, because the flag is cleared after the presence is set.
+        let is_available =
+            (session.as_ref()).is_some_and(|one| one.is_arriving() || one.presence().is_some());
+        let is_seen = is_available || !record.directed.is_empty();
+        if let Some(session) = session.filter(|_| is_seen) {
+            session.set_recorded();
+            let privacy = session.privacy.get();
+            let privacy = privacy.and_then(|state| serde_json::to_string(&*state).ok());
+            (record.directed).extend(privacy.map(|json| format!("{PRIVACY_PREFIX}{json}")));
+        }
+        (record, is_seen)
+    }
+
+    /// How long clients have to come back after a crash.
+    pub fn return_time(&self) -> Duration {
+        Duration::from_secs(self.config.borrow().federation.return_seconds.into())
+    }
+
+    /// At `due`, sends unavailable presence for those of these sessions that have not come back.
+    pub async fn tell_of_left(&self, left: Vec<SessionRecord>, due: Instant) {
+        sleep_until(due).await;
+        for record in left {
+            let Ok(jid) = Jid::parse(&format!("{}/{}", record.bare, record.resource)) else {
+                continue;
+            };
+            if !self.is_served(&jid) {
+                continue;
+            }
+            let own = loop {
+                match self.stored(&jid.bare()).await {
+                    Ok(own) => break own,
+                    Err(_) => sleep(RETRY).await,
+                }
+            };
+            // Who has the name anew has other contacts.
+            let is_its = own
+                .facts
+                .as_ref()
+                .is_some_and(|facts| facts.id == record.account);
+            let contacts = own.contacts.iter().filter(|one| is_its && one.state.from());
+            let contacts = contacts.map(|one| (one.jid.to_jid(), true));
+            let privacy = privacy_of(&record);
+            let contacts = contacts.filter(|(to, _)| privacy.shows(&jid, to));
+            let directed = record.directed.iter().filter_map(|to| Jid::parse(to).ok());
+            let contacts = contacts.chain([(jid.bare().to_jid(), true)]);
+            for (to, is_contact) in contacts.chain(directed.map(|to| (to, false))) {
+                if self.may_outlive(&to) && !own.blocks(&to) {
+                    if self.remote_domains.has(&to) || self.sessions.peers.is_busy() {
+                        self.gaps.pace().await;
+                    }
+                    self.tell_if_gone(&jid, to, is_contact);
+                }
+            }
+            self.records.change(jid, record.account);
+        }
+    }
+
+    /// Under the account's lock, so that it overtakes nothing that a new session of that name says.
+    fn tell_if_gone(&self, jid: &Jid, to: Jid, is_contact: bool) {
+        self.sessions.with(jid.bare_str(), |entry| {
+            let session = entry.and_then(|entry| entry.find(jid.resource()?));
+            let is_seen = session.is_some_and(|session| {
+                session.has_directed(to.bare_str())
+                    || (is_contact && session.presence().is_some() && session.shows_to(&to))
+            });
+            // Its slot may have left since the caller looked; then the session lives on at the next home.
+            let is_seen = is_seen || !self.is_served(jid);
+            let (peers, gone) = (&self.sessions.peers, unavailable_of(jid));
+            if !is_seen && self.remote_domains.has(&to) {
+                self.remote_domains.tell(gone.rewrite().to(to).build());
+            } else if !is_seen {
+                // Also where that is here: no two accounts are locked at once.
+                let slot = peers.slot(to.bare_str());
+                peers.send(slot, &messages::Directed { to, stanza: gone }, drop);
+            }
+        });
+    }
+}
+
+/// The privacy state that a session had when its record was written.
+fn privacy_of(record: &SessionRecord) -> Privacy {
+    let json = (record.directed.iter()).find_map(|entry| entry.strip_prefix(PRIVACY_PREFIX));
+    let privacy = json.and_then(|json| serde_json::from_str(json).ok());
+    privacy.unwrap_or_default()
+}

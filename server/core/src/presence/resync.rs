@@ -1,0 +1,331 @@
+//! Resynchronises presence with a remote server after a *gap*, a period in which presence may have been lost.
+//!
+//! When the server is reachable again, its contacts are probed, local presence is sent again, and its rooms are asked whether
+//! local users are still occupants (XEP-0410). The server is pinged for as long as a local session depends on it. Waiting until
+//! somebody writes to it would leave users looking at a room in which nothing seems to happen.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use eider_base::random;
+use eider_base::slots::{Slot, Slots};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::{disco, ping};
+use eider_xmpp::stanza::Stanza;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::broadcast::probe;
+use super::{Presence, push, unavailable_of};
+use crate::sessions::SessionHandle;
+
+/// Between two looks at all sessions.
+const SCAN_INTERVAL: Duration = Duration::from_secs(2);
+/// Sessions that are looked at before others get their turn on this thread.
+const SESSIONS_AT_ONCE: usize = 256;
+/// Between two stanzas of all gaps together: a thousand servers may be back at once.
+const PACE: Duration = Duration::from_millis(2);
+/// Domains that are waited for.
+const DOMAINS_MAX: usize = 10_000;
+/// Pings to a room that does not answer. Where its server has gone again, that is a gap of its own.
+const ROOM_TRIES: usize = 3;
+
+/// A domain that is waited for.
+#[derive(Default)]
+struct Gap {
+    /// Who has to do with it, by their keys.
+    sessions: HashMap<u64, Weak<SessionHandle>>,
+    /// It has been heard of.
+    met: Arc<Notify>,
+}
+
+#[derive(Default)]
+struct State {
+    /// Domains of which it is not known yet who has to do with them.
+    lost: HashSet<String>,
+    /// Slots of whose domains that holds.
+    lost_slots: Slots,
+    /// Sessions of which it holds.
+    moved: Vec<Weak<SessionHandle>>,
+    gaps: HashMap<String, Gap>,
+    /// Those of `gaps` that nobody waits for yet.
+    new: Vec<String>,
+    /// When the next stanza may go.
+    next: Option<Instant>,
+}
+
+/// The remote domains that need resynchronising, and the sessions that depend on them.
+#[derive(Default)]
+pub(super) struct Gaps {
+    state: Mutex<State>,
+    news: Notify,
+}
+
+impl Gaps {
+    fn add(&self, domain: &str, session: &Arc<SessionHandle>) {
+        let mut state = self.state.lock();
+        if !state.gaps.contains_key(domain) {
+            if state.gaps.len() >= DOMAINS_MAX {
+                return;
+            }
+            state.new.push(domain.to_owned());
+            self.news.notify_one();
+        }
+        let gap = state.gaps.entry(domain.to_owned()).or_default();
+        gap.sessions.insert(session.key, Arc::downgrade(session));
+    }
+
+    /// Waits for the turn of one more stanza.
+    pub(super) async fn pace(&self) {
+        let at = {
+            let (now, mut state) = (Instant::now(), self.state.lock());
+            let at = state.next.map_or(now, |next| next.max(now));
+            state.next = Some(at + PACE);
+            at
+        };
+        sleep_until(at).await;
+    }
+}
+
+impl Presence {
+    /// Presence of anybody may have been lost with a domain.
+    pub fn gap(&self, domain: &str) {
+        let mut state = self.gaps.state.lock();
+        if state.lost.len() < DOMAINS_MAX {
+            state.lost.insert(domain.to_owned());
+        }
+        self.gaps.news.notify_one();
+    }
+
+    /// The same of all domains in these slots: the streams of an earlier run, or of their last home, have ended.
+    pub fn gap_in(&self, slots: impl IntoIterator<Item = Slot>) {
+        self.gaps.state.lock().lost_slots.extend(slots);
+        self.gaps.news.notify_one();
+    }
+
+    /// The same for one session: its last home knew who is available there.
+    pub(super) fn gap_of(&self, session: &Arc<SessionHandle>) {
+        if self.config.borrow().federation.enabled {
+            self.gaps.state.lock().moved.push(Arc::downgrade(session));
+            self.gaps.news.notify_one();
+        }
+    }
+
+    /// A presence of somebody here did not get there.
+    pub fn not_told(&self, from: &Jid, to: &Jid) {
+        for session in self.sessions.of(from.bare_str()) {
+            self.gaps.add(to.domain(), &session);
+        }
+    }
+
+    /// A server has opened a stream.
+    pub fn met(&self, domain: &str) {
+        if let Some(gap) = self.gaps.state.lock().gaps.get(domain) {
+            gap.met.notify_waiters();
+        }
+    }
+
+    /// Closes gaps as they come.
+    pub(super) async fn close_gaps(self: &Arc<Self>) {
+        let mut waiting = JoinSet::new();
+        loop {
+            let lost = std::mem::take(&mut self.gaps.state.lock().lost);
+            let slots = std::mem::take(&mut self.gaps.state.lock().lost_slots);
+            if !(slots.is_empty() && lost.is_empty()) {
+                let slot = |domain: &str| self.sessions.peers.slot_of_domain(domain);
+                let is_lost = |domain: &str| lost.contains(domain) || slots.contains(&slot(domain));
+                self.find_concerned(self.sessions.all(), is_lost).await;
+            }
+            let moved = std::mem::take(&mut self.gaps.state.lock().moved);
+            let moved = moved.iter().filter_map(Weak::upgrade).collect();
+            self.find_concerned(moved, |_| true).await;
+            for domain in std::mem::take(&mut self.gaps.state.lock().new) {
+                waiting.spawn(self.clone().close_gap(domain));
+            }
+            while waiting.try_join_next().is_some() {}
+            if !lost.is_empty() {
+                sleep(SCAN_INTERVAL).await;
+            }
+            self.gaps.news.notified().await;
+        }
+    }
+
+    /// Notes who of these has contacts or rooms at other servers' domains for which `is_lost` holds.
+    async fn find_concerned(
+        &self,
+        sessions: Vec<Arc<SessionHandle>>,
+        is_lost: impl Fn(&str) -> bool,
+    ) {
+        let config = self.config.borrow().clone();
+        for (number, session) in sessions.iter().enumerate() {
+            if number % SESSIONS_AT_ONCE == SESSIONS_AT_ONCE - 1 {
+                tokio::task::yield_now().await;
+            }
+            let own = match session.priority() {
+                Some(_) => self.own_when_available(&session.bare).await,
+                None => Default::default(),
+            };
+            let contacts = own.contacts.iter();
+            let contacts = contacts.filter(|one| one.state.to() || one.state.from());
+            let all = contacts
+                .map(|one| one.jid.to_jid())
+                .chain(session.directed());
+            for jid in all.filter(|jid| is_lost(jid.domain())) {
+                if self.remote_domains.has(&jid) && config.component(jid.domain()).is_none() {
+                    self.gaps.add(jid.domain(), session);
+                }
+            }
+        }
+    }
+
+    async fn close_gap(self: Arc<Self>, domain: String) {
+        let is_back = self.await_return(&domain).await;
+        let gap = self.gaps.state.lock().gaps.remove(&domain);
+        let sessions = gap.filter(|_| is_back).unwrap_or_default().sessions;
+        let (mut probed, mut asked) = (HashSet::new(), JoinSet::new());
+        for session in sessions.values().filter_map(Weak::upgrade) {
+            self.records.note(&session);
+            let is_first = session.priority().is_some()
+                && session.probes()
+                && probed.insert(session.bare.clone());
+            self.tell_contacts_again(&session, &domain, is_first).await;
+            let directed = session.directed().into_iter();
+            for room in directed.filter(|to| to.domain() == domain && to.resource().is_some()) {
+                self.gaps.pace().await;
+                asked.spawn(self.clone().ask_room(session.clone(), room));
+            }
+            while asked.try_join_next().is_some() {}
+        }
+        while asked.join_next().await.is_some() {}
+    }
+
+    /// Until its server answers. False where it never will, or nobody is left who cares.
+    async fn await_return(&self, domain: &str) -> bool {
+        for failures in 1.. {
+            let pause = (self.config.borrow().federation).pause(failures, random::chance());
+            let met = self
+                .gaps
+                .state
+                .lock()
+                .gaps
+                .get(domain)
+                .map(|gap| gap.met.clone());
+            let _ = tokio::time::timeout(pause, met.unwrap_or_default().notified()).await;
+            let asker = self.gaps.state.lock().gaps.get_mut(domain).and_then(|gap| {
+                gap.sessions.retain(|_, session| session.strong_count() > 0);
+                gap.sessions.values().find_map(Weak::upgrade)
+            });
+            let Some(host) = asker.map(|asker| asker.bare.domain().to_owned()) else {
+                break;
+            };
+            self.gaps.pace().await;
+            let answer = self
+                .remote_domains
+                .ask_now(|id| ping::request(id, &host, domain));
+            match answer.await.map_err(|error| error.condition) {
+                Err(StanzaCondition::RemoteServerNotFound) => break,
+                Err(StanzaCondition::RemoteServerTimeout | StanzaCondition::ResourceConstraint) => {
+                }
+                _ => return true,
+            }
+        }
+        false
+    }
+
+    /// `probes`: whether the account asks for theirs too.
+    async fn tell_contacts_again(&self, session: &SessionHandle, domain: &str, probes: bool) {
+        let own = self.own_when_available(&session.bare).await;
+        for contact in own.contacts.iter().filter(|one| one.jid.domain() == domain) {
+            if own.blocks(&contact.jid.to_jid()) {
+                continue;
+            }
+            self.gaps.pace().await;
+            if probes && contact.state.to() {
+                self.remote_domains.tell(probe(&session.bare, &contact.jid));
+            }
+            // Read anew: a subscription may have ended while this waited.
+            let contacts = self.own_when_available(&session.bare).await.contacts;
+            self.sessions.with(session.bare.as_str(), |_| {
+                let sees = contacts.state(contact.jid.as_str()).from()
+                    && session.shows_to(&contact.jid.to_jid());
+                if let Some(presence) = session.presence().filter(|_| sees) {
+                    self.remote_domains
+                        .tell(presence.rewrite().to(&contact.jid).build());
+                }
+            });
+        }
+    }
+
+    /// XEP-0410 §3.2, in the place of the client, which is told with status 333 where it is outside.
+    async fn ask_room(self: Arc<Self>, session: Arc<SessionHandle>, occupant: Jid) {
+        let (from, room) = (session.full.as_str(), occupant.bare_str());
+        let mut answer = Err(StanzaCondition::RemoteServerTimeout);
+        for _ in 0..ROOM_TRIES {
+            let pinged = self
+                .remote_domains
+                .ask_now(|id| ping::request(id, from, occupant.as_str()));
+            answer = pinged.await.map_err(|error| error.condition);
+            if !matches!(answer, Err(StanzaCondition::RemoteServerTimeout)) {
+                break;
+            }
+        }
+        let is_removed = match answer {
+            // The nick has just changed, or the room has gone with its server.
+            Err(StanzaCondition::ItemNotFound) => {
+                let asked = self
+                    .remote_domains
+                    .ask_now(|id| disco::request(id, from, room, None));
+                asked.await.is_err_and(|error| is_gone(&error))
+            }
+            Ok(_)
+            | Err(
+                StanzaCondition::ServiceUnavailable
+                | StanzaCondition::FeatureNotImplemented
+                | StanzaCondition::RemoteServerNotFound
+                | StanzaCondition::RemoteServerTimeout
+                | StanzaCondition::ResourceConstraint,
+            ) => false,
+            Err(_) => true,
+        };
+        if is_removed && session.directed().contains(&occupant) {
+            session.remove_directed(&occupant);
+            self.records.note(&session);
+            // Where the room thinks otherwise, it does not any more.
+            let left = unavailable_of(&session.full);
+            self.remote_domains
+                .tell(left.rewrite().to(occupant.clone()).build());
+            push(&session, removal_presence(&occupant, &session.full));
+        }
+    }
+}
+
+fn is_gone(error: &StanzaError) -> bool {
+    matches!(
+        error.condition,
+        StanzaCondition::ItemNotFound | StanzaCondition::Gone
+    )
+}
+
+/// XEP-0045 §7.2.18: what a room tells who is not inside.
+fn removal_presence(occupant: &Jid, client: &Jid) -> Stanza {
+    let item = Element::new("item", ns::MUC_USER)
+        .with_attr("affiliation", "none")
+        .with_attr("role", "none");
+    let status = |code| Element::new("status", ns::MUC_USER).with_attr("code", code);
+    let x = Element::new("x", ns::MUC_USER).with_child(item);
+    let x = ["110", "307", "333"]
+        .into_iter()
+        .map(status)
+        .fold(x, Element::with_child);
+    let presence = Element::new("presence", ns::CLIENT)
+        .with_attr("from", occupant.as_str())
+        .with_attr("to", client.as_str())
+        .with_attr("type", "unavailable");
+    Stanza::from_element(&presence.with_child(x))
+}

@@ -1,0 +1,500 @@
+//! RFC 6121 §3: carries out subscription changes between accounts as a sequence of effects.
+//!
+//! Each roster is changed under its own lock, and no two locks are held at once. Notifying the other account is therefore a
+//! separate effect, which runs after the first lock is released.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use eider_base::errors::{storage_error, unconfirmed};
+use eider_base::{clock, tasks};
+use eider_config::Config;
+use eider_storage::AccountId;
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::blocking::blocked_error;
+use eider_xmpp::payload::privacy::{Traffic, denied};
+use eider_xmpp::stanza::Stanza;
+use futures_util::future::BoxFuture;
+use tokio::time::timeout;
+
+use super::{Presence, push, refuses};
+use crate::destination::Destination;
+use crate::peers::messages;
+use crate::peers::payload::Follows;
+use crate::roster::subscription::{
+    Deliver, Entry, PendingChange, Presence as Shown, Request, removal,
+};
+use crate::roster::{Limits, Removal};
+use crate::sessions::SessionHandle;
+use crate::sessions::mailbox::Delivery;
+
+/// How long the sender waits for another home. After that the stanza stays queued, and the sender goes on.
+const HOME_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// What is still to be done between two accounts, in order.
+#[derive(Default)]
+pub struct Effects(VecDeque<Effect>);
+
+enum Effect {
+    /// A stanza that manages a subscription, on its way to the other account.
+    Told {
+        from: BareJid,
+        to: BareJid,
+        request: Request,
+        stanza: Stanza,
+    },
+    /// `to` is shown the presence of `from`, or with `gone` that it is unavailable.
+    Shown {
+        from: BareJid,
+        to: BareJid,
+        gone: bool,
+    },
+}
+
+impl Effects {
+    fn show(&mut self, from: &BareJid, to: &BareJid, shown: Shown) {
+        if shown != Shown::Nothing {
+            self.0.push_back(Effect::Shown {
+                from: from.clone(),
+                to: to.clone(),
+                gone: shown == Shown::Unavailable,
+            });
+        }
+    }
+
+    /// What follows from a stanza of `from` that the account `to` has received. A reply of type
+    /// subscribed comes before the presence it lets see, one of type unsubscribed after the
+    /// unavailable presence.
+    fn follow(&mut self, from: &BareJid, to: &BareJid, (reply, shown): Follows) {
+        if shown == Shown::Unavailable {
+            self.show(to, from, shown);
+        }
+        if let Some(reply) = reply {
+            self.tell(to, from, reply);
+        }
+        if shown == Shown::Current {
+            self.show(to, from, shown);
+        }
+    }
+
+    fn tell(&mut self, from: &BareJid, to: &BareJid, request: Request) {
+        self.0.push_back(Effect::Told {
+            from: from.clone(),
+            to: to.clone(),
+            request,
+            stanza: subscription_stanza(from, to, request),
+        });
+    }
+}
+
+/// A subscription stanza that the server sends on behalf of `from`.
+pub(super) fn subscription_stanza(from: &BareJid, to: &BareJid, request: Request) -> Stanza {
+    let stanza = Element::new("presence", ns::CLIENT)
+        .with_attr("from", from.as_str())
+        .with_attr("to", to.as_str())
+        .with_attr("type", request.as_str());
+    Stanza::from_element(&stanza)
+}
+
+/// The bounds of a roster, as configured.
+pub fn roster_limits(config: &Config) -> Limits {
+    Limits {
+        items: config.limits.roster_items,
+        pending: config.limits.pending_requests,
+        pending_bytes: config.limits.pending_request_bytes,
+    }
+}
+
+impl Presence {
+    /// A subscription stanza from a session of ours (RFC 6121 §A.2). Goes on to its end also
+    /// where the session ends meanwhile.
+    pub(super) async fn request(
+        self: &Arc<Self>,
+        config: &Arc<Config>,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+        request: Request,
+        to: BareJid,
+        destination: Destination<'_>,
+    ) -> Result<(), StanzaError> {
+        if !self.has_rosters(&from.bare) {
+            return Err(StanzaError::new(StanzaCondition::ServiceUnavailable));
+        }
+        let Some(account) = from.account else {
+            return Err(StanzaError::new(StanzaCondition::NotAllowed));
+        };
+        // An account sees its own presence always (RFC 6121 §4.2.2).
+        if to == from.bare {
+            return Ok(());
+        }
+        let own = self.own(&from.bare).await.map_err(|e| storage_error(&e))?;
+        if own.blocks(&to.to_jid()) {
+            return Err(blocked_error());
+        }
+        if from.denies(&to.to_jid(), Traffic::Other) {
+            return Err(denied());
+        }
+        let stamped = stanza.rewrite();
+        let stanza = stamped.from(from.bare.clone()).to(to.clone()).build();
+        let is_remote = matches!(destination, Destination::Remote);
+        let forbidden = self.remote_domains.forbids(&from.full, &to.to_jid());
+        let forbidden = forbidden.filter(|_| is_remote);
+        // A subscription can always be ended here, whoever cannot be told.
+        let begins = matches!(request, Request::Subscribe | Request::Subscribed);
+        if begins && forbidden == Some(StanzaCondition::NotAllowed) {
+            return Err(StanzaError::new(StanzaCondition::NotAllowed));
+        }
+        let (this, config) = (self.clone(), config.clone());
+        let from = from.bare.clone();
+        let task =
+            tasks::spawn(
+                async move { this.send(&config, account, from, to, request, stanza).await },
+            );
+        let failed = |_| Err(StanzaError::new(StanzaCondition::InternalServerError));
+        match (task.await.unwrap_or_else(failed)?, forbidden) {
+            (true, Some(condition)) => Err(StanzaError::new(condition)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether the stanza went on to the other account.
+    pub(super) async fn send(
+        self: &Arc<Self>,
+        config: &Arc<Config>,
+        account: AccountId,
+        from: BareJid,
+        to: BareJid,
+        request: Request,
+        stanza: Stanza,
+    ) -> Result<bool, StanzaError> {
+        let limits = roster_limits(config);
+        let lock = self.rosters.lock(account).await;
+        let done = self.rosters.outbound(account, &to, request, limits).await;
+        let (mut decision, pushed) = done.map_err(|e| e.to_error())?;
+        self.requests_changed(&from, decision.kept);
+        if let Some(pushed) = pushed {
+            self.push_roster(&from, &pushed);
+        }
+        drop(lock);
+        // A client resends its approval if the server failed between the two rosters.
+        if request == Request::Subscribed
+            && !decision.route
+            && decision.next.state.from()
+            && matches!(self.awaits_approval(&to, &from).await, Ok(true))
+        {
+            (decision.route, decision.presence) = (true, Shown::Current);
+        }
+        let mut effects = Effects::default();
+        // Unavailable while the contact is still subscribed, current once it is (RFC 6121 §3.2.2, §3.1.5).
+        if decision.presence == Shown::Unavailable {
+            effects.show(&from, &to, decision.presence);
+        }
+        if decision.route {
+            effects.0.push_back(Effect::Told {
+                from: from.clone(),
+                to: to.clone(),
+                request,
+                stanza,
+            });
+        }
+        if decision.presence == Shown::Current {
+            effects.show(&from, &to, decision.presence);
+        }
+        if !self.carry_out(config, effects).await {
+            return Err(unconfirmed());
+        }
+        Ok(decision.route)
+    }
+
+    /// A contact sees the account's presence from now on.
+    pub fn shown(&self, account: &BareJid, contact: &BareJid) -> Effects {
+        let mut effects = Effects::default();
+        effects.show(account, contact, Shown::Current);
+        effects
+    }
+
+    /// One stanza from account to account that the server sends by itself.
+    pub(super) fn told(&self, from: &BareJid, to: &BareJid, request: Request) -> Effects {
+        let mut effects = Effects::default();
+        effects.tell(from, to, request);
+        effects
+    }
+
+    /// A subscription stanza that came from another server.
+    ///
+    /// # Errors
+    /// It could not be stored.
+    pub(super) async fn arrived_request(
+        self: &Arc<Self>,
+        config: &Arc<Config>,
+        (from, to): (&BareJid, &BareJid),
+        request: Request,
+        stanza: &Stanza,
+    ) -> Result<(), StanzaError> {
+        let stanza = stanza.rewrite().from(from).to(to).build();
+        let received = self.receive(config, from, to, request, &stanza).await;
+        if let Some(decision) = received.map_err(|error| error.to_error())? {
+            let mut effects = Effects::default();
+            effects.follow(from, to, decision);
+            self.carry_out(config, effects).await;
+        }
+        Ok(())
+    }
+
+    /// RFC 6121 §2.5.2: what follows from the removal of an item.
+    pub fn removed(&self, account: &BareJid, contact: &BareJid, removal: &Removal) -> Effects {
+        let mut effects = Effects::default();
+        self.requests_changed(account, PendingChange::Drop);
+        effects.show(account, contact, removal.presence);
+        for request in &removal.told {
+            effects.tell(account, contact, *request);
+        }
+        effects
+    }
+
+    /// Carries out effects and what follows from them. Returns false if a stanza for a local account
+    /// failed: the two sides of a subscription can then differ, and meet again with the next request.
+    pub async fn carry_out(self: &Arc<Self>, config: &Arc<Config>, mut effects: Effects) -> bool {
+        let mut is_complete = true;
+        while let Some(effect) = effects.0.pop_front() {
+            match effect {
+                Effect::Shown { from, to, gone } => self.shown_to(&from, &to, gone, true).await,
+                Effect::Told {
+                    from,
+                    to,
+                    request,
+                    stanza,
+                } if self.remote_domains.has(&to.to_jid()) => {
+                    tracing::debug!(%from, %to, request = request.as_str(), "to another server");
+                    if self.remote_domains.keep(stanza.clone()).await.is_err() {
+                        // The roster says it already: one try is better than none.
+                        self.remote_domains.tell(stanza);
+                    }
+                }
+                Effect::Told {
+                    from,
+                    to,
+                    request,
+                    stanza,
+                } => {
+                    let told = self.tell_account(config, (&from, &to), request, &stanza);
+                    match told.await {
+                        Ok(Some(follows)) => effects.follow(&from, &to, follows),
+                        Ok(None) => {}
+                        Err(error) => {
+                            tracing::warn!(error, "a subscription stanza may be lost");
+                            is_complete = false;
+                        }
+                    }
+                }
+            }
+        }
+        is_complete
+    }
+
+    /// Gives a subscription stanza to an account of ours, wherever its home is. `None` if nothing follows from it now.
+    async fn tell_account(
+        self: &Arc<Self>,
+        config: &Arc<Config>,
+        (from, to): (&BareJid, &BareJid),
+        request: Request,
+        stanza: &Stanza,
+    ) -> Result<Option<Follows>, String> {
+        let peers = &self.sessions.peers;
+        let slot = match peers.enter(&to.to_jid()) {
+            Ok(_stay) => {
+                let received = self.receive(config, from, to, request, stanza).await;
+                return received.map_err(|error| error.to_string());
+            }
+            Err(slot) => slot,
+        };
+        let stanza = stanza.clone();
+        let answer = peers.ask(slot, &messages::Subscription { stanza });
+        let mut reply: BoxFuture<'static, Option<Option<Follows>>> = Box::pin(answer.get());
+        let waited = timeout(HOME_TIMEOUT, &mut reply).await;
+        let Ok(answered) = waited else {
+            self.follow_later(from.clone(), to.clone(), reply);
+            return Ok(None);
+        };
+        answered.ok_or_else(|| "the recipient's home member failed before it answered".to_owned())
+    }
+
+    /// Carries out what follows from a stanza of `from` once the home of `to` has taken it. The gates limit how many wait.
+    fn follow_later(
+        self: &Arc<Self>,
+        from: BareJid,
+        to: BareJid,
+        reply: BoxFuture<'static, Option<Option<Follows>>>,
+    ) {
+        let this = self.clone();
+        tasks::spawn(async move {
+            match reply.await {
+                Some(Some((reply, shown))) => {
+                    // `unsubscribed` only confirms an `unsubscribe`. This late, it could cancel a newer request.
+                    let reply = reply.filter(|reply| *reply != Request::Unsubscribed);
+                    let mut effects = Effects::default();
+                    effects.follow(&from, &to, (reply, shown));
+                    let config = this.config.borrow().clone();
+                    this.carry_out(&config, effects).await;
+                }
+                Some(None) => {}
+                None => tracing::warn!(%from, %to, "a delayed subscription stanza may be lost"),
+            }
+        });
+    }
+
+    /// RFC 6121 §A.3: a subscription stanza for an account of ours; `None` where it is ignored.
+    pub(super) async fn receive(
+        self: &Arc<Self>,
+        config: &Arc<Config>,
+        from: &BareJid,
+        to: &BareJid,
+        request: Request,
+        stanza: &Stanza,
+    ) -> Result<Option<Follows>, crate::roster::Error> {
+        if !self.has_rosters(to) {
+            return Ok(None);
+        }
+        let Some(facts) = self.facts.load(to).await? else {
+            return Ok(None);
+        };
+        let sender = from.to_jid();
+        if refuses(Some(&facts), &sender)
+            || facts.refuses(&self.sessions, &to.to_jid(), &sender, Traffic::Other)
+        {
+            return Ok(None);
+        }
+        if request == Request::Subscribe
+            && self.use_token(config, (from, to), facts.id, stanza).await?
+        {
+            return Ok(None);
+        }
+        let limits = roster_limits(config);
+        let kept = kept_bytes(stanza, limits.pending_bytes);
+        let now = clock::timestamp();
+        let _lock = self.rosters.lock(facts.id).await;
+        let waking = self.push.begin_request(&facts, stanza, now).await;
+        let done = self
+            .rosters
+            .inbound(facts.id, from, request, kept, now, limits);
+        let done = done.await;
+        let is_new =
+            matches!(&done, Ok((decision, _)) if matches!(decision.deliver, Deliver::Available));
+        self.push.end_request(waking, is_new);
+        let (decision, pushed) = match done {
+            Ok(done) => done,
+            // In silence: an answer would tell a stranger that there is such an account.
+            Err(crate::roster::Error::TooManyRequests) => {
+                self.metrics.refused("pending_requests");
+                return Ok(None);
+            }
+            Err(error) => return Err(error),
+        };
+        self.requests_changed(to, decision.kept);
+        self.sessions.with(to.as_str(), |entry| {
+            let sessions = entry.map(|entry| entry.sessions.as_slice());
+            for handle in sessions.unwrap_or_default() {
+                let gets = match decision.deliver {
+                    Deliver::No => false,
+                    Deliver::Available => handle.priority().is_some(),
+                    Deliver::Interested => handle.interested(),
+                };
+                if gets {
+                    push(handle, stanza.clone());
+                }
+            }
+        });
+        if let Some(pushed) = pushed {
+            self.push_roster(to, &pushed);
+        }
+        Ok(Some((decision.reply, decision.presence)))
+    }
+
+    /// An account of ours is about to be removed: those who see its presence and those whose
+    /// presence it sees are told, as if it had removed them itself (RFC 6121 §2.5.2).
+    ///
+    /// # Errors
+    /// Storage's.
+    pub async fn leaving(self: &Arc<Self>, account: &BareJid) -> Result<(), eider_storage::Error> {
+        self.end_affiliations(account).await;
+        let config = self.config.borrow().clone();
+        let is_served = config.host(account.domain()).is_some();
+        let own = match is_served {
+            true => self.own(account).await?,
+            false => self.stored(account).await?,
+        };
+        let Some(facts) = &own.facts else {
+            return Ok(());
+        };
+        // A host that is being erased can no longer send to other servers.
+        let can_tell = |jid: &BareJid| is_served || config.host(jid.domain()).is_some();
+        let mut effects = Effects::default();
+        for contact in own.contacts.iter().filter(|contact| can_tell(&contact.jid)) {
+            let entry = Entry {
+                state: contact.state,
+                ..Entry::default()
+            };
+            let (told, presence) = removal(entry);
+            effects.show(account, &contact.jid, presence);
+            for request in told {
+                effects.tell(account, &contact.jid, request);
+            }
+        }
+        for request in self.rosters.requests(facts.id).await? {
+            if let Some(from) = BareJid::parse(&request.from).ok().filter(can_tell) {
+                effects.tell(account, &from, Request::Unsubscribed);
+            }
+        }
+        self.carry_out(&config, effects).await;
+        self.rosters.forget(facts.id);
+        Ok(())
+    }
+
+    fn requests_changed(&self, account: &BareJid, kept: PendingChange) {
+        if kept != PendingChange::Unchanged {
+            self.facts.forget(account.as_str());
+        }
+    }
+
+    /// RFC 6121 §2.1.6: a push of `query` to every interested resource of the account. To be
+    /// called under the roster's lock.
+    pub fn push_roster(self: &Arc<Self>, account: &BareJid, query: &Element) {
+        self.apply_roster_push(account, query);
+        for watcher in self.watchers() {
+            watcher.roster_changed(account, query);
+        }
+        self.sessions.with(account.as_str(), |entry| {
+            let sessions = entry.map(|entry| entry.sessions.as_slice());
+            for handle in sessions.unwrap_or_default() {
+                if handle.interested() {
+                    let push = roster_push(handle, query.clone());
+                    let _ = handle.mailbox.push(Delivery::push(push));
+                }
+            }
+        });
+    }
+}
+
+/// One push (RFC 6121 §2.1.6); the version makes its id unique.
+pub fn roster_push(to: &SessionHandle, query: Element) -> Stanza {
+    let id = format!("roster-{}", query.attr("ver").unwrap_or_default());
+    let push = Element::new("iq", ns::CLIENT)
+        .with_attr("type", "set")
+        .with_attr("id", id)
+        .with_attr("to", to.full.as_str())
+        .with_child(query);
+    Stanza::from_element(&push)
+}
+
+/// What is kept of a request: all of it, or where that is too much its start tag alone.
+fn kept_bytes(stanza: &Stanza, max_bytes: u32) -> Bytes {
+    if stanza.as_bytes().len() <= max_bytes as usize {
+        return stanza.as_bytes().clone();
+    }
+    stanza.rewrite().strip(&|_| true).build().as_bytes().clone()
+}

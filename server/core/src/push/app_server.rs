@@ -1,0 +1,167 @@
+//! Sends one notification to an app server, and interprets the answer (XEP-0357 §7, §7.1).
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use eider_base::clock;
+use eider_storage::{AccountId, Error, Timestamp};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::stanza::Stanza;
+use futures_util::future::join_all;
+use tokio::time::timeout;
+
+use super::devices::Device;
+use super::summary::Summary;
+use super::visible::Visible;
+use super::{Push, notification};
+
+/// How long an app server may take to answer, including the time to connect to it.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The result of sending a notification.
+#[derive(Debug)]
+pub enum Outcome {
+    /// The app server accepted it.
+    Accepted,
+    /// The app server does not know the device, or does not allow notifications for it.
+    Refused(StanzaError),
+    /// The app server was not reached, or had a problem of its own.
+    Failed(StanzaError),
+}
+
+impl Outcome {
+    /// The name in metrics and in the output of `eider push test`.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Outcome::Accepted => "accepted",
+            Outcome::Refused(_) => "refused",
+            Outcome::Failed(_) => "failed",
+        }
+    }
+
+    /// Errors that this server generates itself, for DNS, timeouts or federation rules, must never count as refusals.
+    fn of(error: StanzaError) -> Outcome {
+        let is_about_device = matches!(
+            error.condition,
+            StanzaCondition::ItemNotFound
+                | StanzaCondition::PolicyViolation
+                | StanzaCondition::Forbidden
+                | StanzaCondition::NotAuthorized
+                | StanzaCondition::RegistrationRequired
+                | StanzaCondition::Gone
+        );
+        match is_about_device && error.kind != ErrorType::Wait {
+            true => Outcome::Refused(error),
+            false => Outcome::Failed(error),
+        }
+    }
+}
+
+/// A device, and what became of a test notification for it.
+#[derive(Debug)]
+pub struct Tested {
+    /// The resource that registered it.
+    pub resource: String,
+    /// The address of its app server.
+    pub app_server: String,
+    /// When it was registered.
+    pub enabled_at: Timestamp,
+    /// Whether its notifications are encrypted.
+    pub is_encrypted: bool,
+    /// The app server's answer.
+    pub outcome: Outcome,
+}
+
+impl Push {
+    pub(super) async fn publish(
+        &self,
+        account: &BareJid,
+        device: &Device,
+        summary: &Summary,
+    ) -> Outcome {
+        let (settings, service) = (&device.settings, &device.settings.service);
+        let request = |id: &str| {
+            let notification = notification::build(settings, summary, clock::timestamp());
+            let iq = Element::new("iq", ns::CLIENT)
+                .with_attr("type", "set")
+                .with_attr("id", id)
+                .with_attr("from", account.domain())
+                .with_attr("to", service.as_str());
+            Stanza::from_element(&iq.with_child(settings.publish(notification)))
+        };
+        let outcome = match timeout(ANSWER_TIMEOUT, self.remote_domains.ask_now(request)).await {
+            Ok(Ok(_)) => Outcome::Accepted,
+            Ok(Err(error)) => Outcome::of(error),
+            Err(_) => Outcome::Failed(StanzaError::new(StanzaCondition::RemoteServerTimeout)),
+        };
+        tracing::debug!(%account, resource = device.resource, %service, ?outcome, "push notification sent");
+        self.metrics.push(outcome.name());
+        outcome
+    }
+
+    /// Records an answer, and removes the registration after too many refusals in a row.
+    pub(super) async fn count_refusals(
+        &self,
+        (account, id): (&BareJid, AccountId),
+        device: &Device,
+        outcome: &Outcome,
+    ) -> Result<(), Error> {
+        let before = device.refusals.load(Ordering::Relaxed);
+        let refusals = match outcome {
+            Outcome::Accepted => 0,
+            Outcome::Refused(_) => before.saturating_add(1),
+            Outcome::Failed(_) => before,
+        };
+        if refusals == before {
+            return Ok(());
+        }
+        device.refusals.store(refusals, Ordering::Relaxed);
+        if refusals < self.config.borrow().push.refusals {
+            return self
+                .storage
+                .push_set_refusals(id, device.id, refusals)
+                .await;
+        }
+        let removed = self.remove(account, |other| other.id == device.id).await?;
+        self.metrics
+            .push_registrations_refused
+            .inc_by(removed as u64);
+        tracing::info!(
+            %account,
+            resource = device.resource,
+            service = %device.settings.service,
+            "push registration removed, because its app server keeps refusing it"
+        );
+        Ok(())
+    }
+
+    /// Sends a notification to each device of an account, connected or not. The answers do not change the registrations.
+    ///
+    /// # Errors
+    /// Fails if the account cannot be read.
+    pub async fn test(&self, account: &BareJid) -> Result<Vec<Tested>, Error> {
+        let summary = Summary {
+            at: clock::timestamp().0,
+            kind: Visible::Message,
+            sender: account.to_jid(),
+            is_group: false,
+            text: Some("Test notification".to_owned()),
+            proposal: None,
+            silent: None,
+        };
+        let (devices, summary) = (self.devices(account).await?, &summary);
+        let tests = devices.iter().map(|device| async move {
+            Tested {
+                resource: device.resource.clone(),
+                app_server: device.settings.service.to_string(),
+                enabled_at: device.enabled_at,
+                is_encrypted: device.settings.encryption.is_some(),
+                outcome: self.publish(account, device, summary).await,
+            }
+        });
+        Ok(join_all(tests).await)
+    }
+}

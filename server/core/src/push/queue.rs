@@ -1,0 +1,297 @@
+//! The notifications that are due, and the changes to their markers that have not been written yet. It does no I/O.
+//!
+//! A device has its newest call, the newest event of a few chats, and one silent event. Memory therefore depends on the number of
+//! devices, and not on how long an app server is down.
+
+use std::collections::hash_map::Entry;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use eider_base::metrics::Metrics;
+use eider_storage::{AccountId, PushDue, Timestamp};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::summary::Summary;
+use super::visible::Visible;
+
+/// The most devices that wait on one member.
+const DEVICES_MAX: usize = 100_000;
+/// The most chats whose events wait for one device.
+const CHATS_MAX: usize = 8;
+
+/// An account and one of its devices.
+pub(super) type Key = (AccountId, i64);
+
+/// An event that a device has not been notified of.
+#[derive(Clone)]
+pub(super) struct Due {
+    pub summary: Arc<Summary>,
+    /// When this member learned of it.
+    pub since: Instant,
+}
+
+/// The events that wait for one device.
+#[derive(Default)]
+pub(super) struct Events {
+    call: Option<Due>,
+    /// Oldest first.
+    chats: Vec<Due>,
+    silent: Option<Due>,
+}
+
+impl Events {
+    /// The event to handle first.
+    pub fn first(&self) -> Option<&Due> {
+        self.call.as_ref().or(self.others().next())
+    }
+
+    /// The events that are not calls.
+    pub fn others(&self) -> impl Iterator<Item = &Due> {
+        self.chats.iter().chain(&self.silent)
+    }
+
+    fn add(&mut self, due: Due) {
+        if due.summary.clears() {
+            // It must not postpone a waiting event, which serves the same purpose.
+            self.silent.get_or_insert(due);
+        } else if due.summary.silent.is_some() {
+            self.silent = Some(due);
+        } else if due.summary.kind == Visible::Call {
+            self.call = Some(due);
+        } else {
+            let chat = due.summary.sender.bare_str();
+            self.chats
+                .retain(|old| old.summary.sender.bare_str() != chat);
+            if self.chats.len() == CHATS_MAX {
+                self.chats.remove(0);
+            }
+            self.chats.push(due);
+        }
+    }
+
+    /// Whether a call other than this event is waiting.
+    pub fn has_call_besides(&self, due: &Due) -> bool {
+        self.call.as_ref().is_some_and(|call| !call.is(due))
+    }
+}
+
+impl Due {
+    fn is(&self, other: &Due) -> bool {
+        Arc::ptr_eq(&self.summary, &other.summary)
+    }
+}
+
+struct Waiting {
+    events: watch::Sender<Events>,
+    /// The time of the newest marker that the database may have.
+    marked: Timestamp,
+}
+
+/// The result of [`Queue::add`].
+pub(super) enum Added {
+    /// The device was not waiting, so the caller must start a task for it.
+    First(watch::Receiver<Events>),
+    /// The device's task has been told.
+    Merged,
+    /// Too many devices are waiting.
+    Full,
+}
+
+/// The waiting devices of one member.
+#[derive(Default)]
+pub(super) struct Queue {
+    waiting: HashMap<Key, Waiting>,
+    /// Waiting devices whose marker must be written.
+    unmarked: HashSet<Key>,
+    /// Markers that must be removed, with their times.
+    finished: HashMap<Key, Timestamp>,
+}
+
+impl Queue {
+    /// The number of waiting devices.
+    pub fn count(&self) -> usize {
+        self.waiting.len()
+    }
+
+    /// Adds an event. `is_marked` is whether its marker is in the database.
+    pub fn add(&mut self, key: Key, due: Due, is_marked: bool) -> Added {
+        let is_full = self.waiting.len() >= DEVICES_MAX;
+        let (waiting, is_first) = match self.waiting.entry(key) {
+            Entry::Occupied(known) => (known.into_mut(), false),
+            Entry::Vacant(_) if is_full => return Added::Full,
+            Entry::Vacant(new) => {
+                let (events, marked) = (watch::Sender::default(), Timestamp(0));
+                (new.insert(Waiting { events, marked }), true)
+            }
+        };
+        // Even an event that is not known to be marked may have a marker from the account's last home.
+        waiting.marked = waiting.marked.max(Timestamp(due.summary.at));
+        if !is_marked {
+            self.unmarked.insert(key);
+        }
+        waiting.events.send_modify(|events| events.add(due));
+        match is_first {
+            true => Added::First(waiting.events.subscribe()),
+            false => Added::Merged,
+        }
+    }
+
+    /// Removes an event that needs no more work, unless a newer one has replaced it.
+    pub fn settle(&mut self, key: Key, due: &Due) {
+        if let Some(waiting) = self.waiting.get(&key) {
+            waiting.events.send_modify(|events| {
+                events.call.take_if(|call| call.is(due));
+                events.chats.retain(|chat| !chat.is(due));
+                events.silent.take_if(|silent| silent.is(due));
+            });
+        }
+    }
+
+    /// Removes a device if no event waits for it, and returns true in that case. Its marker is removed too, unless another
+    /// member has taken over.
+    pub fn finish(&mut self, key: Key, keeps_marker: bool) -> bool {
+        let Entry::Occupied(known) = self.waiting.entry(key) else {
+            return true;
+        };
+        if known.get().events.borrow().first().is_some() {
+            return false;
+        }
+        self.unmarked.remove(&key);
+        let at = known.remove().marked;
+        if !keeps_marker {
+            self.clear_later(key, at);
+        }
+        true
+    }
+
+    /// Whether the event of this marker is waiting, or has been handled.
+    pub fn knows(&self, marker: &PushDue) -> bool {
+        let key = (marker.account, marker.device);
+        let waiting = self.waiting.get(&key).map(|waiting| &waiting.marked);
+        waiting.max(self.finished.get(&key)) >= Some(&marker.at)
+    }
+
+    /// Gives up the marker of an event that has not happened. A waiting device keeps it until it is finished.
+    pub fn withdraw(&mut self, key: Key, at: Timestamp) {
+        match self.waiting.get_mut(&key) {
+            Some(waiting) => waiting.marked = waiting.marked.max(at),
+            None => self.clear_later(key, at),
+        }
+    }
+
+    /// Schedules the removal of a marker.
+    pub fn clear_later(&mut self, key: Key, at: Timestamp) {
+        let known = self.finished.entry(key).or_insert(at);
+        *known = at.max(*known);
+    }
+
+    /// Schedules writing the marker of a device that is still waiting.
+    pub fn mark_later(&mut self, key: Key) {
+        if self.waiting.contains_key(&key) {
+            self.unmarked.insert(key);
+        }
+    }
+
+    /// Takes the markers that must be written.
+    pub fn take_unmarked(&mut self) -> Vec<PushDue> {
+        let unmarked = std::mem::take(&mut self.unmarked);
+        let marker = |key: Key| {
+            let events = self.waiting.get(&key)?.events.borrow();
+            let all = events.call.iter().chain(events.others());
+            let newest = all
+                .map(|due| &due.summary)
+                .max_by_key(|one| (one.silent.is_none(), one.at))?;
+            Some(PushDue {
+                account: key.0,
+                device: key.1,
+                at: Timestamp(newest.at),
+                summary: newest.encode_for_marker(),
+            })
+        };
+        unmarked.into_iter().filter_map(marker).collect()
+    }
+
+    /// Takes the markers that must be removed.
+    pub fn take_finished(&mut self) -> Vec<(AccountId, i64, Timestamp)> {
+        let finished = std::mem::take(&mut self.finished).into_iter();
+        finished.map(|(key, at)| (key.0, key.1, at)).collect()
+    }
+
+    /// Reports its size.
+    pub fn measure(&self, metrics: &Metrics) {
+        metrics.limit("push_queue_devices", self.count(), DEVICES_MAX);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use eider_xmpp::jid::Jid;
+
+    use super::*;
+
+    const KEY: Key = (AccountId(1), 7);
+
+    fn due(kind: Visible, at: i64) -> Due {
+        let summary = Summary {
+            at,
+            kind,
+            sender: Jid::parse("a@b").expect("valid"),
+            is_group: false,
+            text: Some("secret".to_owned()),
+            proposal: None,
+            silent: None,
+        };
+        Due {
+            summary: Arc::new(summary),
+            since: Instant::now(),
+        }
+    }
+
+    #[test]
+    fn a_device_keeps_its_call_and_its_newest_message() {
+        let mut queue = Queue::default();
+        let Added::First(events) = queue.add(KEY, due(Visible::Call, 1), true) else {
+            panic!("no task was asked for");
+        };
+        for at in 2..=1_000 {
+            let added = queue.add(KEY, due(Visible::Message, at), false);
+            assert!(matches!(added, Added::Merged));
+        }
+        let markers = queue.take_unmarked();
+        assert_eq!(markers.len(), 1);
+        assert!(!markers[0].summary.contains("secret"));
+        for at in [1, 1_000] {
+            assert!(!queue.finish(KEY, false));
+            let first = events.borrow().first().cloned().expect("waiting");
+            assert_eq!(first.summary.at, at);
+            queue.settle(KEY, &first);
+        }
+        assert!(queue.finish(KEY, false));
+        assert_eq!(queue.take_finished(), [(KEY.0, KEY.1, Timestamp(1_000))]);
+    }
+
+    #[test]
+    fn a_withdrawn_marker_stays_while_its_device_waits() {
+        let (mut queue, due) = (Queue::default(), due(Visible::Message, 1));
+        queue.add(KEY, due.clone(), true);
+        queue.withdraw(KEY, Timestamp(2));
+        assert!(queue.take_finished().is_empty());
+        queue.settle(KEY, &due);
+        assert!(queue.finish(KEY, false));
+        assert_eq!(queue.take_finished(), [(KEY.0, KEY.1, Timestamp(2))]);
+        queue.withdraw(KEY, Timestamp(3));
+        assert_eq!(queue.take_finished(), [(KEY.0, KEY.1, Timestamp(3))]);
+    }
+
+    #[test]
+    fn the_number_of_waiting_devices_is_limited() {
+        let (mut queue, due) = (Queue::default(), due(Visible::Message, 1));
+        for device in 0..DEVICES_MAX as i64 {
+            queue.add((KEY.0, device), due.clone(), true);
+        }
+        let refused = queue.add((KEY.0, -1), due.clone(), true);
+        assert!(matches!(refused, Added::Full));
+        assert!(matches!(queue.add(KEY, due, true), Added::Merged));
+    }
+}

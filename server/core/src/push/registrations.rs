@@ -1,0 +1,223 @@
+//! Adds and removes push registrations, and gives the sessions of registered devices their longer resumption time.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use eider_base::tasks;
+use eider_storage::{AccountId, Error, PushRegistration, Timestamp};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::push::Enable;
+
+use super::Push;
+use super::devices::{Device, device_id};
+use super::omitted_rooms::Omitted;
+use crate::account::cache::Known;
+use crate::sessions::SessionHandle;
+use crate::sessions::control::Control;
+
+impl Push {
+    pub(super) async fn devices(&self, account: &BareJid) -> Result<Vec<Arc<Device>>, Error> {
+        let known = self.accounts.load(account).await?;
+        let devices = known.and_then(|known| Some(known.push.as_ref()?.all.clone()));
+        Ok(devices.unwrap_or_default())
+    }
+
+    /// The resource and the time of each of an account's registrations.
+    ///
+    /// # Errors
+    /// Fails if a query fails.
+    pub async fn resources(&self, account: &BareJid) -> Result<Vec<(String, Timestamp)>, Error> {
+        let devices = self.devices(account).await?.into_iter();
+        Ok(devices
+            .map(|one| (one.resource.clone(), one.enabled_at))
+            .collect())
+    }
+
+    /// Registers a session's device. `settings` is the parsed form of `request`.
+    ///
+    /// # Errors
+    /// Fails if a query fails.
+    pub async fn enable(
+        &self,
+        session: &SessionHandle,
+        settings: &Enable,
+        request: &Element,
+    ) -> Result<(), Error> {
+        let Some((id, resource)) = session.account.zip(session.full.resource()) else {
+            return Ok(());
+        };
+        let directed = session.directed();
+        let occupants = directed.iter().filter(|to| !to.is_bare());
+        let joined: Vec<String> = occupants.map(|to| to.bare_str().to_owned()).collect();
+        let (devices, device) = (self.devices(&session.bare).await?, device_id(settings));
+        if devices.is_empty() {
+            // Joins are not examined while an account has no device with push.
+            self.note_rooms(session, &[], &joined).await;
+        }
+        let previous = devices.iter().find(|one| one.id == device).map(Arc::as_ref);
+        let omitted = Omitted::find(request, settings, previous, joined);
+        let is_same = |device: &Device| {
+            device.resource == resource
+                && device.settings == *settings
+                && device.omitted == omitted
+                && device.refusals.load(Ordering::Relaxed) == 0
+        };
+        // Most clients repeat their request at every login.
+        if previous.is_some_and(is_same) {
+            return self.update_sessions(&session.bare).await;
+        }
+        let registration = PushRegistration {
+            device,
+            resource: resource.to_owned(),
+            request: omitted.write(request.clone()),
+            enabled_at: eider_base::clock::timestamp(),
+            refusals: 0,
+        };
+        self.store(&session.bare, id, &registration).await
+    }
+
+    pub(super) async fn store(
+        &self,
+        account: &BareJid,
+        id: AccountId,
+        registration: &PushRegistration,
+    ) -> Result<(), Error> {
+        let max = self.config.borrow().push.registrations;
+        let stored = self.storage.push_register(id, registration, max).await;
+        self.accounts.forget(account.as_str());
+        stored?;
+        self.update_sessions(account).await
+    }
+
+    /// Moves the registrations of a client that has bound another resource to its new session.
+    ///
+    /// # Errors
+    /// Fails if a query fails.
+    pub async fn change_resource(&self, session: &SessionHandle, old: &str) -> Result<(), Error> {
+        let Some((id, resource)) = session.account.zip(session.full.resource()) else {
+            return Ok(());
+        };
+        for mut registration in self.storage.push_registrations(id).await? {
+            if registration.resource == old {
+                resource.clone_into(&mut registration.resource);
+                self.store(&session.bare, id, &registration).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes an account's registrations with an app server: all of them, or the one with this node (XEP-0357 §6).
+    ///
+    /// # Errors
+    /// Fails if a query fails.
+    pub async fn disable(
+        &self,
+        account: &BareJid,
+        service: &Jid,
+        node: Option<&str>,
+    ) -> Result<usize, Error> {
+        let is_meant = |device: &Device| {
+            let settings = &device.settings;
+            settings.service == *service && (node.is_none() || settings.node.as_deref() == node)
+        };
+        self.remove(account, is_meant).await
+    }
+
+    /// Removes the registrations of one resource, and returns their number. Call it at the account's home, from a task that
+    /// runs to completion.
+    ///
+    /// # Errors
+    /// Fails if a query fails.
+    pub async fn remove_resource(&self, account: &BareJid, resource: &str) -> Result<usize, Error> {
+        self.remove(account, |device| device.resource == resource)
+            .await
+    }
+
+    /// Removes all registrations except those of the session that changed the password. A device that knew only the old one must
+    /// get nothing more.
+    pub async fn password_changed(&self, account: &str, by: Option<&SessionHandle>) {
+        let Ok(account) = BareJid::parse(account) else {
+            return;
+        };
+        let kept = by
+            .filter(|by| by.bare == account)
+            .and_then(|by| by.full.resource());
+        let is_other = |device: &Device| kept != Some(device.resource.as_str());
+        if let Err(error) = self.remove(&account, is_other).await {
+            tracing::warn!(%account, %error, "cannot remove push registrations after a password change");
+        }
+    }
+
+    pub(super) async fn remove(
+        &self,
+        account: &BareJid,
+        is_meant: impl Fn(&Device) -> bool,
+    ) -> Result<usize, Error> {
+        let Some(known) = self.accounts.load(account).await? else {
+            return Ok(0);
+        };
+        let all = known.push.iter().flat_map(|devices| &devices.all);
+        let meant: Vec<i64> = all.filter(|one| is_meant(one)).map(|one| one.id).collect();
+        if !meant.is_empty() {
+            let removed = self.storage.push_unregister(known.id, &meant).await;
+            self.accounts.forget(account.as_str());
+            removed?;
+            self.update_sessions(account).await?;
+        }
+        Ok(meant.len())
+    }
+
+    async fn update_sessions(&self, account: &BareJid) -> Result<(), Error> {
+        let known = self.accounts.load(account).await?;
+        for session in self.sessions.of(account.as_str()) {
+            set_resume_seconds(&session, self.resume_seconds(&known, &session));
+        }
+        Ok(())
+    }
+
+    /// Gives a session the longer resumption time if its resource is registered. Some clients register only once, and not at
+    /// each login.
+    pub async fn extend_resumption(&self, session: &SessionHandle) {
+        if let Ok(known) = self.accounts.load(&session.bare).await {
+            self.extend_by(&known, session);
+        }
+    }
+
+    /// The same without waiting. It takes effect at once if the account is cached.
+    pub fn extend_resumption_soon(self: &Arc<Self>, session: &Arc<SessionHandle>) {
+        match self.accounts.cached(session.bare.as_str()) {
+            Some(known) => self.extend_by(&known, session),
+            None if session.account.is_none() => {}
+            None => {
+                let (this, session) = (self.clone(), session.clone());
+                tasks::spawn(async move { this.extend_resumption(&session).await });
+            }
+        }
+    }
+
+    fn extend_by(&self, known: &Known, session: &SessionHandle) {
+        let seconds = self.resume_seconds(known, session);
+        // Zero could undo an `<enable/>` that was handled during the query.
+        if seconds > 0 {
+            set_resume_seconds(session, seconds);
+        }
+    }
+
+    fn resume_seconds(&self, known: &Known, session: &SessionHandle) -> u32 {
+        let mut devices = known.iter().flat_map(|known| &known.push);
+        let is_registered = devices.any(|devices| devices.has(session));
+        match is_registered && self.is_on(&session.bare) {
+            true => self.config.borrow().push.resume_seconds,
+            false => 0,
+        }
+    }
+}
+
+fn set_resume_seconds(session: &SessionHandle, seconds: u32) {
+    if session.push.set_resume_seconds(seconds) != seconds {
+        session.changed();
+        // The session then updates its timer and its mirror.
+        let _ = session.mailbox.control(Control::Reconfigured);
+    }
+}

@@ -1,0 +1,111 @@
+//! The description of an event from which its notifications are built.
+
+use eider_storage::Timestamp;
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::hints;
+use eider_xmpp::stanza::Stanza;
+use serde::{Deserialize, Serialize};
+
+use super::visible::Visible;
+
+/// The most characters of a message that an encrypted notification contains.
+const TEXT_MAX: usize = 255;
+/// A call with a longer id is announced like a message.
+const CALL_ID_MAX: usize = 256;
+/// After this time the caller has given up, so the phone must not ring.
+const RING_SECONDS: u64 = 60;
+
+/// An event that wakes a device. It is stored and sent to other members as JSON, so new fields need a default.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Summary {
+    /// When it happened, in microseconds. No session got its stanza before that.
+    pub(super) at: i64,
+    pub(super) kind: Visible,
+    pub(super) sender: Jid,
+    pub(super) is_group: bool,
+    /// The start of the message. It is set only if a device wants encrypted notifications.
+    pub(super) text: Option<String>,
+    pub(super) proposal: Option<Proposal>,
+    /// Set if there is nothing to show.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) silent: Option<Silent>,
+}
+
+/// The purpose of a notification that has nothing to show.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Silent {
+    /// The app must resume its session.
+    Resume,
+    /// The app can remove its notification for the sender's chat.
+    Clear,
+}
+
+/// The details of a call that a phone needs in order to ring (XEP-0353 §3.1).
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Proposal {
+    pub id: String,
+    pub media: Vec<String>,
+}
+
+impl Summary {
+    /// An event that happens now and has nothing to show.
+    pub(super) fn silent(purpose: Silent, sender: Jid) -> Summary {
+        Summary {
+            at: eider_base::clock::timestamp().0,
+            kind: Visible::Message,
+            sender,
+            is_group: false,
+            text: None,
+            proposal: None,
+            silent: Some(purpose),
+        }
+    }
+
+    /// Whether the event makes an earlier notification obsolete.
+    pub(super) fn clears(&self) -> bool {
+        self.silent == Some(Silent::Clear)
+    }
+
+    /// Whether this is a call that may still be answered.
+    pub(super) fn is_ringing(&self, now: Timestamp) -> bool {
+        self.kind == Visible::Call && self.at > now.minus_seconds(RING_SECONDS).0
+    }
+
+    /// The summary as JSON.
+    pub(super) fn encode(&self) -> String {
+        serde_json::to_string(self).expect("texts and numbers")
+    }
+
+    /// The same for the database. It has no text, because the user may have chosen not to store messages.
+    pub(super) fn encode_for_marker(&self) -> String {
+        let text = None;
+        Summary {
+            text,
+            ..self.clone()
+        }
+        .encode()
+    }
+}
+
+/// The start of a message's body, unless the message is end-to-end encrypted.
+pub(super) fn text_of(stanza: &Stanza) -> Option<String> {
+    let text = hints::readable_text(stanza)?;
+    Some(text.chars().take(TEXT_MAX).collect())
+}
+
+/// The audio or video call that a message proposes.
+pub(super) fn proposal_of(stanza: &Stanza) -> Option<Proposal> {
+    let propose = stanza.child("propose", ns::JINGLE_MESSAGE)?;
+    let id = propose.attr("id").filter(|id| id.len() <= CALL_ID_MAX)?;
+    let is_offered = |media: &&str| {
+        let mut descriptions = propose.children();
+        descriptions.any(|one| one.attr("media") == Some(media))
+    };
+    let media = ["audio", "video"].into_iter().filter(is_offered);
+    let media: Vec<String> = media.map(str::to_owned).collect();
+    (!media.is_empty()).then(|| Proposal {
+        id: id.to_owned(),
+        media,
+    })
+}

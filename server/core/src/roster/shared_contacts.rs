@@ -1,0 +1,197 @@
+//! Decides how shared groups change a roster. Each item remembers what it was before, so that leaving undoes only that.
+
+use std::collections::BTreeMap;
+
+use eider_storage::{RosterItem, SharedContact, Subscription};
+
+use super::contacts::state_of;
+use super::subscription::State;
+use crate::roster::stored_state;
+
+/// The names of the groups that an account has in common with each other member, by that member's bare JID.
+pub type Wanted = BTreeMap<String, Vec<String>>;
+
+/// The changes to one roster.
+#[derive(Debug, Default, PartialEq)]
+pub struct Plan {
+    /// Items to write.
+    pub put: Vec<RosterItem>,
+    /// Items to remove.
+    pub remove: Vec<String>,
+    /// Contacts that now see the account's presence, or the reverse.
+    pub gained: Vec<String>,
+    /// Contacts that no longer see the account's presence.
+    pub lost: Vec<String>,
+    /// The number of members for whom the roster has no room.
+    pub left_out: usize,
+}
+
+impl Plan {
+    /// The next changes to a roster, at most `changes_max`. Removals come first, because they make room.
+    pub fn new(
+        items: Vec<RosterItem>,
+        wanted: &Wanted,
+        items_max: usize,
+        changes_max: usize,
+    ) -> Plan {
+        let mut plan = Plan::default();
+        let items: BTreeMap<_, _> = items
+            .into_iter()
+            .map(|item| (item.jid.clone(), item))
+            .collect();
+        for (jid, item) in &items {
+            if plan.len() < changes_max {
+                match wanted.get(jid) {
+                    Some(groups) => plan.share(item, groups),
+                    None => plan.unshare(item),
+                }
+            }
+        }
+        let missing = Vec::from_iter(wanted.iter().filter(|(jid, _)| !items.contains_key(*jid)));
+        let room = items_max.saturating_sub(items.len() - plan.remove.len());
+        plan.left_out = missing.len().saturating_sub(room);
+        for (jid, groups) in missing.into_iter().take(room.min(changes_max - plan.len())) {
+            let absent = RosterItem {
+                jid: jid.clone(),
+                hidden: true,
+                ..RosterItem::default()
+            };
+            plan.share(&absent, groups);
+        }
+        plan
+    }
+
+    /// The number of changes.
+    pub fn len(&self) -> usize {
+        self.put.len() + self.remove.len()
+    }
+
+    /// Whether the roster is as it should be.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    fn share(&mut self, old: &RosterItem, groups: &[String]) {
+        let is_mutual = old.subscription == Subscription::Both;
+        if is_mutual && old.shared.as_ref().is_some_and(|one| one.groups == groups) {
+            return;
+        }
+        let (mut item, known) = (old.clone(), old.shared.clone().unwrap_or_default());
+        item.groups
+            .retain(|name| groups.contains(name) || !is_added(&known, name));
+        let mut own_groups = known.own_groups.clone();
+        own_groups.retain(|name| groups.contains(name));
+        for name in groups.iter().filter(|name| !known.groups.contains(name)) {
+            match item.groups.contains(name) {
+                true => own_groups.push(name.clone()),
+                false => item.groups.push(name.clone()),
+            }
+        }
+        item.shared = Some(SharedContact {
+            groups: groups.to_vec(),
+            own_groups,
+            before: own_subscriptions(old),
+        });
+        (item.subscription, item.ask, item.hidden) = (Subscription::Both, false, false);
+        if !is_mutual {
+            self.gained.push(item.jid.clone());
+        }
+        self.put.push(item);
+    }
+
+    fn unshare(&mut self, old: &RosterItem) {
+        let Some(shared) = &old.shared else { return };
+        let (mut item, before) = (old.clone(), own_subscriptions(old));
+        let (to, from) = before.unwrap_or_default();
+        if !from && state_of(old, false).from() {
+            self.lost.push(item.jid.clone());
+        }
+        item.groups.retain(|name| !is_added(shared, name));
+        item.subscription = stored_state(State::new(to, from, false, false));
+        item.shared = None;
+        match before.is_some() || item.name.is_some() || !item.groups.is_empty() {
+            true => self.put.push(item),
+            false => self.remove.push(item.jid),
+        }
+    }
+}
+
+/// Whether a shared group, and not the user, put the contact into this roster group.
+fn is_added(shared: &SharedContact, name: &String) -> bool {
+    shared.groups.contains(name) && !shared.own_groups.contains(name)
+}
+
+/// The subscriptions to and from a contact that the users made themselves. `None` if only groups list the contact.
+///
+/// One that has ended since is not restored. Otherwise the next owner of a removed account's name would get it.
+fn own_subscriptions(item: &RosterItem) -> Option<(bool, bool)> {
+    let state = state_of(item, false);
+    let (to, from) = match &item.shared {
+        Some(shared) => shared.before?,
+        None if item.hidden => return None,
+        None => (true, true),
+    };
+    Some((to && state.to(), from && state.from()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn wanted(jids: &[&str], groups: &[&str]) -> Wanted {
+        let groups: Vec<String> = groups.iter().map(ToString::to_string).collect();
+        jids.iter()
+            .map(|jid| (jid.to_string(), groups.clone()))
+            .collect()
+    }
+
+    fn step(item: &RosterItem, groups: &[&str]) -> RosterItem {
+        let jids: &[&str] = if groups.is_empty() { &[] } else { &["b@h"] };
+        let wanted = wanted(jids, groups);
+        let next = Plan::new(vec![item.clone()], &wanted, 9, 9).put.remove(0);
+        assert!(
+            Plan::new(vec![next.clone()], &wanted, 9, 9).is_empty(),
+            "a repetition changes nothing"
+        );
+        next
+    }
+
+    #[test]
+    fn leaving_restores_what_the_user_had() {
+        let own = RosterItem {
+            jid: "b@h".into(),
+            groups: vec!["A".into()],
+            subscription: Subscription::To,
+            ..RosterItem::default()
+        };
+        let both = step(&own, &["A", "B"]);
+        assert_eq!(
+            (both.subscription, both.groups.join("")),
+            (Subscription::Both, "AB".into())
+        );
+        let moved = step(&both, &["C"]);
+        assert_eq!(moved.groups, ["A", "C"]);
+        assert_eq!(step(&moved, &[]), own);
+        let cancelled = RosterItem {
+            subscription: Subscription::None,
+            ..moved
+        };
+        assert_eq!(
+            step(&step(&cancelled, &["C"]), &[]).subscription,
+            Subscription::None
+        );
+    }
+
+    #[test]
+    fn a_full_roster_takes_as_many_as_fit() {
+        let first = Plan::new(Vec::new(), &wanted(&["a@h", "b@h", "c@h"], &["A"]), 2, 9);
+        assert_eq!((first.put.len(), first.left_out), (2, 1));
+        let rest = wanted(&["b@h", "c@h"], &["A"]);
+        assert_eq!(Plan::new(first.put.clone(), &rest, 2, 1).len(), 1);
+        let second = Plan::new(first.put, &rest, 2, 9);
+        assert_eq!(
+            (second.remove, second.gained),
+            (vec!["a@h".to_owned()], vec!["c@h".to_owned()])
+        );
+    }
+}

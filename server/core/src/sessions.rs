@@ -1,0 +1,353 @@
+//! The registry of this member's sessions. It maps each bare JID to its session handles and delivery debts.
+//!
+//! The map is sharded, and no lock is held across an `await`. Delivery pushes to mailboxes under the shard lock, so that stanzas
+//! from two senders reach all resources in the same order.
+
+pub mod answers;
+pub mod control;
+pub mod federation;
+mod handle;
+pub mod joined_rooms;
+pub mod ledger;
+pub mod mailbox;
+pub mod outlet;
+pub mod privacy;
+pub(crate) mod push_state;
+pub mod remote_sessions;
+pub mod resends;
+pub mod resumable;
+
+use std::collections::HashMap;
+use std::hash::BuildHasher;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use eider_net::stream::Revocations;
+use eider_storage::AccountId;
+use eider_xmpp::jid::{BareJid, FullJid, Jid};
+use eider_xmpp::payload::carbons::Copied;
+use foldhash::fast::RandomState;
+pub use handle::SessionHandle;
+use parking_lot::Mutex;
+
+use self::remote_sessions::RemoteSessions;
+use crate::hooks::Hooks;
+use crate::peers::Peers;
+use crate::sessions::control::Control;
+use crate::sessions::ledger::{Acknowledged, Ledger};
+
+const SHARDS: usize = 64;
+
+/// An account that has sessions on this member.
+pub struct Entry {
+    /// Its bound resources, oldest first.
+    pub sessions: Vec<Arc<SessionHandle>>,
+    /// Its delivery debts.
+    pub ledger: Ledger,
+    /// The messages for which carbon copies were sent to its resources.
+    pub copied: Copied,
+}
+
+impl Entry {
+    /// Whether any of its resources is available and does not hide from `viewer`.
+    pub fn is_available_to(&self, viewer: &Jid) -> bool {
+        self.sessions
+            .iter()
+            .any(|handle| handle.priority().is_some() && handle.shows_to(viewer))
+    }
+
+    /// The session bound to `resource`.
+    pub fn find(&self, resource: &str) -> Option<&Arc<SessionHandle>> {
+        self.sessions
+            .iter()
+            .find(|handle| handle.full.resource() == Some(resource))
+    }
+
+    /// The account's best session for reading owed messages: a connected one if possible, then the highest priority. Only
+    /// sessions that take messages qualify.
+    pub fn heir(&self) -> Option<Arc<SessionHandle>> {
+        let takers = self.sessions.iter().filter(|other| other.takes_messages());
+        takers
+            .max_by_key(|other| (other.has_stream(), other.priority()))
+            .cloned()
+    }
+
+    /// The best session, if there may be debts for it to read. These are debts that no session holds. If it is connected, they
+    /// include debts held only by disconnected sessions, whose clients may never return.
+    pub fn reader(&self) -> Option<Arc<SessionHandle>> {
+        let heir = self.heir()?;
+        let reaches = |holder| !heir.has_stream() || reaches_client(&self.sessions, holder);
+        self.ledger.has_unserved(reaches).then_some(heir)
+    }
+
+    /// Tells that session to catch up. This happens under the account's lock, so later messages follow the owed ones.
+    pub fn pass_on(&self) {
+        if let Some(reader) = self.reader() {
+            let _ = reader.mailbox.control(Control::CatchUp);
+        }
+    }
+
+    /// Claims a debt for a session that is catching up. Returns false if it is paid, or if a connected session holds it.
+    pub fn claim(&mut self, position: i64, reader: u64) -> bool {
+        let reaches = |holder| reaches_client(&self.sessions, holder);
+        self.ledger.claim(position, reader, reaches)
+    }
+
+    /// The session that has been disconnected for the longest time.
+    fn longest_away(&self) -> Option<Arc<SessionHandle>> {
+        let away = self.sessions.iter().filter(|other| !other.has_stream());
+        away.min_by_key(|other| other.about.waits_since.load(Ordering::Relaxed))
+            .cloned()
+    }
+}
+
+/// Whether the session with this key is connected.
+fn reaches_client(sessions: &[Arc<SessionHandle>], key: u64) -> bool {
+    let mut sessions = sessions.iter();
+    sessions.any(|session| session.key == key && session.has_stream())
+}
+
+/// Why a session cannot be added to its account.
+pub enum NoPlace {
+    /// This session must end first. It has the same full JID, or belongs to a removed account with the same name.
+    Taken(Arc<SessionHandle>),
+    /// The account has reached its session limit. The session that has been disconnected longest, if any, can be closed.
+    Full(Option<Arc<SessionHandle>>),
+}
+
+/// The ledger of an account whose last session has just ended.
+struct Left {
+    /// A new account with the same name has a different archive, and must not get this ledger.
+    account: Option<AccountId>,
+    ledger: Ledger,
+    /// How many times paid debts have been collected for storage since then.
+    collected: u8,
+}
+
+/// After this many collections of paid debts, a retained ledger's state is certainly in storage.
+const LEFT_COLLECTIONS: u8 = 2;
+
+#[derive(Default)]
+struct ShardState {
+    entries: HashMap<BareJid, Box<Entry>, RandomState>,
+    /// Paid debts are written with a delay. Ledgers stay here meanwhile, so that a new login does not get them again.
+    left: HashMap<BareJid, Left, RandomState>,
+}
+
+type Shard = Mutex<ShardState>;
+
+/// All bound sessions on this member, by account.
+pub struct Sessions {
+    /// Lets a login that has not bound a resource yet detect that its account has changed.
+    pub revocations: Arc<Revocations>,
+    /// The other members of the cluster.
+    pub peers: Peers,
+    /// The hooks that are notified of what sessions do, or asked to allow it.
+    pub hooks: Hooks,
+    /// Other members' sessions that are known here, and local sessions that are known on other members.
+    pub remote_sessions: RemoteSessions,
+    hasher: RandomState,
+    shards: Box<[Shard]>,
+}
+
+impl Default for Sessions {
+    fn default() -> Sessions {
+        Sessions::new(Arc::default(), Peers::default())
+    }
+}
+
+impl Sessions {
+    /// Creates an empty registry. Logins check `revocations` when they bind.
+    pub fn new(revocations: Arc<Revocations>, peers: Peers) -> Sessions {
+        let shards = (0..SHARDS).map(|_| Mutex::default()).collect();
+        Sessions {
+            revocations,
+            peers,
+            hooks: Hooks::default(),
+            remote_sessions: RemoteSessions::default(),
+            hasher: RandomState::default(),
+            shards,
+        }
+    }
+}
+
+impl Sessions {
+    fn shard(&self, bare: &str) -> &Shard {
+        let hash = self.hasher.hash_one(bare);
+        &self.shards[usize::try_from(hash % SHARDS as u64).expect("less than SHARDS")]
+    }
+
+    /// Calls `look` with the account's entry under its lock. The entry is `None` if the account has no sessions.
+    pub fn with<R>(&self, bare: &str, look: impl FnOnce(Option<&mut Entry>) -> R) -> R {
+        look(
+            self.shard(bare)
+                .lock()
+                .entries
+                .get_mut(bare)
+                .map(Box::as_mut),
+        )
+    }
+
+    /// Adds a session if its account has fewer than `max`. A new ledger starts from `stored`, which was read at login.
+    ///
+    /// # Errors
+    /// Returns the session that is in the way, or that the account is at its limit.
+    pub fn insert(
+        &self,
+        handle: &Arc<SessionHandle>,
+        stored: Acknowledged,
+        max: usize,
+    ) -> Result<(), NoPlace> {
+        let mut shard = self.shard(handle.bare.as_str()).lock();
+        let ShardState { entries, left } = &mut *shard;
+        let entry = entries.entry(handle.bare.clone()).or_insert_with(|| {
+            let left = left.remove(handle.bare.as_str());
+            let left = left.filter(|left| left.account == handle.account);
+            Box::new(Entry {
+                // Most accounts have one session.
+                sessions: Vec::with_capacity(1),
+                copied: Copied::default(),
+                ledger: left.map_or_else(|| Ledger::new(stored), |left| left.ledger.reopened()),
+            })
+        });
+        // Sessions of a removed account with the same name must end first, because their debts are different.
+        let mut sessions = entry.sessions.iter();
+        let holder = sessions.find(|other| {
+            other.full.resource() == handle.full.resource() || other.account != handle.account
+        });
+        if let Some(holder) = holder {
+            return Err(NoPlace::Taken(holder.clone()));
+        }
+        if entry.sessions.len() >= max {
+            return Err(NoPlace::Full(entry.longest_away()));
+        }
+        entry.sessions.push(handle.clone());
+        Ok(())
+    }
+
+    /// Removes a session and passes its debts to the account's other sessions. `save` is called under the lock if the paid debts
+    /// have changed. Returns true if this was the last session and the account is certainly owed nothing.
+    pub fn remove(&self, handle: &SessionHandle, save: impl FnOnce(Acknowledged)) -> bool {
+        self.take_out(handle, save, |entry| {
+            entry.ledger.release(handle.key);
+            entry.pass_on();
+        })
+    }
+
+    /// Removes a session that continues on another home. It keeps the debts that it holds or has left in storage.
+    pub fn remove_moved(&self, handle: &SessionHandle, save: impl FnOnce(Acknowledged)) {
+        self.take_out(handle, save, |_| {});
+    }
+
+    fn take_out(
+        &self,
+        handle: &SessionHandle,
+        save: impl FnOnce(Acknowledged),
+        settle: impl FnOnce(&mut Entry),
+    ) -> bool {
+        let mut shard = self.shard(handle.bare.as_str()).lock();
+        let mut is_settled = false;
+        let Some(entry) = shard.entries.get_mut(handle.bare.as_str()) else {
+            return is_settled;
+        };
+        entry.sessions.retain(|other| other.key != handle.key);
+        settle(entry);
+        if let Some(acknowledged) = entry.ledger.take_dirty() {
+            save(acknowledged);
+        }
+        if entry.sessions.is_empty()
+            && let Some((bare, entry)) = shard.entries.remove_entry(handle.bare.as_str())
+        {
+            is_settled = entry.ledger.is_settled();
+            let left = Left {
+                account: handle.account,
+                ledger: entry.ledger,
+                collected: 0,
+            };
+            shard.left.insert(bare, left);
+        }
+        is_settled
+    }
+
+    /// Drops the retained ledgers of accounts that have moved to another home.
+    pub fn forget_left(&self, is_gone: impl Fn(&str) -> bool) {
+        for shard in &self.shards {
+            shard.lock().left.retain(|bare, _| !is_gone(bare.as_str()));
+        }
+    }
+
+    /// The session of a full JID.
+    pub fn find(&self, full: &FullJid) -> Option<Arc<SessionHandle>> {
+        self.with(full.bare_str(), |entry| {
+            entry.and_then(|entry| entry.find(full.resource()).cloned())
+        })
+    }
+
+    /// All sessions of an account.
+    pub fn of(&self, bare: &str) -> Vec<Arc<SessionHandle>> {
+        self.with(bare, |entry| {
+            entry
+                .map(|entry| entry.sessions.clone())
+                .unwrap_or_default()
+        })
+    }
+
+    /// All sessions, shard by shard.
+    pub fn all(&self) -> Vec<Arc<SessionHandle>> {
+        let mut all = Vec::new();
+        for shard in &self.shards {
+            all.extend(
+                shard
+                    .lock()
+                    .entries
+                    .values()
+                    .flat_map(|entry| entry.sessions.iter().cloned()),
+            );
+        }
+        all
+    }
+
+    /// Whether no account is online. Unlike [`Sessions::count`], it does not visit every account.
+    pub fn is_empty(&self) -> bool {
+        (self.shards.iter()).all(|shard| shard.lock().entries.is_empty())
+    }
+
+    /// The number of sessions.
+    pub fn count(&self) -> usize {
+        self.shards
+            .iter()
+            .map(|shard| {
+                shard
+                    .lock()
+                    .entries
+                    .values()
+                    .map(|entry| entry.sessions.len())
+                    .sum::<usize>()
+            })
+            .sum()
+    }
+
+    /// Collects the paid debts of every account whose ledger has changed since the last call.
+    pub fn take_dirty_ledgers(&self) -> Vec<(AccountId, Acknowledged)> {
+        let mut dirty = Vec::new();
+        for shard in &self.shards {
+            let mut shard = shard.lock();
+            shard.left.retain(|_, left| {
+                left.collected += 1;
+                left.collected <= LEFT_COLLECTIONS
+            });
+            for entry in shard.entries.values_mut() {
+                // Most ledgers are unchanged, and reading their sessions would cost two more cache misses each.
+                if let Some(acknowledged) = entry.ledger.take_dirty()
+                    && let Some(account) = entry.sessions.first().and_then(|handle| handle.account)
+                {
+                    dirty.push((account, acknowledged));
+                }
+            }
+        }
+        dirty
+    }
+}
+
+#[cfg(test)]
+mod tests;

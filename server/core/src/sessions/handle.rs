@@ -1,0 +1,485 @@
+//! The shared state of a session: what other tasks can read about a bound resource, and the mailbox through which they reach it.
+
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, AtomicI16, AtomicI64, AtomicU32, AtomicU64, Ordering};
+use std::sync::{Arc, LazyLock, OnceLock};
+use std::time::SystemTime;
+
+use eider_base::tasks::BackgroundTask;
+use eider_storage::AccountId;
+use eider_xmpp::jid::{BareJid, FullJid, Jid};
+use eider_xmpp::payload::caps::Interests;
+use eider_xmpp::stanza::{self, Stanza};
+use parking_lot::Mutex;
+use rustls::ProtocolVersion;
+use tokio_util::sync::CancellationToken;
+
+use crate::sessions::federation::{OutboundRoute, ToServer};
+use crate::sessions::joined_rooms::Seats;
+use crate::sessions::mailbox::Mailbox;
+use crate::sessions::privacy::PrivacyCell;
+use crate::sessions::push_state::PushState;
+use crate::sessions::resends::Watch;
+
+/// Stored in place of a priority while a resource is not available.
+const UNAVAILABLE: i16 = i16::MIN;
+
+/// Session details for administrators. The session updates them, and any task can read them.
+#[derive(Debug, Default)]
+pub struct About {
+    /// The SASL mechanism of the login.
+    pub mechanism: Mutex<&'static str>,
+    /// The id of the device password that the login used; 0 if it used none.
+    pub device_password: AtomicI64,
+    /// The TLS version and cipher suite.
+    pub tls: Mutex<Option<(ProtocolVersion, &'static str)>>,
+    /// Stanzas read from the client.
+    pub stanzas_in: AtomicU64,
+    /// Stanzas written to the client.
+    pub stanzas_out: AtomicU64,
+    /// When anything was last read, in seconds after the session's start.
+    pub read_at_seconds: AtomicU64,
+    /// When a disconnected session expires, in Unix seconds; 0 while it is connected.
+    pub waits_until: AtomicU64,
+    /// When the session was disconnected, in Unix seconds.
+    pub waits_since: AtomicU64,
+    /// Whether stream management is on.
+    pub stream_management: AtomicBool,
+    /// Whether its client may resume it.
+    pub resumable: AtomicBool,
+    /// Whether the client has reported that it is inactive (XEP-0352).
+    pub inactive: AtomicBool,
+}
+
+/// The part of a session that is shared with other tasks.
+pub struct SessionHandle {
+    /// The bound full JID. For a federated user it is the sender's address, which may have no resource.
+    pub full: Jid,
+    /// The account's normalised bare JID.
+    pub bare: BareJid,
+    /// The account's id in storage; `None` for anonymous users.
+    pub account: Option<AccountId>,
+    /// Identifies the session uniquely, also across members.
+    pub key: u64,
+    /// The queue of stanzas and commands for the session.
+    pub mailbox: Mailbox,
+    /// When the resource was bound.
+    pub since: SystemTime,
+    /// The serialised `to` attribute, created for the first stanza that is shared by many recipients.
+    to: OnceLock<Box<str>>,
+    ended: OnceLock<CancellationToken>,
+    /// Details for administrators.
+    pub about: About,
+    /// What push notifications need to know about the session.
+    pub push: PushState,
+    /// Its privacy list and invisibility.
+    pub privacy: PrivacyCell,
+    peer: Mutex<Option<IpAddr>>,
+    weight: AtomicU32,
+    priority: AtomicI16,
+    carbons: AtomicBool,
+    interested: AtomicBool,
+    blocking_interest: AtomicBool,
+    may_block: AtomicBool,
+    may_be_restricted: AtomicBool,
+    is_recorded: AtomicBool,
+    is_arriving: AtomicBool,
+    hides_avatar: AtomicBool,
+    fetches_owed: AtomicBool,
+    presence: Mutex<Option<Stanza>>,
+    /// The recipients of directed presence, sorted and unique. Most sessions have few or none.
+    directed: Mutex<Vec<Jid>>,
+    seats: Mutex<Seats>,
+    bookmarks_seen: Mutex<Box<[(u64, u64)]>>,
+    /// Counts changes to the state that is saved with the session.
+    version: AtomicU32,
+    /// The state of duplicate detection, for a client that may resend messages.
+    pub resends: Mutex<Watch>,
+    interests: Mutex<Option<Arc<Interests>>>,
+    /// Resends presence that was dropped because the mailbox was full.
+    pub shows_again: BackgroundTask,
+    /// Sends the last items of the pubsub nodes that the client is interested in.
+    pub last_items: BackgroundTask,
+}
+
+impl SessionHandle {
+    /// Creates the handle of a resource that is not available yet.
+    pub fn new(
+        full: FullJid,
+        account: Option<AccountId>,
+        peer: Option<IpAddr>,
+        since: SystemTime,
+        limit_bytes: usize,
+    ) -> SessionHandle {
+        SessionHandle::with(full.into(), account, peer, since, Mailbox::new(limit_bytes))
+    }
+
+    pub(super) fn with(
+        full: Jid,
+        account: Option<AccountId>,
+        peer: Option<IpAddr>,
+        since: SystemTime,
+        mailbox: Mailbox,
+    ) -> SessionHandle {
+        // Each process starts at a random key, which is never 0.
+        static NEXT_KEY: LazyLock<AtomicU64> = LazyLock::new(|| {
+            let random = std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 0);
+            AtomicU64::new((random >> 1) + 1)
+        });
+        SessionHandle {
+            bare: full.bare(),
+            full,
+            account,
+            key: NEXT_KEY.fetch_add(1, Ordering::Relaxed),
+            mailbox,
+            since,
+            to: OnceLock::new(),
+            ended: OnceLock::new(),
+            about: About::default(),
+            push: PushState::default(),
+            privacy: PrivacyCell::default(),
+            peer: Mutex::new(peer),
+            weight: AtomicU32::new(0),
+            priority: AtomicI16::new(UNAVAILABLE),
+            carbons: AtomicBool::new(false),
+            interested: AtomicBool::new(false),
+            blocking_interest: AtomicBool::new(false),
+            may_block: AtomicBool::new(true),
+            may_be_restricted: AtomicBool::new(true),
+            is_recorded: AtomicBool::new(false),
+            is_arriving: AtomicBool::new(false),
+            hides_avatar: AtomicBool::new(false),
+            fetches_owed: AtomicBool::new(false),
+            presence: Mutex::new(None),
+            directed: Mutex::default(),
+            seats: Mutex::default(),
+            bookmarks_seen: Mutex::default(),
+            version: AtomicU32::new(0),
+            interests: Mutex::new(None),
+            resends: Mutex::default(),
+            shows_again: BackgroundTask::default(),
+            last_items: BackgroundTask::default(),
+        }
+    }
+
+    /// Creates a handle for a federated user. Stanzas for it are sent through `way`.
+    pub fn visitor(jid: Jid, way: Arc<dyn OutboundRoute>) -> SessionHandle {
+        let mailbox = Mailbox::leading(Arc::new(ToServer {
+            way,
+            to: jid.clone(),
+        }));
+        SessionHandle::with(jid, None, None, eider_base::clock::now(), mailbox)
+    }
+
+    /// Creates a handle without a resource for something that acts on behalf of an account or a host, but is not its client.
+    /// Stanzas for it are sent through `way`.
+    pub fn acting(
+        who: &BareJid,
+        account: Option<AccountId>,
+        way: Arc<dyn OutboundRoute>,
+    ) -> SessionHandle {
+        let jid = who.to_jid();
+        let mailbox = Mailbox::leading(Arc::new(ToServer {
+            way,
+            to: jid.clone(),
+        }));
+        SessionHandle::with(jid, account, None, eider_base::clock::now(), mailbox)
+    }
+
+    /// Sets the key, for a handle that represents a session on another member.
+    pub(super) fn with_key(self, key: u64) -> SessionHandle {
+        SessionHandle { key, ..self }
+    }
+
+    /// A counter that changes with the session's presence, flags, rooms and directed presence.
+    pub fn version(&self) -> u32 {
+        self.version.load(Ordering::Acquire)
+    }
+
+    /// The id of the device password that the session's client has logged in with.
+    pub fn device_password(&self) -> Option<i64> {
+        Some(self.about.device_password.load(Ordering::SeqCst)).filter(|id| *id != 0)
+    }
+
+    /// Records it for a new or resumed session.
+    pub fn set_device_password(&self, id: Option<i64>) {
+        let (stored, id) = (&self.about.device_password, id.unwrap_or_default());
+        if stored.swap(id, Ordering::SeqCst) != id {
+            self.changed();
+        }
+    }
+
+    /// Records that the state that is saved with the session has changed.
+    pub fn changed(&self) {
+        self.version.fetch_add(1, Ordering::AcqRel);
+    }
+
+    /// Calls `look` with the rooms that the session has joined. They are recorded only in a cluster.
+    pub fn with_seats<R>(&self, look: impl FnOnce(&mut Seats) -> R) -> R {
+        look(&mut self.seats.lock())
+    }
+
+    /// Whether the session has joined this room.
+    pub fn is_seated(&self, room: &str) -> bool {
+        self.seats.lock().has(room)
+    }
+
+    /// Records that the session has joined a room as `address`, when the room's archive ended at `position`.
+    pub fn seat(&self, address: &Jid, position: i64) {
+        self.add_directed(address.clone(), usize::MAX);
+        let mut seats = self.seats.lock();
+        if seats.take(address, position) {
+            self.changed();
+        }
+    }
+
+    /// ` to="…"` with its full JID.
+    pub fn to(&self) -> &str {
+        self.to
+            .get_or_init(|| stanza::attribute("to", self.full.as_str()).into())
+    }
+
+    /// Cancelled when the session has ended and its contacts have been notified. The token is created on first use, because few
+    /// sessions are ever waited for.
+    pub fn ended(&self) -> &CancellationToken {
+        self.ended.get_or_init(CancellationToken::new)
+    }
+
+    /// The priority of the last presence, or `None` while unavailable.
+    pub fn priority(&self) -> Option<i8> {
+        i8::try_from(self.priority.load(Ordering::Acquire)).ok()
+    }
+
+    /// Whether the resource receives messages for its account: it is available and its priority is not negative.
+    pub fn takes_messages(&self) -> bool {
+        self.priority().is_some_and(|priority| priority >= 0)
+    }
+
+    /// The last broadcast presence.
+    pub fn presence(&self) -> Option<Stanza> {
+        self.presence.lock().clone()
+    }
+
+    /// Records a broadcast presence and its priority; `None` means unavailable.
+    pub fn set_presence(&self, presence: Option<(Stanza, i8)>) {
+        let priority = presence
+            .as_ref()
+            .map_or(UNAVAILABLE, |(_, priority)| i16::from(*priority));
+        *self.presence.lock() = presence.map(|(stanza, _)| stanza);
+        self.priority.store(priority, Ordering::Release);
+        self.changed();
+    }
+
+    /// Makes the resource available without any presence, for a host on which presence is disabled.
+    pub fn set_available(&self) {
+        self.priority.store(0, Ordering::Release);
+    }
+
+    /// Whether the client is connected. If not, the session is waiting to be resumed.
+    pub fn has_stream(&self) -> bool {
+        self.about.waits_until.load(Ordering::Relaxed) == 0
+    }
+
+    /// Whether the session is resumable and its device has push notifications, so that it hibernates when it is disconnected.
+    pub fn can_hibernate(&self) -> bool {
+        self.push.resume_seconds() > 0 && self.about.resumable.load(Ordering::Relaxed)
+    }
+
+    /// Whether the client is connected and has not reported that it is inactive (XEP-0352).
+    pub fn is_awake(&self) -> bool {
+        self.has_stream() && !self.about.inactive.load(Ordering::Relaxed)
+    }
+
+    /// The weight of the session's traffic class.
+    pub fn weight(&self) -> u32 {
+        self.weight.load(Ordering::Relaxed)
+    }
+
+    /// Sets the weight, when the session gets a stream or its traffic class changes.
+    pub fn set_weight(&self, weight: u32) {
+        self.weight.store(weight, Ordering::Relaxed);
+    }
+
+    /// XEP-0280: whether the client has enabled carbons.
+    pub fn carbons(&self) -> bool {
+        self.carbons.load(Ordering::Acquire)
+    }
+
+    /// Enables or disables carbons (XEP-0280 §4, §5).
+    pub fn set_carbons(&self, wanted: bool) {
+        self.carbons.store(wanted, Ordering::Release);
+        self.changed();
+    }
+
+    /// RFC 6121 §2.2: whether the resource asked for the roster and so gets pushes.
+    pub fn interested(&self) -> bool {
+        self.interested.load(Ordering::Acquire)
+    }
+
+    /// Records that the resource has requested the roster.
+    pub fn set_interested(&self) {
+        self.interested.store(true, Ordering::Release);
+        self.changed();
+    }
+
+    /// XEP-0191 §3.2: whether the resource asked for the block list and so gets pushes.
+    pub fn blocking_interest(&self) -> bool {
+        self.blocking_interest.load(Ordering::Acquire)
+    }
+
+    /// Records that the resource has requested the block list.
+    pub fn set_blocking_interest(&self) {
+        self.blocking_interest.store(true, Ordering::Release);
+        self.changed();
+    }
+
+    /// Whether the client itself put an empty `<photo/>` into its presence, which the server must not replace (XEP-0398 §4).
+    pub fn hides_avatar(&self) -> bool {
+        self.hides_avatar.load(Ordering::Acquire)
+    }
+
+    /// Records whether the client's presence has an empty `<photo/>`.
+    pub fn set_hides_avatar(&self, hides: bool) {
+        self.hides_avatar.store(hides, Ordering::Release);
+    }
+
+    /// Whether the client used Bind 2, and is therefore expected to fetch owed messages from the archive (XEP-0386 §3.2).
+    pub fn fetches_owed(&self) -> bool {
+        self.fetches_owed.load(Ordering::Acquire)
+    }
+
+    /// Sets [`SessionHandle::fetches_owed`].
+    pub fn set_fetches_owed(&self) {
+        self.fetches_owed.store(true, Ordering::Release);
+    }
+
+    /// Fingerprints of the legacy bookmarks that the client last read or wrote (`xep/src/bookmarks.rs`).
+    pub fn bookmarks_seen(&self) -> Vec<(u64, u64)> {
+        self.bookmarks_seen.lock().to_vec()
+    }
+
+    /// Records the fingerprints of the legacy bookmarks that the client has just read or written.
+    pub fn set_bookmarks_seen(&self, fingerprints: Vec<(u64, u64)>) {
+        *self.bookmarks_seen.lock() = fingerprints.into();
+        self.changed();
+    }
+
+    /// Whether the account's block list may have entries. Rooms check this, because their messages bypass the recipient's rules
+    /// in the pipeline.
+    pub fn may_block(&self) -> bool {
+        self.may_block.load(Ordering::Acquire)
+    }
+
+    /// Records whether the account's block list may have entries.
+    pub fn set_may_block(&self, may_block: bool) {
+        self.may_block.store(may_block, Ordering::Release);
+    }
+
+    /// False only if the account is known to be trusted and to have no contact policy.
+    pub fn may_be_restricted(&self) -> bool {
+        self.may_be_restricted.load(Ordering::Acquire)
+    }
+
+    /// Records whether the account may lack trust or have a contact policy.
+    pub fn set_may_be_restricted(&self, may_be: bool) {
+        self.may_be_restricted.store(may_be, Ordering::Release);
+    }
+
+    /// Whether storage may have a record of this session, because its presence was sent outside this server.
+    pub fn is_recorded(&self) -> bool {
+        self.is_recorded.load(Ordering::Acquire)
+    }
+
+    /// Notes that storage may have a record of this session.
+    pub fn set_recorded(&self) {
+        self.is_recorded.store(true, Ordering::Release);
+    }
+
+    /// Whether the session's initial presence is waiting for its record to be stored.
+    pub fn is_arriving(&self) -> bool {
+        self.is_arriving.load(Ordering::Acquire)
+    }
+
+    /// Sets [`SessionHandle::is_arriving`].
+    pub fn set_arriving(&self, is_arriving: bool) {
+        self.is_arriving.store(is_arriving, Ordering::Release);
+    }
+
+    /// RFC 6121 §4.6: the recipients of this resource's directed presence.
+    pub fn directed(&self) -> Vec<Jid> {
+        self.directed.lock().clone()
+    }
+
+    /// Records a recipient of directed presence. Returns false if there are already `max` others.
+    pub fn add_directed(&self, to: Jid, max: usize) -> bool {
+        let mut directed = self.directed.lock();
+        let Err(place) = directed.binary_search(&to) else {
+            return true;
+        };
+        if directed.len() >= max {
+            return false;
+        }
+        if directed.is_empty() {
+            directed.reserve_exact(1);
+        }
+        directed.insert(place, to);
+        self.changed();
+        true
+    }
+
+    /// Removes a recipient of directed presence, and leaves the room if it is one.
+    pub fn remove_directed(&self, to: &Jid) {
+        let mut directed = self.directed.lock();
+        if let Ok(place) = directed.binary_search(to) {
+            directed.remove(place);
+        }
+        let mut seats = self.seats.lock();
+        seats.leave(to);
+        self.changed();
+    }
+
+    /// Whether the session has any recipients of directed presence.
+    pub fn has_any_directed(&self) -> bool {
+        !self.directed.lock().is_empty()
+    }
+
+    /// Whether directed presence was sent to this bare JID or one of its resources.
+    pub fn has_directed(&self, bare: &str) -> bool {
+        self.directed.lock().iter().any(|to| to.bare_str() == bare)
+    }
+
+    /// Removes all recipients with this bare JID, because they learn of the session's end in another way.
+    pub fn remove_directed_account(&self, bare: &str) {
+        self.directed.lock().retain(|to| to.bare_str() != bare);
+        self.changed();
+    }
+
+    /// Removes and returns all recipients of directed presence, and forgets the joined rooms.
+    pub fn take_directed(&self) -> Vec<Jid> {
+        self.with_seats(|seats| {
+            *seats = Seats::default();
+            self.changed();
+        });
+        std::mem::take(&mut *self.directed.lock())
+    }
+
+    /// XEP-0115: the pubsub nodes for which the client wants notifications, if they are known.
+    pub fn interests(&self) -> Option<Arc<Interests>> {
+        self.interests.lock().clone()
+    }
+
+    /// Replaces the client's pubsub interests, and returns the previous ones.
+    pub fn set_interests(&self, interests: Option<Arc<Interests>>) -> Option<Arc<Interests>> {
+        std::mem::replace(&mut self.interests.lock(), interests)
+    }
+
+    /// The address of the current stream's client, or of the last one.
+    pub fn peer(&self) -> Option<IpAddr> {
+        *self.peer.lock()
+    }
+
+    /// Records the client's address after a resumption.
+    pub fn set_peer(&self, peer: Option<IpAddr>) {
+        *self.peer.lock() = peer;
+    }
+}

@@ -1,0 +1,551 @@
+//! The bounded queue through which other tasks send stanzas and commands to a session.
+//!
+//! It is a deque behind a lock instead of a channel, so that the session can take everything at once and send many stanzas in one
+//! write.
+
+mod delivery;
+mod gap;
+mod pacing;
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::task::{Context, Poll};
+
+pub use delivery::{Delivery, Origin};
+use eider_base::slots::Run;
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::stanza::{Kind, Stanza};
+use futures_util::task::AtomicWaker;
+pub use gap::Gap;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use crate::sessions::control::Control;
+use crate::sessions::outlet::Outlet;
+
+/// The memory that a queued stanza needs in addition to its bytes: the queue slot and the shared index.
+pub const STANZA_OVERHEAD_BYTES: usize = 192;
+
+/// With fewer bytes than this queued, the session is keeping up.
+const TAKEN_BYTES: usize = 32 * 1024;
+
+/// The maximum number of resources whose dropped unavailable presence is remembered.
+pub const GONE_MAX: usize = 256;
+
+/// Why a stanza was not queued.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Refused {
+    /// The mailbox is full.
+    Full,
+    /// The mailbox has no room now, but the message is owed. The session will read it from storage, in order.
+    Owed,
+    /// The session has ended.
+    Closed,
+}
+
+/// An entry in the queue.
+#[derive(Debug)]
+pub enum Queued {
+    /// A stanza.
+    Stanza(Delivery),
+    /// Marks where messages were left in storage: the one at this position, and the owed ones after it.
+    Owed(i64),
+}
+
+impl Queued {
+    /// The bytes that this entry counts against a queue's limit.
+    pub fn cost_bytes(&self) -> usize {
+        match self {
+            Queued::Stanza(delivery) => delivery.cost_bytes(),
+            Queued::Owed(_) => 0,
+        }
+    }
+
+    /// Returns the stanza, or `None` for a marker.
+    pub fn into_stanza(self) -> Option<Delivery> {
+        match self {
+            Queued::Stanza(delivery) => Some(delivery),
+            Queued::Owed(_) => None,
+        }
+    }
+}
+
+/// The kinds of stanza that were dropped while the mailbox was full. Reported when there is room again.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Missed {
+    /// Presence from others.
+    pub presence: bool,
+    /// Pubsub notifications.
+    pub events: bool,
+}
+
+impl Missed {
+    /// Whether anything was dropped.
+    pub fn any(self) -> bool {
+        self.presence || self.events
+    }
+}
+
+/// The resources whose unavailable presence was dropped.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Gone {
+    /// The senders of that presence, at most [`GONE_MAX`].
+    pub from: BTreeSet<Jid>,
+    /// How many more did not fit in the set.
+    pub more: u32,
+}
+
+/// The contents that a session takes from its mailbox.
+#[derive(Default)]
+pub struct Mail {
+    /// Stanzas in order of arrival.
+    pub stanzas: VecDeque<Queued>,
+    /// Commands for the session, in order of arrival.
+    pub controls: Vec<Control>,
+    /// How many stanzas were refused or dropped for lack of room since the last take.
+    pub refused: u32,
+    /// The kinds of dropped stanzas that must be sent again now.
+    pub missed: Missed,
+}
+
+struct Inner {
+    mail: Mail,
+    /// The bytes of queued stanzas, excluding answers.
+    queued_bytes: usize,
+    /// The bytes of queued answers.
+    answer_bytes: usize,
+    /// The unacknowledged bytes that the session holds, excluding answers. The session reports them on each take.
+    held_bytes: usize,
+    limit_bytes: usize,
+    closed: bool,
+    /// Set by [`Mailbox::close_for_restart`].
+    keeps_late: bool,
+    /// Set by [`Mailbox::set_asleep`].
+    is_asleep: bool,
+    gap: Option<Gap>,
+    overflowed: bool,
+    /// Owed messages are left in storage until the session has read all of them.
+    behind: bool,
+    /// Whether a message was left in storage since the session last started to read.
+    left: bool,
+    missed: Missed,
+    gone: Option<Box<Gone>>,
+    delay: Option<Box<pacing::Delay>>,
+    /// Whether a sender is waiting for room.
+    awaited: bool,
+}
+
+impl Inner {
+    fn push(&mut self, delivery: Delivery) -> Result<(), Refused> {
+        if self.closed {
+            self.admit_late(&delivery)?;
+        }
+        let cost = delivery.cost_bytes();
+        let limit = match delivery.origin {
+            Origin::Push => self.limit_bytes.saturating_mul(2),
+            Origin::Direct | Origin::Copy | Origin::Room | Origin::Answer => self.limit_bytes,
+        };
+        let fits = delivery.origin == Origin::Answer
+            || (self.has_room(cost, limit) && (delivery.position == 0 || self.takes_archived()));
+        if !fits {
+            self.note_dropped(&delivery);
+        }
+        match (delivery.debt, delivery.origin) {
+            (Some(position), Origin::Direct) if self.behind || !fits => Err(self.leave(position)),
+            _ if fits => {
+                match delivery.origin {
+                    Origin::Answer => self.answer_bytes += cost,
+                    Origin::Direct | Origin::Copy | Origin::Room | Origin::Push => {
+                        self.queued_bytes += cost;
+                    }
+                }
+                self.supersede_dropped_presence(&delivery.stanza);
+                self.mail.stanzas.push_back(Queued::Stanza(delivery));
+                Ok(())
+            }
+            _ if self.drops_silently(&delivery) => {
+                self.gap = Some(Gap::Messages);
+                self.refuse();
+                Ok(())
+            }
+            (_, Origin::Push) => {
+                if !self.is_asleep && !std::mem::replace(&mut self.overflowed, true) {
+                    self.mail.controls.push(Control::Overflow);
+                }
+                Err(self.refuse())
+            }
+            (_, Origin::Copy) => {
+                self.miss(&delivery.stanza);
+                Err(self.refuse())
+            }
+            (_, Origin::Direct | Origin::Room | Origin::Answer) => Err(self.refuse()),
+        }
+    }
+
+    fn has_room(&self, cost: usize, limit: usize) -> bool {
+        let used = self.queued_bytes + self.held_bytes;
+        used == 0 || used + cost <= limit
+    }
+
+    /// A room can send archived messages later, so they leave a quarter of the queue to stanzas that would be lost.
+    fn takes_archived(&self) -> bool {
+        self.has_room(0, self.limit_bytes / 4 * 3)
+    }
+
+    /// Records what is needed to make up for a dropped copy later.
+    fn miss(&mut self, stanza: &Stanza) {
+        match stanza.kind() {
+            Kind::Presence => {
+                self.missed.presence = true;
+                if stanza.type_attr().as_deref() == Some("unavailable")
+                    && let Some(from) = stanza.from()
+                {
+                    let gone = self.gone.get_or_insert_default();
+                    if gone.from.len() < GONE_MAX {
+                        gone.from.insert(from.clone());
+                    } else if !gone.from.contains(from) {
+                        gone.more = gone.more.saturating_add(1);
+                    }
+                }
+            }
+            Kind::Message => {
+                self.missed.events |= stanza.child("event", ns::PUBSUB_EVENT).is_some();
+            }
+            Kind::Iq => {}
+        }
+    }
+
+    /// Forgets a dropped unavailable presence when a newer presence from the same sender is queued.
+    fn supersede_dropped_presence(&mut self, stanza: &Stanza) {
+        if let Some(gone) = &mut self.gone
+            && stanza.kind() == Kind::Presence
+            && let Some(from) = stanza.from()
+        {
+            gone.from.remove(from);
+        }
+    }
+
+    fn refuse(&mut self) -> Refused {
+        self.mail.refused += 1;
+        Refused::Full
+    }
+
+    /// Leaves an owed message in storage. One marker is enough for consecutive messages.
+    fn leave(&mut self, position: i64) -> Refused {
+        self.behind = true;
+        self.left = true;
+        if !matches!(self.mail.stanzas.back(), Some(Queued::Owed(_))) {
+            self.mail.stanzas.push_back(Queued::Owed(position));
+        }
+        Refused::Owed
+    }
+}
+
+/// A session's queue of stanzas and commands. Any task can push to it, and only the session reads it.
+pub struct Mailbox {
+    inner: Mutex<Inner>,
+    waker: AtomicWaker,
+    room: Notify,
+    has_new_gap: AtomicBool,
+    /// Set for a federated user or a remote session. Stanzas are then forwarded instead of queued.
+    outlet: Option<Arc<dyn Outlet>>,
+}
+
+impl Mailbox {
+    /// An empty mailbox that refuses others' stanzas once `limit_bytes` are queued or held
+    /// unacknowledged.
+    pub fn new(limit_bytes: usize) -> Mailbox {
+        let inner = Inner {
+            mail: Mail::default(),
+            queued_bytes: 0,
+            answer_bytes: 0,
+            held_bytes: 0,
+            limit_bytes,
+            closed: false,
+            keeps_late: false,
+            is_asleep: false,
+            gap: None,
+            overflowed: false,
+            behind: false,
+            left: false,
+            missed: Missed::default(),
+            gone: None,
+            delay: None,
+            awaited: false,
+        };
+        Mailbox {
+            inner: Mutex::new(inner),
+            waker: AtomicWaker::new(),
+            room: Notify::new(),
+            has_new_gap: AtomicBool::new(false),
+            outlet: None,
+        }
+    }
+
+    /// A mailbox that forwards everything to another member or a remote server.
+    pub fn leading(outlet: Arc<dyn Outlet>) -> Mailbox {
+        Mailbox {
+            outlet: Some(outlet),
+            ..Mailbox::new(0)
+        }
+    }
+
+    /// Returns the bytes that are still queued, and the bytes that the session holds unwritten or unacknowledged.
+    pub fn waiting_bytes(&self) -> (usize, usize) {
+        let inner = self.inner.lock();
+        (inner.queued_bytes + inner.answer_bytes, inner.held_bytes)
+    }
+
+    /// Changes the limit.
+    pub fn set_limit(&self, limit_bytes: usize) {
+        self.inner.lock().limit_bytes = limit_bytes;
+    }
+
+    /// Queues a stanza. One always fits into an empty queue.
+    ///
+    /// # Errors
+    /// [`Refused::Owed`] or [`Refused::Full`] if the limit is exceeded, and [`Refused::Closed`] after [`Mailbox::close`].
+    pub fn push(&self, delivery: Delivery) -> Result<(), Refused> {
+        if let Some(outlet) = &self.outlet {
+            return outlet.push(delivery);
+        }
+        let mut inner = self.inner.lock();
+        let waiting = inner.mail.stanzas.len() + inner.mail.controls.len();
+        let before = (inner.gap, inner.missed);
+        let result = inner.push(delivery);
+        if (inner.gap, inner.missed) != before {
+            self.announce_gap();
+        }
+        let news = inner.mail.stanzas.len() + inner.mail.controls.len() > waiting;
+        drop(inner);
+        if news {
+            self.waker.wake();
+        }
+        result
+    }
+
+    /// Queues a stanza from another member even above the limit, because that member could not know that the mailbox is full.
+    ///
+    /// # Errors
+    /// [`Refused::Full`] if that member should stop sending for now, and [`Refused::Closed`] if the stanza was not queued.
+    pub fn push_over(&self, delivery: Delivery) -> Result<(), Refused> {
+        if self.outlet.is_some() || delivery.origin == Origin::Copy {
+            return self.push(delivery);
+        }
+        let mut inner = self.inner.lock();
+        if inner.drops_silently(&delivery) {
+            drop(inner);
+            return self.push(delivery);
+        }
+        let is_archived = delivery.position > 0;
+        let limit = std::mem::replace(&mut inner.limit_bytes, usize::MAX);
+        let pushed = inner.push(delivery);
+        inner.limit_bytes = limit;
+        let is_full = inner.queued_bytes + inner.held_bytes.max(inner.answer_bytes) >= limit
+            || (is_archived && !inner.takes_archived());
+        drop(inner);
+        self.waker.wake();
+        pushed.and(if is_full { Err(Refused::Full) } else { Ok(()) })
+    }
+
+    /// The outlet to which this mailbox forwards, if any.
+    pub(super) fn outlet(&self) -> Option<&dyn Outlet> {
+        self.outlet.as_deref()
+    }
+
+    /// Since when the remote session has been gone, if that is known.
+    pub fn lost_since(&self) -> Option<Instant> {
+        self.outlet.as_ref()?.lost_since()
+    }
+
+    /// The run that has the session, if it is on another member.
+    pub fn home(&self) -> Option<Run> {
+        self.outlet.as_ref()?.home()
+    }
+
+    /// The epoch of a remote session ([`Outlet::epoch`]); `None` for a local session.
+    pub fn epoch(&self) -> Option<u64> {
+        Some(self.outlet.as_ref()?.epoch())
+    }
+
+    /// Queues a command for the session.
+    ///
+    /// # Errors
+    /// Returns the command after [`Mailbox::close`], or if the session is not local.
+    pub fn control(&self, control: Control) -> Result<(), Control> {
+        let mut inner = self.inner.lock();
+        if inner.closed || self.outlet.is_some() {
+            return Err(control);
+        }
+        inner.mail.controls.push(control);
+        drop(inner);
+        self.waker.wake();
+        Ok(())
+    }
+
+    /// Takes everything that is queued, or waits for something. `held_bytes` is what the session holds unwritten or
+    /// unacknowledged, excluding answers.
+    pub fn poll_take(&self, cx: &mut Context<'_>, held_bytes: usize) -> Poll<Mail> {
+        let mut inner = self.inner.lock();
+        inner.held_bytes = held_bytes;
+        // Taken bytes stay counted until the session reports what it holds. They are not written yet, and a client that does not
+        // read must not get around the limit.
+        inner.held_bytes += std::mem::take(&mut inner.queued_bytes);
+        inner.answer_bytes = 0;
+        let awaited = std::mem::take(&mut inner.awaited);
+        if inner.missed.any() && inner.held_bytes <= inner.limit_bytes / 2 {
+            inner.mail.missed = std::mem::take(&mut inner.missed);
+        }
+        let is_empty = inner.mail.stanzas.is_empty() && inner.mail.controls.is_empty();
+        let mail = if is_empty && !inner.mail.missed.any() {
+            // Register under the lock, so that the next push finds the waker.
+            self.waker.register(cx.waker());
+            Poll::Pending
+        } else {
+            Poll::Ready(std::mem::take(&mut inner.mail))
+        };
+        drop(inner);
+        if awaited {
+            self.room.notify_waiters();
+        }
+        mail
+    }
+
+    /// Removes the waker. The session is running, and needs no wake-up until it waits again.
+    pub fn awake(&self) {
+        drop(self.waker.take());
+    }
+
+    /// Like [`Mailbox::poll_take`], but takes only commands.
+    pub fn poll_controls(&self, cx: &mut Context<'_>, held_bytes: usize) -> Poll<Vec<Control>> {
+        let mut inner = self.inner.lock();
+        inner.held_bytes = held_bytes;
+        if inner.mail.controls.is_empty() {
+            self.waker.register(cx.waker());
+            return Poll::Pending;
+        }
+        Poll::Ready(std::mem::take(&mut inner.mail.controls))
+    }
+
+    /// Takes the queued stanzas, and leaves the commands.
+    pub fn take_stanzas(&self) -> VecDeque<Queued> {
+        let mut inner = self.inner.lock();
+        inner.held_bytes += std::mem::take(&mut inner.queued_bytes);
+        inner.answer_bytes = 0;
+        std::mem::take(&mut inner.mail.stanzas)
+    }
+
+    /// Notes that the session starts to read owed messages, which include all that were left in storage so far.
+    pub fn reads_owed(&self) {
+        self.inner.lock().left = false;
+    }
+
+    /// Whether nothing was left in storage since [`Mailbox::reads_owed`]. If so, owed messages are queued normally again.
+    pub fn has_read_owed(&self) -> bool {
+        let mut inner = self.inner.lock();
+        inner.behind &= inner.left;
+        !inner.behind
+    }
+
+    /// Waits until the session has taken nearly all that is queued, which it does only while its client reads.
+    pub async fn taken(&self) {
+        if let Some(outlet) = &self.outlet {
+            return outlet.half_empty().await;
+        }
+        self.wait(|inner| inner.answer_bytes + inner.queued_bytes < TAKEN_BYTES)
+            .await;
+    }
+
+    /// Waits until half of the limit is free, because the client has read or acknowledged enough.
+    pub async fn half_empty(&self) {
+        if let Some(outlet) = &self.outlet {
+            return outlet.half_empty().await;
+        }
+        self.wait(|inner| inner.queued_bytes + inner.held_bytes <= inner.limit_bytes / 2)
+            .await;
+    }
+
+    /// Waits for room and then queues a stanza that must not be dropped.
+    pub async fn push_when_room(&self, delivery: Delivery) {
+        if let Some(outlet) = &self.outlet {
+            outlet.half_empty().await;
+            let _ = outlet.push(delivery);
+            return;
+        }
+        let cost = delivery.cost_bytes();
+        let mut delivery = Some(delivery);
+        self.wait(|inner| {
+            if inner.has_room(cost, inner.limit_bytes)
+                && let Some(delivery) = delivery.take()
+            {
+                let _ = inner.push(delivery);
+            }
+            delivery.is_none()
+        })
+        .await;
+        self.waker.wake();
+    }
+
+    /// Takes the resources whose unavailable presence was dropped. The count of additional ones stays until
+    /// [`Mailbox::gone_are_told`] clears it.
+    pub fn take_gone(&self) -> Gone {
+        let mut inner = self.inner.lock();
+        let Some(mut gone) = inner.gone.take() else {
+            return Gone::default();
+        };
+        let taken = std::mem::take(&mut *gone);
+        if taken.more > 0 {
+            gone.more = taken.more;
+            inner.gone = Some(gone);
+        }
+        taken
+    }
+
+    /// Records that the client's presence is up to date again, for the `more` resources that [`Mailbox::take_gone`] reported.
+    pub fn gone_are_told(&self, more: u32) {
+        let mut inner = self.inner.lock();
+        if let Some(gone) = &mut inner.gone {
+            gone.more -= gone.more.min(more);
+        }
+    }
+
+    async fn wait(&self, mut ready: impl FnMut(&mut Inner) -> bool) {
+        loop {
+            let notified = self.room.notified();
+            {
+                let mut inner = self.inner.lock();
+                if inner.closed || ready(&mut inner) {
+                    return;
+                }
+                inner.awaited = true;
+            }
+            notified.await;
+        }
+    }
+
+    /// Closes the mailbox, and returns what the session never took.
+    pub fn close(&self) -> Mail {
+        self.shut(false)
+    }
+
+    /// Like [`Mailbox::close`], for a session that is saved in a shutdown. Stanzas that would be lost are still queued, until
+    /// a final `close` returns them.
+    pub fn close_for_restart(&self) -> Mail {
+        self.shut(true)
+    }
+
+    fn shut(&self, keeps_late: bool) -> Mail {
+        let mut inner = self.inner.lock();
+        (inner.closed, inner.keeps_late) = (true, keeps_late);
+        let mail = std::mem::take(&mut inner.mail);
+        drop(inner);
+        self.room.notify_waiters();
+        mail
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,70 @@
+//! Forwards the mailbox of a session that is not on this member, to another member or to a remote server.
+
+use eider_base::slots::Run;
+use futures_util::future::BoxFuture;
+use smallvec::SmallVec;
+use tokio::time::Instant;
+
+use super::mailbox::{Delivery, Mailbox, Refused};
+
+/// The destination of a mailbox that forwards its stanzas instead of queueing them.
+pub trait Outlet: Send + Sync {
+    /// Forwards a stanza, with the same results as [`Mailbox::push`].
+    fn push(&self, delivery: Delivery) -> Result<(), Refused>;
+
+    /// The same, but it may wait for [`Outlet::flush`] of any outlet to the same home.
+    fn put(&self, delivery: Delivery) -> Result<(), Refused> {
+        self.push(delivery)
+    }
+
+    /// Sends what was put.
+    fn flush(&self) {}
+
+    /// Done once there is room, or after some time.
+    fn half_empty(&self) -> BoxFuture<'_, ()>;
+
+    /// Since when nobody is there, where that is known.
+    fn lost_since(&self) -> Option<Instant> {
+        None
+    }
+
+    /// The run that has the session, where that is a member of this cluster.
+    fn home(&self) -> Option<Run> {
+        None
+    }
+
+    /// See [`Who::epoch`](crate::peers::messages::Who::epoch).
+    fn epoch(&self) -> u64 {
+        0
+    }
+}
+
+/// Pushes to many mailboxes. Each other home gets its part when this is dropped, in one write: one that is sent piece by piece
+/// wakes several threads at both ends for each piece.
+#[derive(Default)]
+pub struct Batch<'a> {
+    homes: SmallVec<[(Run, &'a dyn Outlet); 4]>,
+}
+
+impl<'a> Batch<'a> {
+    /// Pushes a stanza like [`Mailbox::push`], but one for another member may wait until the batch is dropped.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn push(&mut self, to: &'a Mailbox, delivery: Delivery) -> Result<(), Refused> {
+        let Some((home, outlet)) = to.home().zip(to.outlet()) else {
+            return to.push(delivery);
+        };
+        outlet.put(delivery)?;
+        if self.homes.iter().all(|(known, _)| *known != home) {
+            self.homes.push((home, outlet));
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Batch<'_> {
+    fn drop(&mut self) {
+        self.homes.iter().for_each(|(_, outlet)| outlet.flush());
+    }
+}

@@ -1,0 +1,355 @@
+//! Represents sessions on other members that send to a room, an account or a service on this member.
+//!
+//! A remote session is a [`SessionHandle`] with the real session's key, whose mailbox forwards to the real session. Code that
+//! answers a local session can therefore answer a remote one too. The real session accepts everything that is forwarded, and
+//! reports when its mailbox is full. The remote session then refuses stanzas as the real one would.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use eider_base::slots::{NOBODY, Run};
+use eider_base::tasks;
+use eider_storage::AccountId;
+use eider_xmpp::jid::{BareJid, Jid};
+use foldhash::fast::RandomState;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use smallvec::SmallVec;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+
+use super::mailbox::{Delivery, Mailbox, Origin, Refused};
+use super::outlet::Outlet;
+use super::{SessionHandle, Sessions};
+use crate::peers::messages::Who;
+use crate::peers::{Mailboxes, Push, messages};
+
+/// So many are known before those who have left are looked for.
+const KNOWN_MIN: usize = 1_024;
+/// How long somebody waits for a guest to have room.
+const BACKPRESSURE_TIMEOUT: Duration = Duration::from_secs(60);
+/// As they travel.
+const ORIGINS: [Origin; 5] = [
+    Origin::Direct,
+    Origin::Copy,
+    Origin::Room,
+    Origin::Push,
+    Origin::Answer,
+];
+
+/// How a push came to its guest.
+pub fn origin(push: &Push) -> Option<Origin> {
+    ORIGINS.get(usize::from(push.origin)).copied()
+}
+
+/// Where the mailbox of a guest leads.
+struct ToHome {
+    run: Run,
+    key: u64,
+    epoch: u64,
+    mailboxes: Option<Mailboxes>,
+    is_full: watch::Sender<bool>,
+    /// Since then the session is not there any more.
+    lost: OnceLock<Instant>,
+}
+
+impl ToHome {
+    fn new(run: Run, (key, epoch): (u64, u64), mailboxes: Option<Mailboxes>) -> ToHome {
+        let outlet = ToHome {
+            run,
+            key,
+            epoch,
+            mailboxes,
+            is_full: watch::Sender::new(false),
+            lost: OnceLock::new(),
+        };
+        if outlet.mailboxes.is_none() {
+            outlet.lose();
+        }
+        outlet
+    }
+
+    fn lose(&self) {
+        let _ = self.lost.set(Instant::now());
+        self.is_full.send_replace(false);
+    }
+}
+
+impl Outlet for ToHome {
+    fn push(&self, delivery: Delivery) -> Result<(), Refused> {
+        self.put(delivery).inspect(|()| self.flush())
+    }
+
+    fn flush(&self) {
+        self.mailboxes.iter().for_each(Mailboxes::flush);
+    }
+
+    fn put(&self, mut delivery: Delivery) -> Result<(), Refused> {
+        if delivery.origin == Origin::Room && !delivery.is_repeated_by_room() {
+            delivery.origin = Origin::Copy;
+        }
+        let mailboxes = self.mailboxes.as_ref();
+        let mailboxes = mailboxes.filter(|_| self.lost.get().is_none());
+        let mailboxes = mailboxes.ok_or(Refused::Closed)?;
+        // Of a copy that does not fit the session has to know: it makes that good.
+        let may_wait = matches!(delivery.origin, Origin::Room | Origin::Direct);
+        if may_wait && *self.is_full.borrow() {
+            return Err(Refused::Full);
+        }
+        let origin = ORIGINS.iter().position(|one| *one == delivery.origin);
+        let (origin, bytes) = (origin.unwrap_or_default(), delivery.stanza.as_bytes());
+        let is_taken = mailboxes.put(
+            self.key,
+            (origin as u8, delivery.origin == Origin::Answer),
+            delivery.position,
+            bytes,
+        );
+        is_taken.then_some(()).ok_or(Refused::Full)
+    }
+
+    fn half_empty(&self) -> BoxFuture<'_, ()> {
+        let mut is_full = self.is_full.subscribe();
+        Box::pin(
+            async move { drop(timeout(BACKPRESSURE_TIMEOUT, is_full.wait_for(|is| !is)).await) },
+        )
+    }
+
+    fn lost_since(&self) -> Option<Instant> {
+        self.lost.get().copied()
+    }
+
+    fn home(&self) -> Option<Run> {
+        Some(self.run)
+    }
+
+    fn epoch(&self) -> u64 {
+        self.epoch
+    }
+}
+
+type RemoteSession = (Weak<SessionHandle>, Weak<ToHome>);
+
+/// A map that forgets who has left whenever it has doubled.
+struct Known<K, V> {
+    all: HashMap<K, V, RandomState>,
+    full_at: usize,
+}
+
+impl<K, V> Default for Known<K, V> {
+    fn default() -> Self {
+        Known {
+            all: HashMap::default(),
+            full_at: KNOWN_MIN,
+        }
+    }
+}
+
+impl<K, V> Known<K, V> {
+    fn tidy(&mut self, is_there: impl Fn(&V) -> bool) {
+        if self.all.len() >= self.full_at {
+            self.all.retain(|_, one| is_there(one));
+            self.full_at = (self.all.len() * 2).max(KNOWN_MIN);
+        }
+    }
+}
+
+/// The handles of other members' sessions on this member, and the local sessions that other members have handles for.
+#[derive(Default)]
+pub struct RemoteSessions {
+    /// Of other homes, for as long as anybody here holds them.
+    here: Mutex<Known<BareJid, SmallVec<[RemoteSession; 1]>>>,
+    /// Sessions of ours that are guests somewhere, by their keys; with their accounts, to say who has gone.
+    abroad: Mutex<Known<u64, (Weak<SessionHandle>, BareJid)>>,
+    /// Those of them that a run takes for full.
+    full: Arc<Mutex<HashSet<(Run, u64), RandomState>>>,
+}
+
+impl RemoteSessions {
+    fn each_of(&self, account: &BareJid, mut with: impl FnMut(&Arc<SessionHandle>, &ToHome)) {
+        let here = self.here.lock();
+        for (handle, outlet) in here.all.get(account).into_iter().flatten() {
+            if let Some((handle, outlet)) = handle.upgrade().zip(outlet.upgrade()) {
+                with(&handle, &outlet);
+            }
+        }
+    }
+
+    /// The session of a guest has no room, or has some again.
+    pub fn is_full(&self, account: &BareJid, key: u64, is_full: bool) {
+        self.each_of(account, |handle, outlet| {
+            if handle.key == key {
+                outlet.is_full.send_replace(is_full);
+            }
+        });
+    }
+
+    /// The session of a guest has ended, or has another home.
+    pub fn is_gone(&self, account: &BareJid, key: u64) {
+        self.each_of(account, |handle, outlet| {
+            if handle.key == key {
+                outlet.lose();
+            }
+        });
+    }
+
+    /// An account may block somebody from now on.
+    pub fn may_block(&self, account: &BareJid) {
+        self.each_of(account, |handle, _| handle.set_may_block(true));
+    }
+
+    /// These runs are dead, with their sessions.
+    pub fn are_dead(&self, runs: &[Run]) {
+        let here = self.here.lock();
+        let all = here.all.values().flatten();
+        let outlets = all.filter_map(|(_, outlet)| outlet.upgrade());
+        for outlet in outlets.filter(|outlet| runs.contains(&outlet.run)) {
+            outlet.lose();
+        }
+    }
+
+    /// A session of ours that is a guest somewhere.
+    pub fn abroad(&self, key: u64) -> Option<Arc<SessionHandle>> {
+        self.abroad.lock().all.get(&key)?.0.upgrade()
+    }
+}
+
+/// Stands for a session of which nobody knows yet where it is, and whether it lives.
+pub fn absent(full: Jid) -> SessionHandle {
+    let mailbox = Mailbox::leading(Arc::new(ToHome::new(NOBODY, (0, 0), None)));
+    SessionHandle::with(full, None, None, eider_base::clock::now(), mailbox)
+}
+
+impl Sessions {
+    /// What another home is told of a session, whose guest that is from now on.
+    pub fn who(&self, session: &Arc<SessionHandle>) -> Who {
+        let mut abroad = self.remote_sessions.abroad.lock();
+        abroad.tidy(|(one, _)| one.strong_count() > 0);
+        let known = || (Arc::downgrade(session), session.bare.clone());
+        abroad.all.entry(session.key).or_insert_with(known);
+        Who {
+            key: session.key,
+            epoch: self.epoch(session),
+            full: session.full.clone(),
+            account: session.account.map(|account| account.0),
+            weight: session.weight(),
+            is_awake: session.is_awake(),
+            peer: session.peer(),
+        }
+    }
+
+    /// The epoch ([`Who::epoch`]) of a remote or local session.
+    pub fn epoch(&self, session: &SessionHandle) -> u64 {
+        let own = || self.peers.epoch(session.bare.as_str());
+        session.mailbox.epoch().unwrap_or_else(own)
+    }
+
+    /// The session that a run has told of: the same for as long as anybody here holds it.
+    pub fn guest(&self, run: Run, who: Who) -> Arc<SessionHandle> {
+        if let Some(own) = self
+            .peers
+            .is_own(run)
+            .then(|| self.remote_sessions.abroad(who.key))
+        {
+            return own.unwrap_or_else(|| Arc::new(absent(who.full).with_key(who.key)));
+        }
+        let mut here = self.remote_sessions.here.lock();
+        here.tidy(|all| all.iter().any(|(handle, _)| handle.strong_count() > 0));
+        let known = here.all.entry(who.full.bare()).or_default();
+        known.retain(|(handle, _)| handle.strong_count() > 0);
+        let mut handles = known.iter().filter_map(|(handle, _)| handle.upgrade());
+        let guest = handles.find(|handle| handle.key == who.key);
+        let guest = guest.unwrap_or_else(|| {
+            let outlet = Arc::new(ToHome::new(
+                run,
+                (who.key, who.epoch),
+                self.peers.mailboxes(run),
+            ));
+            let (account, now) = (who.account.map(AccountId), eider_base::clock::now());
+            let mailbox = Mailbox::leading(outlet.clone());
+            let handle = SessionHandle::with(who.full, account, who.peer, now, mailbox);
+            let handle = Arc::new(handle.with_key(who.key));
+            known.push((Arc::downgrade(&handle), Arc::downgrade(&outlet)));
+            handle
+        });
+        guest.set_weight(who.weight);
+        guest.about.inactive.store(!who.is_awake, Ordering::Relaxed);
+        guest
+    }
+
+    /// A room has let a session in by this address, when its archive ended there.
+    pub fn seat(&self, session: &SessionHandle, address: &Jid, position: i64) {
+        match session.mailbox.home() {
+            Some(run) => {
+                let seated = messages::Seated {
+                    key: session.key,
+                    address: address.clone(),
+                    position,
+                };
+                self.peers.tell_run(run, &seated);
+            }
+            None if self.peers.is_member() => session.seat(address, position),
+            None => _ = session.add_directed(address.clone(), usize::MAX),
+        }
+    }
+
+    /// Gives a session what was pushed to its guest at that run; the session, where it is here.
+    pub fn take_push(&self, run: Run, key: u64, push: &Push) -> Option<Arc<SessionHandle>> {
+        let Some(session) = self.remote_sessions.abroad(key) else {
+            let account = self.remote_sessions.abroad.lock().all.get(&key)?.1.clone();
+            self.peers.tell_run(run, &messages::Gone { account, key });
+            return None;
+        };
+        let delivery = Delivery {
+            origin: origin(push)?,
+            position: push.position,
+            ..Delivery::copy(push.stanza.clone())
+        };
+        match session.mailbox.push_over(delivery) {
+            Ok(()) => {}
+            Err(Refused::Closed) => {
+                let gone = messages::Gone {
+                    account: session.bare.clone(),
+                    key,
+                };
+                self.peers.tell_run(run, &gone);
+            }
+            Err(Refused::Full | Refused::Owed) => self.tell_full(run, &session),
+        }
+        Some(session)
+    }
+
+    fn tell_full(&self, run: Run, session: &Arc<SessionHandle>) {
+        let (full, peers) = (self.remote_sessions.full.clone(), self.peers.clone());
+        if !full.lock().insert((run, session.key)) {
+            return;
+        }
+        let session = session.clone();
+        let mut news = messages::Full {
+            account: session.bare.clone(),
+            key: session.key,
+            is_full: true,
+        };
+        peers.tell_run(run, &news);
+        tasks::spawn(async move {
+            session.mailbox.taken().await;
+            session.mailbox.half_empty().await;
+            news.is_full = false;
+            peers.tell_run(run, &news);
+            full.lock().remove(&(run, session.key));
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The position in [`ORIGINS`] is sent to other members, which may run another version.
+    #[test]
+    fn origins_keep_their_numbers() {
+        use Origin::{Answer, Copy, Direct, Push, Room};
+        assert_eq!(ORIGINS[..5], [Direct, Copy, Room, Push, Answer]);
+    }
+}

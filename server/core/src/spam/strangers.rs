@@ -1,0 +1,111 @@
+//! Rate limits for *strangers*: remote users who are not in the recipient's roster. The limits keep one remote domain, or all
+//! of them together, from flooding an account.
+
+use std::collections::HashMap;
+use std::hash::Hash;
+
+use eider_config::Federation;
+use eider_storage::Timestamp;
+use eider_xmpp::error::{ErrorType, StanzaError};
+use eider_xmpp::jid::BareJid;
+use foldhash::fast::RandomState;
+use parking_lot::Mutex;
+
+const MINUTE_MICROS: i64 = 60 * 1_000_000;
+
+/// How often each has done something within this minute.
+#[derive(Debug)]
+pub struct PerMinute<K> {
+    minute: i64,
+    done: HashMap<K, u32, RandomState>,
+}
+
+impl<K> Default for PerMinute<K> {
+    fn default() -> Self {
+        PerMinute {
+            minute: 0,
+            done: HashMap::default(),
+        }
+    }
+}
+
+impl<K: Hash + Eq> PerMinute<K> {
+    /// Counts so many times more; false where that is more than `max`.
+    pub fn count(&mut self, who: K, times: u32, max: u32, now: Timestamp) -> bool {
+        let minute = now.0 / MINUTE_MICROS;
+        if minute != self.minute {
+            self.minute = minute;
+            self.done = HashMap::default();
+        }
+        let done = self.done.entry(who).or_default();
+        *done = done.saturating_add(times);
+        *done <= max
+    }
+}
+
+/// Counts the stanzas from strangers per minute, for each remote domain and each local account.
+#[derive(Default)]
+pub struct Strangers {
+    domains: Mutex<PerMinute<String>>,
+    accounts: Mutex<PerMinute<BareJid>>,
+}
+
+impl Strangers {
+    /// Counts a message or subscription request that somebody of `domain` sends to an account.
+    ///
+    /// # Errors
+    /// Which limit it is over. What is over that of its domain does not count for the account.
+    pub fn count(
+        &self,
+        limits: &Federation,
+        domain: &str,
+        account: BareJid,
+        now: Timestamp,
+    ) -> Result<(), StanzaError> {
+        let most = limits.strangers_per_domain;
+        if !self.domains.lock().count(domain.to_owned(), 1, most, now) {
+            return Err(over("federation.strangers_per_domain"));
+        }
+        let most = limits.strangers_per_account;
+        match self.accounts.lock().count(account, 1, most, now) {
+            true => Ok(()),
+            false => Err(over("federation.strangers_per_account")),
+        }
+    }
+}
+
+fn over(limit: &'static str) -> StanzaError {
+    StanzaError::over(limit)
+        .kind(ErrorType::Wait)
+        .text("too many stanzas from senders who are not in the recipient's roster; try again in a minute")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn domains_and_accounts_have_limits_of_their_own() {
+        let strangers = Strangers::default();
+        let limits = Federation {
+            strangers_per_domain: 3,
+            strangers_per_account: 2,
+            ..Federation::default()
+        };
+        let refuses = |domain: &str, account: &str, seconds: i64| {
+            let account = BareJid::parse(account).expect("a JID");
+            let now = Timestamp(seconds * 1_000_000);
+            let counted = strangers.count(&limits, domain, account, now);
+            counted.err().and_then(|error| error.limit)
+        };
+        assert_eq!(refuses("x", "anna@here", 0), None);
+        assert_eq!(refuses("x", "bert@here", 0), None);
+        assert_eq!(refuses("x", "bert@here", 0), None);
+        let domain = Some("federation.strangers_per_domain");
+        assert_eq!(refuses("x", "anna@here", 59), domain);
+        assert_eq!(refuses("y", "anna@here", 59), None);
+        let account = Some("federation.strangers_per_account");
+        assert_eq!(refuses("y", "anna@here", 59), account);
+        assert_eq!(refuses("x", "anna@here", 60), None);
+    }
+}

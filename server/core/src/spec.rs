@@ -1,0 +1,105 @@
+//! The [`Spec`] with which each extension declares what it supports. All of them are listed in `xep/src/lib.rs`.
+
+use eider_config::{Config, Feature, Host};
+
+/// How much of a specification is supported.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Status {
+    /// All of it that concerns a server.
+    Complete,
+    /// Some of it; the note says what.
+    Partial,
+}
+
+/// Whom a request or a disco feature concerns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Target {
+    /// A host itself.
+    Server,
+    /// An account, by its bare JID.
+    Account,
+    /// A service of a host.
+    Component(Component),
+}
+
+/// A service of a host with a domain of its own: `upload.example.org`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Component {
+    /// Files of the host's accounts (XEP-0363).
+    Upload,
+    /// Group chats (XEP-0045).
+    Rooms,
+    /// Publish-subscribe (XEP-0060).
+    Pubsub,
+    /// The SOCKS5 proxy for file transfers (XEP-0065).
+    Proxy,
+}
+
+impl Component {
+    /// All there are.
+    pub const ALL: [Component; 4] = [
+        Component::Upload,
+        Component::Rooms,
+        Component::Pubsub,
+        Component::Proxy,
+    ];
+
+    /// Its domain.
+    pub fn domain(self, host: &Host) -> String {
+        match self {
+            Component::Upload => format!("upload.{}", host.name),
+            Component::Rooms => host.rooms_domain(),
+            Component::Pubsub => host.pubsub_domain(),
+            Component::Proxy => format!("proxy.{}", host.name),
+        }
+    }
+
+    /// What it is called in service discovery.
+    pub fn name(self) -> &'static str {
+        match self {
+            Component::Upload => "HTTP File Upload",
+            Component::Rooms => "Group Chats",
+            Component::Pubsub => "Publish-Subscribe",
+            Component::Proxy => "SOCKS5 Bytestreams",
+        }
+    }
+
+    /// Whether the host has it.
+    pub fn is_served(self, config: &Config, host: &Host) -> bool {
+        match self {
+            Component::Upload => config.takes_uploads(host),
+            Component::Rooms => host.has(Feature::Rooms),
+            Component::Pubsub => host.has(Feature::Pubsub),
+            Component::Proxy => config.file_proxy_domain(host).is_some(),
+        }
+    }
+
+    /// Whose domain this is.
+    pub fn of<'c>(config: &'c Config, domain: &str) -> Option<(Component, &'c Host)> {
+        let (_, name) = domain.split_once('.')?;
+        let host = config.host(name)?;
+        let found = Component::ALL.into_iter();
+        let mut found = found.filter(|component| component.is_served(config, host));
+        let component = found.find(|component| component.domain(host) == domain)?;
+        Some((component, host))
+    }
+}
+
+/// One supported specification.
+#[derive(Debug)]
+pub struct Spec {
+    /// XEP number.
+    pub number: u16,
+    /// Title as published.
+    pub name: &'static str,
+    /// Version implemented.
+    pub version: &'static str,
+    /// Whether the support is complete or partial.
+    pub status: Status,
+    /// What is left out, or why it is here.
+    pub note: &'static str,
+    /// Disco features, by whom they are announced for.
+    pub features: &'static [(Target, &'static str)],
+    /// The switch that takes it away from a host.
+    pub switch: Option<Feature>,
+}

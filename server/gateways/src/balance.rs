@@ -1,0 +1,262 @@
+//! Distributes stanzas among a component's connections. Each stanza is hashed to a share, which has one connection at a time.
+//!
+//! Stanzas that must stay in order are in the same share, so they keep their order when connections open and close.
+
+use eider_config::{Balancing, ExternalComponent};
+use eider_xmpp::jid::Jid;
+
+/// Shares where any number of connections serves. Up to six connections get exactly the same number.
+const SHARES: u32 = 60;
+
+/// How many shares there are.
+pub fn shares(component: &ExternalComponent) -> u32 {
+    match component.instances() {
+        0 => SHARES,
+        instances => instances,
+    }
+}
+
+/// The share that a stanza falls into.
+pub fn share(component: &ExternalComponent, from: &Jid, to: &Jid) -> u32 {
+    let shares = shares(component);
+    if shares == 1 {
+        return 0;
+    }
+    let (from, to) = match component.balancing() {
+        Balancing::Local | Balancing::Random => (from.bare_str(), to.bare_str()),
+        Balancing::Source => (from.as_str(), ""),
+        Balancing::Destination => ("", to.as_str()),
+        Balancing::BareSource => (from.bare_str(), ""),
+        Balancing::BareDestination => ("", to.bare_str()),
+    };
+    (hash([from.as_bytes(), to.as_bytes()]) % u64::from(shares)) as u32
+}
+
+/// FNV-1a with the last step of MurmurHash3: nobody gains from addresses that fall together, and it is the same everywhere.
+fn hash(parts: [&[u8]; 2]) -> u64 {
+    let mut hash = 0xcbf2_9ce4_8422_2325_u64;
+    for part in parts {
+        for byte in part.iter().chain(&[0xff]) {
+            hash = (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
+        }
+    }
+    for factor in [0xff51_afd7_ed55_8ccd_u64, 0xc4ce_b9fe_1a85_ec53] {
+        hash = (hash ^ (hash >> 33)).wrapping_mul(factor);
+    }
+    hash ^ (hash >> 33)
+}
+
+/// A connection that serves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Candidate {
+    /// Which it is.
+    pub key: u64,
+    /// Its number among `instances`.
+    pub number: u32,
+    /// Whether its socket is on the keeper, rather than forwarded by another member.
+    pub is_local: bool,
+}
+
+/// Which connection has each share.
+#[derive(Default)]
+pub struct Assignment {
+    /// The connections among which `owners` is divided.
+    among: Vec<u64>,
+    owners: Vec<Option<u64>>,
+}
+
+impl Assignment {
+    /// For each share the connection that has it now; `None`: the share waits.
+    pub fn owners(&mut self, component: &ExternalComponent, all: &[Candidate]) -> &[Option<u64>] {
+        if component.instances() > 0 {
+            let owner = |share| {
+                all.iter()
+                    .find(|one| one.number == share)
+                    .map(|one| one.key)
+            };
+            self.among.clear();
+            self.owners.clear();
+            self.owners.extend((0..component.instances()).map(owner));
+            return &self.owners;
+        }
+        let local_only =
+            component.balancing() == Balancing::Local && all.iter().any(|one| one.is_local);
+        let fitting = all.iter().filter(|one| one.is_local || !local_only);
+        let fitting: Vec<u64> = fitting.map(|one| one.key).collect();
+        if fitting != self.among || fitting.is_empty() {
+            self.among = fitting;
+            self.divide();
+        }
+        &self.owners
+    }
+
+    /// Gives all connections the same number of shares, or one more, and moves as few shares as that takes.
+    fn divide(&mut self) {
+        let (among, owners) = (&self.among, &mut self.owners);
+        owners.resize(SHARES as usize, None);
+        let count = |owners: &[Option<u64>], key: u64| {
+            owners.iter().filter(|owner| **owner == Some(key)).count()
+        };
+        // Those that have most keep the remainder.
+        let mut keys = among.clone();
+        keys.sort_by_key(|key| std::cmp::Reverse(count(owners, *key)));
+        let quota = |at: usize| (SHARES as usize + keys.len() - 1 - at) / keys.len();
+        let mut open: Vec<usize> = (0..keys.len()).map(quota).collect();
+        for owner in owners.iter_mut() {
+            match keys.iter().position(|key| Some(*key) == *owner) {
+                Some(at) if open[at] > 0 => open[at] -= 1,
+                _ => *owner = None,
+            }
+        }
+        let takers = keys.iter().zip(open);
+        let mut takers = takers.flat_map(|(key, open)| std::iter::repeat_n(*key, open));
+        for owner in owners.iter_mut().filter(|owner| owner.is_none()) {
+            *owner = takers.next();
+        }
+    }
+}
+
+/// The number that a new connection gets, and whom it replaces. `heard`: when each of `all` said something for the last time.
+pub fn place<T: Ord>(
+    component: &ExternalComponent,
+    all: &[Candidate],
+    heard: impl Fn(&Candidate) -> T,
+) -> (u32, Option<u64>) {
+    if component.instances() == 0 {
+        return (0, None);
+    }
+    let is_free = |number: &u32| all.iter().all(|one| one.number != *number);
+    if let Some(free) = (0..component.instances()).find(is_free) {
+        return (free, None);
+    }
+    // Mostly it is dead, and nobody knows.
+    let silent = all.iter().min_by_key(|one| heard(one));
+    silent.map_or((0, None), |one| (one.number, Some(one.key)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn component(balancing: Balancing, instances: u32) -> ExternalComponent {
+        ExternalComponent {
+            balancing: Some(balancing),
+            instances: Some(instances),
+            ..ExternalComponent::default()
+        }
+    }
+
+    fn candidates(keys: impl IntoIterator<Item = u64>) -> Vec<Candidate> {
+        let candidate = |key| Candidate {
+            key,
+            number: key as u32,
+            is_local: key % 2 == 0,
+        };
+        keys.into_iter().map(candidate).collect()
+    }
+
+    fn chosen(component: &ExternalComponent, share: u32, all: &[Candidate]) -> Option<u64> {
+        Assignment::default().owners(component, all)[share as usize]
+    }
+
+    fn jid(text: &str) -> Jid {
+        Jid::parse(text).expect("an address")
+    }
+
+    #[test]
+    fn each_way_keeps_together_what_it_says() {
+        let all = candidates(0..8);
+        let alike = |balancing, others: [&str; 2], is_source: bool| {
+            let component = component(balancing, 0);
+            let who = |which: &str| {
+                let (from, to) = match is_source {
+                    true => (which, "b@irc.example"),
+                    false => ("b@example/x", which),
+                };
+                chosen(&component, share(&component, &jid(from), &jid(to)), &all)
+            };
+            who(others[0]) == who(others[1])
+        };
+        // Of so many pairs some fall apart, unless the way keeps them together.
+        let all_alike = |balancing, is_source, bare: bool| {
+            (0..50).all(|n| {
+                let (one, other) = match bare {
+                    true => (format!("a{n}@c.example/1"), format!("a{n}@c.example/2")),
+                    false => (format!("a{n}@c.example/1"), format!("z{n}@c.example/1")),
+                };
+                alike(balancing, [&one, &other], is_source)
+            })
+        };
+        for (balancing, resources, people) in [
+            (Balancing::Random, [true, true], [false, false]),
+            (Balancing::Local, [true, true], [false, false]),
+            (Balancing::Source, [false, true], [false, true]),
+            (Balancing::Destination, [true, false], [true, false]),
+            (Balancing::BareSource, [true, true], [false, true]),
+            (Balancing::BareDestination, [true, true], [true, false]),
+        ] {
+            for (at, is_source) in [true, false].into_iter().enumerate() {
+                let found = (
+                    all_alike(balancing, is_source, true),
+                    all_alike(balancing, is_source, false),
+                );
+                assert_eq!(
+                    found,
+                    (resources[at], people[at]),
+                    "{balancing}, {is_source}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn others_take_over_unless_the_number_is_fixed() {
+        let any = component(Balancing::Random, 0);
+        let (all, fewer) = (candidates(1..=3), candidates([1, 3]));
+        let mut assignment = Assignment::default();
+        let before = assignment.owners(&any, &all).to_vec();
+        for (before, now) in before.iter().zip(assignment.owners(&any, &fewer)) {
+            match before {
+                Some(2) => assert!(matches!(now, Some(1 | 3))),
+                same => assert_eq!(now, same, "only what the second had moves"),
+            }
+        }
+        assert_eq!(assignment.owners(&any, &[]), [None; SHARES as usize]);
+        let local = component(Balancing::Local, 0);
+        for share in 0..shares(&local) {
+            assert_eq!(chosen(&local, share, &all), Some(2), "the only one here");
+            assert!(chosen(&local, share, &fewer).is_some(), "else any");
+        }
+        let fixed = component(Balancing::Random, 4);
+        assert_eq!(chosen(&fixed, 3, &fewer), Some(3));
+        assert_eq!(chosen(&fixed, 2, &fewer), None, "it waits");
+    }
+
+    #[test]
+    fn shares_are_divided_evenly() {
+        let any = component(Balancing::Random, 0);
+        let mut assignment = Assignment::default();
+        for connections in (1..=20).chain((1..20).rev()) {
+            let owners = assignment.owners(&any, &candidates(0..connections));
+            for key in 0..connections {
+                let its = owners.iter().filter(|owner| **owner == Some(key)).count() as u64;
+                let even = u64::from(SHARES) / connections;
+                assert!(its == even || its == even + 1, "{its} with {connections}");
+            }
+            assert!(owners.iter().all(Option::is_some));
+        }
+    }
+
+    #[test]
+    fn a_new_connection_gets_a_free_place_or_that_of_the_most_silent() {
+        let one = component(Balancing::Local, 1);
+        assert_eq!(place(&one, &[], |_| 0), (0, None));
+        assert_eq!(place(&one, &candidates([0]), |_| 0), (0, Some(0)));
+        let three = component(Balancing::Local, 3);
+        assert_eq!(place(&three, &candidates([0, 2]), |_| 0), (1, None));
+        let heard = |one: &Candidate| if one.key == 1 { 5 } else { 9 };
+        assert_eq!(place(&three, &candidates(0..3), heard), (1, Some(1)));
+        let any = component(Balancing::Local, 0);
+        assert_eq!(place(&any, &candidates(0..3), heard), (0, None));
+    }
+}

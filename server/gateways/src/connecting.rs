@@ -1,0 +1,99 @@
+//! XEP-0114: connects to components that listen for the server (`jabber:component:connect`), and reconnects when a stream ends.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::random;
+use eider_config::{Config, ExternalComponent};
+use eider_net::stream::limits_after_login;
+use eider_s2s::channel::{Channel, StreamEnd};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::StreamCondition;
+use eider_xmpp::ns;
+use eider_xmpp::stanza::attribute;
+use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
+
+use crate::Shared;
+use crate::stream::{ComponentChannel, handshake, serve_as};
+
+/// Begins to connect wherever the configuration says so and nobody does.
+pub fn begin(shared: &Arc<Shared>, config: &Config) {
+    for component in &config.components {
+        for address in &component.connect {
+            let target = (component.name.clone(), address.clone());
+            if shared.targets.lock().insert(target.clone()) {
+                shared.tasks.spawn(keep(shared.clone(), target));
+            }
+        }
+    }
+}
+
+/// Is connected to an address, again and again, for as long as the configuration names it.
+async fn keep(shared: Arc<Shared>, target: (String, String)) {
+    let (name, address) = (target.0.as_str(), target.1.as_str());
+    let mut failures = 0;
+    loop {
+        let config = shared.parts.config.borrow().clone();
+        let component = config.component(name);
+        let named = component.filter(|one| one.connect.iter().any(|other| other == address));
+        let Some(component) = named else { break };
+        let seconds = config.federation.attempt_seconds.into();
+        let opening = timeout(
+            Duration::from_secs(seconds),
+            open(&config, component, address),
+        );
+        let why = match shared.stop.run_until_cancelled(opening).await {
+            None => break,
+            Some(Ok(Ok((channel, peer)))) => {
+                failures = 0;
+                serve_as(&shared, component, channel, (peer, true)).await;
+                "the stream has ended".to_owned()
+            }
+            Some(Ok(Err(end))) => end.to_string(),
+            Some(Err(_)) => "no answer".to_owned(),
+        };
+        tracing::info!(name, address, "will reconnect to a component: {why}");
+        failures += 1;
+        let pausing = sleep(config.federation.pause(failures, random::chance()));
+        if shared.stop.run_until_cancelled(pausing).await.is_none() {
+            break;
+        }
+    }
+    shared.targets.lock().remove(&target);
+}
+
+/// §3, with the roles of both sides exchanged.
+async fn open(
+    config: &Config,
+    component: &ExternalComponent,
+    address: &str,
+) -> Result<(ComponentChannel, SocketAddr), StreamEnd> {
+    let socket = TcpStream::connect(address)
+        .await
+        .map_err(StreamEnd::Broken)?;
+    socket.set_nodelay(true).map_err(StreamEnd::Broken)?;
+    let peer = socket.peer_addr().map_err(StreamEnd::Broken)?;
+    let mut channel: ComponentChannel = Channel::new(Box::new(socket), limits_after_login(config));
+    let open = format!(
+        "<?xml version='1.0'?><stream:stream xmlns:stream='{}' xmlns='{}'{}{}>",
+        ns::STREAM,
+        ns::COMPONENT_CONNECT,
+        attribute("from", &component.name),
+        attribute("to", &component.name)
+    );
+    channel.writer.send(open.as_bytes());
+    channel.writer.flush().await?;
+    let header = channel.reader.any_header().await?;
+    let id = header.id.ok_or(StreamCondition::BadFormat)?;
+    let secret = component.secret.as_ref().map(|secret| secret.reveal());
+    let shown = handshake(&id, secret.unwrap_or_default());
+    let shown = Element::new("handshake", ns::CLIENT).with_text(shown);
+    channel.writer.send(shown.to_xml().as_bytes());
+    channel.writer.flush().await?;
+    match channel.reader.element().await?.name() {
+        "handshake" => Ok((channel, peer)),
+        _ => Err(StreamCondition::NotAuthorized.into()),
+    }
+}

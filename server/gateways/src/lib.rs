@@ -1,0 +1,166 @@
+//! XEP-0114: external components, such as gateways, which serve their own domains through this server.
+//!
+//! A component is treated like a remote server: its users are federated users, and messages that must reach it are stored in the
+//! outbox. Only the transport differs. Stanzas from all local domains share the component's connections ([`gateway`]), and
+//! [`balance`] chooses the connection for each stanza.
+
+mod balance;
+mod connecting;
+mod gateway;
+mod privileges;
+mod reading;
+mod routing;
+mod status;
+mod stream;
+mod waiting;
+mod writing;
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+
+use eider_base::metrics::Metrics;
+use eider_config::{ConfigWatch, ExternalComponent};
+use eider_core::sessions::Sessions;
+use eider_core::sessions::federation::{InboundRoute, Outbound};
+use eider_core::sessions::mailbox::Refused;
+use eider_net::access::Policy;
+use eider_s2s::outbox::Cleared;
+use eider_s2s::queue::Bound;
+use eider_storage::Storage;
+use eider_tls::TlsContext;
+use foldhash::fast::RandomState;
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+pub use privileges::Watcher;
+pub use routing::OutboundRouter;
+pub use status::ComponentInfo;
+pub use stream::Accepted;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use self::gateway::Gateway;
+
+/// What components are connected with.
+pub struct ComponentsParts {
+    /// The configuration valid now.
+    pub config: ConfigWatch,
+    /// Certificates.
+    pub tls: Arc<TlsContext>,
+    /// The outbox.
+    pub storage: Arc<dyn Storage>,
+    /// Takes what comes.
+    pub arrivals: Arc<dyn InboundRoute>,
+    /// Who is here: some components are told.
+    pub sessions: Arc<Sessions>,
+    /// Traffic classes.
+    pub policy: Arc<Policy>,
+    /// Counters.
+    pub metrics: Arc<Metrics>,
+}
+
+struct Shared {
+    parts: ComponentsParts,
+    /// By the components' names.
+    gateways: Mutex<HashMap<String, Arc<Gateway>, RandomState>>,
+    /// Bytes that wait for all of them together.
+    bytes: Arc<AtomicUsize>,
+    cleared: Cleared,
+    turn: tokio::sync::Mutex<()>,
+    /// Components that are connected to from here, each with its address.
+    targets: Mutex<BTreeSet<(String, String)>>,
+    stop: CancellationToken,
+    tasks: TaskTracker,
+}
+
+/// The component service: accepts the connections of all external components, and queues stanzas for them.
+pub struct Components(Arc<Shared>);
+
+impl Components {
+    /// Nobody is connected.
+    pub fn new(parts: ComponentsParts) -> Components {
+        let shared = Arc::new(Shared {
+            parts,
+            gateways: Mutex::default(),
+            bytes: Arc::default(),
+            cleared: Cleared::default(),
+            turn: tokio::sync::Mutex::default(),
+            targets: Mutex::default(),
+            stop: CancellationToken::new(),
+            tasks: TaskTracker::new(),
+        });
+        shared.tasks.spawn(waiting::look_after(shared.clone()));
+        status::show_in_metrics(&shared);
+        Components(shared)
+    }
+
+    /// Serves a connection to its end.
+    pub async fn accept(&self, accepted: Accepted) {
+        let serving = stream::serve(self.0.clone(), accepted);
+        self.0.tasks.track_future(serving).await;
+    }
+
+    /// Goes on with what an earlier run has left for components.
+    ///
+    /// # Errors
+    /// Storage's.
+    pub async fn take_up(&self) -> Result<(), eider_storage::Error> {
+        let pairs = self.0.parts.storage.outbox_pairs().await?;
+        let config = self.0.parts.config.borrow().clone();
+        for (from, to) in pairs {
+            if let Some(component) = config.component(&to) {
+                let gateway = self.0.gateway(component);
+                gateway.read_outbox(component, &from, &to);
+            }
+        }
+        Ok(())
+    }
+
+    /// To be held by whoever changes which components there are.
+    pub async fn in_turn(&self) -> impl Drop + '_ {
+        self.0.turn.lock().await
+    }
+
+    /// Ends all connections, once they have written what waits.
+    pub async fn close(&self) {
+        self.0.stop.cancel();
+        self.0.tasks.close();
+        self.0.tasks.wait().await;
+        self.0.cleared.write(&*self.0.parts.storage).await;
+    }
+
+    /// Done once half of the room for a domain is free.
+    async fn half_empty(&self, domain: &str) {
+        let config = self.0.parts.config.borrow().clone();
+        let Some(component) = config.component(domain) else {
+            return;
+        };
+        let lines = self.0.gateway(component).all_lines();
+        let lines = lines.iter().filter(|line| line.to == domain);
+        let bound = Bound::of(&config.federation);
+        join_all(lines.map(|line| line.queue.half_empty(bound))).await;
+    }
+}
+
+impl Shared {
+    /// Sends a stanza to a component.
+    fn send(&self, outbound: Outbound) -> Result<(), Refused> {
+        let config = self.parts.config.borrow().clone();
+        let to = outbound.stanza.to().map(|to| to.domain());
+        let Some(component) = to.and_then(|to| config.component(to)) else {
+            return Err(Refused::Closed);
+        };
+        let gateway = self.gateway(component);
+        gateway.push(component, outbound, Bound::of(&config.federation))
+    }
+
+    fn gateway(&self, component: &ExternalComponent) -> Arc<Gateway> {
+        let mut gateways = self.gateways.lock();
+        if let Some(gateway) = gateways.get(&component.name) {
+            return gateway.clone();
+        }
+        let gateway = Arc::new(Gateway::new(self.bytes.clone()));
+        gateways.insert(component.name.clone(), gateway.clone());
+        gateway
+    }
+}

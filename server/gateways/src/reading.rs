@@ -1,0 +1,183 @@
+//! Reads a component's stream. Its stanzas must come from its own domains, and are then routed like those of a remote server.
+
+use eider_config::{COMPONENTS, Config, ExternalComponent};
+use eider_core::sessions::federation::Outbound;
+use eider_s2s::channel::{Reader, Relayed, StreamEnd};
+use eider_s2s::intake::Intake;
+use eider_s2s::oversized::{Oversized, Refusal};
+use eider_xmpp::error::{StanzaCondition, StanzaError, StreamCondition, StreamError};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::stanza::{IqType, Kind, Received, Stanza, error_reply, malformed_reply};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::{Instant, sleep_until};
+
+use crate::Shared;
+use crate::gateway::{Gateway, Place};
+
+/// The receiving side of one component connection.
+pub struct Reading<'a> {
+    shared: &'a Shared,
+    /// As the configuration has it now.
+    component: ExternalComponent,
+    gateway: &'a Gateway,
+    place: &'a Place,
+    has_spoken: bool,
+    /// What was read and is not handled yet.
+    pub intake: Intake,
+}
+
+impl<'a> Reading<'a> {
+    pub fn new(
+        shared: &'a Shared,
+        component: &ExternalComponent,
+        gateway: &'a Gateway,
+        place: &'a Place,
+    ) -> Reading<'a> {
+        Reading {
+            shared,
+            component: component.clone(),
+            gateway,
+            place,
+            has_spoken: false,
+            intake: Intake::new(shared.parts.arrivals.clone()),
+        }
+    }
+
+    /// A reload holds for open streams too: for their names, their secret and their class.
+    fn follow(&mut self, config: &Config) -> Result<(), StreamEnd> {
+        let now = config.component(&self.component.name);
+        let now = now.filter(|now| now.name == self.component.name);
+        let now = now.ok_or(StreamCondition::HostGone)?;
+        if now.secret != self.component.secret {
+            let text = "the component's secret has changed";
+            return Err(StreamError::with_text(StreamCondition::NotAuthorized, text).into());
+        }
+        let class = now.class.as_deref().unwrap_or(COMPONENTS);
+        self.intake
+            .set_class(self.shared.parts.policy.named_class(class));
+        self.component = now.clone();
+        Ok(())
+    }
+
+    /// Reads until the stream ends.
+    pub async fn run<T: AsyncRead + AsyncWrite + Unpin>(
+        &mut self,
+        reader: &mut Reader<T>,
+    ) -> StreamEnd {
+        let mut config = self.shared.parts.config.clone();
+        config.mark_changed();
+        reader.skips_oversized = true;
+        loop {
+            let now = Instant::now();
+            let (reads, paused) = (self.intake.has_room(now), self.intake.paused_until());
+            tokio::select! {
+                biased;
+                Ok(()) = config.changed() => {
+                    let now = config.borrow_and_update().clone();
+                    if let Err(end) = self.follow(&now) {
+                        return end;
+                    }
+                }
+                () = self.intake.lanes.next() => {}
+                received = reader.received(), if reads => {
+                    let bytes = std::mem::take(&mut reader.bytes);
+                    if let Err(end) = received.and_then(|received| self.on_read(received, bytes)) {
+                        return end;
+                    }
+                }
+                () = sleep_until(paused.unwrap_or(now)), if paused.is_some() => {}
+            }
+        }
+    }
+
+    fn on_read(&mut self, received: Relayed, bytes: u64) -> Result<(), StreamEnd> {
+        match received {
+            Relayed::Whole(Received::Stanza(stanza)) => self.on_stanza(stanza)?,
+            Relayed::Whole(Received::Other(_)) => {
+                return Err(StreamCondition::UnsupportedStanzaType.into());
+            }
+            Relayed::Oversized(stanza) => self.on_oversized(&stanza)?,
+        }
+        if !std::mem::replace(&mut self.has_spoken, true) {
+            self.place.spoke.notify_one();
+        }
+        let now = Instant::now();
+        *self.place.heard.lock() = now;
+        self.intake.charge(bytes, now, &self.shared.parts.metrics)
+    }
+
+    /// XEP-0114 §3: both addresses are there, and the sender is the component's.
+    fn on_stanza(&mut self, stanza: Stanza) -> Result<(), StreamEnd> {
+        let is_its = |from: &Jid| self.component.names().any(|name| name == from.domain());
+        if stanza.bad_from() {
+            // Anybody on the gateway's network can cause this by choosing a name.
+            tracing::debug!(?stanza, "refused a stanza with a malformed sender");
+            let reply = malformed_reply(&stanza).filter(|reply| reply.to().is_some_and(is_its));
+            if let Some(reply) = reply {
+                let _ = self.shared.send(Outbound::fleeting(reply));
+            }
+            return Ok(());
+        }
+        let Some(from) = stanza.from().filter(|from| is_its(from)) else {
+            let text = match stanza.from() {
+                Some(from) => format!("{} is not a domain of this component", from.domain()),
+                None => "a stanza has no sender: the from attribute is missing".to_owned(),
+            };
+            return Err(StreamError::with_text(StreamCondition::InvalidFrom, text).into());
+        };
+        if stanza.to().is_none() {
+            self.refuse(from, &stanza);
+        } else if !self.answers_question(&stanza) {
+            if self.component.instances() != 1 {
+                self.gateway.note_request(self.place, &stanza);
+            }
+            self.intake.lanes.push(stanza);
+        }
+        Ok(())
+    }
+
+    fn on_oversized(&mut self, stanza: &Oversized) -> Result<(), StreamEnd> {
+        let is_its = |to: &Jid| self.component.names().any(|name| name == to.domain());
+        match stanza.refuse(&self.shared.parts.metrics) {
+            Refusal::Deliver(error) => return self.on_stanza(error),
+            Refusal::Reply(reply) if reply.to().is_some_and(is_its) => {
+                let _ = self.shared.send(Outbound::fleeting(reply));
+            }
+            Refusal::Reply(_) | Refusal::Silent => {}
+        }
+        Ok(())
+    }
+
+    /// Some forget an address now and then: that costs them the stanza, not the stream.
+    fn refuse(&self, from: &Jid, stanza: &Stanza) {
+        let condition = match stanza.bad_to() {
+            true => StanzaCondition::JidMalformed,
+            false => StanzaCondition::BadRequest,
+        };
+        let config = self.shared.parts.config.borrow().clone();
+        let host = config.hosts.first().map(|host| Jid::parse(&host.name));
+        let Some(Ok(host)) = host else { return };
+        let addressed = stanza.addressed(from, &host);
+        let reply = error_reply(&addressed, &StanzaError::new(condition));
+        if let Some(reply) = reply {
+            // Nobody misses it where there is no room.
+            let _ = self.shared.send(Outbound::fleeting(reply));
+        }
+    }
+
+    /// Whether this is what [`Writing`](crate::writing::Writing) waits for.
+    fn answers_question(&self, stanza: &Stanza) -> bool {
+        let is_answer = stanza.kind() == Kind::Iq
+            && matches!(stanza.iq_type(), Ok(IqType::Result | IqType::Error));
+        if !is_answer {
+            return false;
+        }
+        let mut asked = self.place.asked.lock();
+        let is_asked = asked.is_some() && asked.as_deref() == stanza.id().as_deref();
+        if is_asked {
+            *asked = None;
+            self.place.answered.notify_one();
+        }
+        is_asked
+    }
+}

@@ -1,0 +1,259 @@
+//! XEP-0114 §3: runs a component's stream, from its header and handshake until it closes.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use aws_lc_rs::constant_time::verify_slices_are_equal;
+use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use aws_lc_rs::rand::SystemRandom;
+use eider_base::random;
+use eider_config::{Config, ExternalComponent, Secret};
+use eider_net::access::ConnectionPermit;
+use eider_net::stream::{Bytes, limits_after_login, limits_before_login};
+use eider_s2s::channel::{Channel, StreamEnd};
+use eider_s2s::outbox::give_back;
+use eider_s2s::queue::BREAKS_MAX;
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError, StreamCondition, StreamError};
+use eider_xmpp::jid::prepare_domain;
+use eider_xmpp::ns;
+use eider_xmpp::stanza::attribute;
+use tokio::time::{Instant, timeout, timeout_at};
+
+use crate::Shared;
+use crate::reading::Reading;
+use crate::writing::Writing;
+
+/// A component may take so long to confirm what it has when the server stops.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The log shows this much of a name that nobody has checked.
+const NAME_CHARS_MAX: usize = 253;
+
+/// A connection that a component has made.
+pub struct Accepted {
+    /// Nothing was read from it.
+    pub socket: Box<dyn Bytes>,
+    /// Where from.
+    pub peer: SocketAddr,
+    /// Its place at the listener, where that is here.
+    pub permit: Option<ConnectionPermit>,
+    /// Whether it begins with TLS.
+    pub has_tls: bool,
+}
+
+/// A component's stream.
+pub type ComponentChannel = Channel<Box<dyn Bytes>>;
+
+/// Serves a connection to its end.
+pub async fn serve(shared: Arc<Shared>, accepted: Accepted) {
+    let Accepted {
+        socket,
+        peer,
+        permit,
+        has_tls,
+    } = accepted;
+    let config = shared.parts.config.borrow().clone();
+    let seconds = config.federation.attempt_seconds.into();
+    let deadline = Instant::now() + Duration::from_secs(seconds);
+    let limits = limits_before_login(&config);
+    let securing = async {
+        match has_tls {
+            false => Ok(socket),
+            true => {
+                let tls = shared.parts.tls.accept_server(socket, None, true).await?;
+                Ok::<Box<dyn Bytes>, eider_tls::HandshakeError>(Box::new(tls.stream))
+            }
+        }
+    };
+    let mut channel = match timeout_at(deadline, securing).await {
+        Ok(Ok(socket)) => Channel::new(socket, limits),
+        Ok(Err(error)) => {
+            return tracing::info!(%peer, "the TLS handshake with a component failed: {error}");
+        }
+        Err(_) => return,
+    };
+    let mut name = String::new();
+    let beginning = timeout_at(deadline, begin(&config, &mut channel, &mut name));
+    let begun = match shared.stop.run_until_cancelled(beginning).await {
+        Some(Ok(begun)) => begun,
+        Some(Err(_)) => Err(StreamCondition::ConnectionTimeout.into()),
+        None => Err(StreamCondition::SystemShutdown.into()),
+    };
+    match begun {
+        Ok(component) => {
+            channel.reader.set_limits(limits_after_login(&config));
+            serve_as(&shared, &component, channel, (peer, permit.is_some())).await;
+        }
+        Err(end) => {
+            tracing::warn!(%peer, name, "rejected a component: {end}{}", advice(&end));
+            channel
+                .writer
+                .close_after(&end, &shared.parts.metrics)
+                .await;
+        }
+    }
+}
+
+/// Serves a component that has shown who it is, to the end of its stream. `from`: where its socket is, and whether that is here.
+pub async fn serve_as(
+    shared: &Arc<Shared>,
+    component: &ExternalComponent,
+    mut channel: ComponentChannel,
+    from: (SocketAddr, bool),
+) {
+    let end = run(shared, component, &mut channel, from).await;
+    channel
+        .writer
+        .close_after(&end, &shared.parts.metrics)
+        .await;
+}
+
+/// What the operator can change if the server has ended a component's stream. It is for the log alone.
+fn advice(end: &StreamEnd) -> &'static str {
+    let StreamEnd::Wrong(error) = end else {
+        return "";
+    };
+    match error.condition {
+        StreamCondition::HostUnknown => {
+            "; add a [[components]] section with this name, or run `eider component add`"
+        }
+        StreamCondition::NotAuthorized => {
+            "; the component's password must equal secret in its [[components]] section, or the one given to `eider component add`"
+        }
+        StreamCondition::InvalidNamespace => {
+            "; listeners.component accepts only XEP-0114 components"
+        }
+        StreamCondition::InvalidFrom => {
+            "; list each additional domain under additional_names in its [[components]] section"
+        }
+        StreamCondition::Conflict => {
+            "; to run several connections, set instances in its [[components]] section"
+        }
+        StreamCondition::PolicyViolation if error.limit == Some("traffic") => {
+            "; set class in its [[components]] section to a traffic class that allows more"
+        }
+        StreamCondition::PolicyViolation => "; see [limits]",
+        _ => "",
+    }
+}
+
+/// Header and handshake: who it is. `asked_for` receives the name in the header.
+async fn begin(
+    config: &Config,
+    channel: &mut ComponentChannel,
+    asked_for: &mut String,
+) -> Result<ExternalComponent, StreamEnd> {
+    let header = channel.reader.any_header().await?;
+    let id = random::token::<16>(&SystemRandom::new());
+    let to = header.to.as_deref().unwrap_or_default();
+    asked_for.extend(to.chars().take(NAME_CHARS_MAX));
+    // Without a version: then there are no features, and no other login than this one.
+    let open = format!(
+        "<?xml version='1.0'?><stream:stream xmlns:stream='{}' xmlns='{}'{}{}>",
+        ns::STREAM,
+        ns::COMPONENT_ACCEPT,
+        attribute("from", to),
+        attribute("id", &id)
+    );
+    channel.writer.send(open.as_bytes());
+    if header.content_ns != ns::COMPONENT_ACCEPT {
+        return Err(StreamCondition::InvalidNamespace.into());
+    }
+    let name = prepare_domain(to).unwrap_or_default();
+    let component = config.component(&name);
+    let component = component.ok_or(StreamCondition::HostUnknown)?;
+    channel.writer.flush().await?;
+    let shown = channel.reader.element().await?;
+    let is_right = |secret: &Secret| {
+        let own = handshake(&id, secret.reveal());
+        verify_slices_are_equal(own.as_bytes(), shown.text().trim().as_bytes()).is_ok()
+    };
+    if shown.name() != "handshake" || !component.secret.as_ref().is_some_and(is_right) {
+        let text = "the secret does not match the server's";
+        return Err(StreamError::with_text(StreamCondition::NotAuthorized, text).into());
+    }
+    let welcome = Element::new("handshake", ns::CLIENT).to_xml();
+    // It is written once the connection has its place: else one that has read it could be overtaken by the one before it.
+    channel.writer.send(welcome.as_bytes());
+    Ok(component.clone())
+}
+
+/// What whoever knows the secret says on the stream with this id.
+pub fn handshake(id: &str, secret: &str) -> String {
+    let text = format!("{id}{secret}");
+    let hash = digest(&SHA1_FOR_LEGACY_USE_ONLY, text.as_bytes());
+    let digits = hash.as_ref().iter().map(|byte| format!("{byte:02x}"));
+    digits.collect()
+}
+
+/// Uses a stream until it ends.
+async fn run(
+    shared: &Arc<Shared>,
+    component: &ExternalComponent,
+    channel: &mut ComponentChannel,
+    from: (SocketAddr, bool),
+) -> StreamEnd {
+    let peer = from.0;
+    let name = component.name.as_str();
+    let gateway = shared.gateway(component);
+    let text = "replaced by a new connection for this component";
+    let replaced = StreamError::with_text(StreamCondition::Conflict, text);
+    let place = gateway.enter(component, from, replaced);
+    tracing::info!(%peer, name, "a component is connected");
+    let mut reading = Reading::new(shared, component, &gateway, &place);
+    let mut writing = Writing::new(shared, name, &gateway, &place);
+    let (reader, writer) = (&mut channel.reader, &mut channel.writer);
+    let end = tokio::select! {
+        end = reading.run(reader) => end,
+        end = async {
+            match writer.flush().await {
+                Ok(()) => writing.run(writer).await,
+                Err(end) => end,
+            }
+        } => end,
+        why = place.ended() => why.into(),
+        () = shared.stop.cancelled() => {
+            // What is confirmed now is not sent again.
+            let last = async {
+                tokio::select! {
+                    end = reading.run(reader) => end,
+                    () = writing.finish(writer) => StreamCondition::SystemShutdown.into(),
+                }
+            };
+            let last = timeout(CLOSE_TIMEOUT, last).await;
+            last.unwrap_or_else(|_| StreamCondition::SystemShutdown.into())
+        }
+    };
+    match advice(&end) {
+        "" => tracing::info!(%peer, name, "a component disconnected: {end}"),
+        advice => tracing::warn!(%peer, name, "a component disconnected: {end}{advice}"),
+    }
+    let causes = writing.leave(&end);
+    reading.intake.handle_all().await;
+    reading.intake.abandon_waiting();
+    for cause in &causes {
+        let stanza = &cause.outbound.stanza;
+        tracing::warn!(
+            name,
+            ?stanza,
+            "the component's connection broke {BREAKS_MAX} times at this stanza; it is returned to its sender"
+        );
+    }
+    let error = StanzaError::new(StanzaCondition::InternalServerError)
+        .text("the component lost its connection each time it received this stanza");
+    give_back(&*shared.parts.arrivals, &shared.cleared, causes, &error).await;
+    end
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_handshake_is_that_of_the_specification() {
+        // XEP-0114 §3 names no secret: this is `printf 3BF96D32test | sha1sum`.
+        let expected = "aaee83c26aeeafcbabeabfcbcd50df997e0a2a1e";
+        assert_eq!(handshake("3BF96D32", "test"), expected);
+    }
+}

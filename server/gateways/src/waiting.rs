@@ -1,0 +1,108 @@
+//! The periodic task for components. It starts outgoing connections, and returns expired stanzas for disconnected components to
+//! their senders.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_config::{Config, ExternalComponent};
+use eider_s2s::outbox;
+use eider_s2s::queue::{Bound, Waiting};
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError, StreamCondition, StreamError};
+use tokio::time::{MissedTickBehavior, interval};
+
+use crate::gateway::{Gateway, Line, RETURN};
+use crate::{Shared, connecting};
+
+/// Between two looks at what waits.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Sees to what no connection does, for as long as the server runs.
+pub async fn look_after(shared: Arc<Shared>) {
+    tokio::select! {
+        () = shared.cleared.run(&*shared.parts.storage) => {}
+        () = look(&shared) => {}
+    }
+}
+
+async fn look(shared: &Arc<Shared>) {
+    let mut looks = interval(POLL_INTERVAL);
+    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut config = shared.parts.config.clone();
+    loop {
+        tokio::select! {
+            _ = looks.tick() => {}
+            Ok(()) = config.changed() => {}
+            () = shared.stop.cancelled() => return,
+        }
+        let now = config.borrow_and_update().clone();
+        connecting::begin(shared, &now);
+        let gateways = shared.gateways.lock().clone();
+        for (name, gateway) in gateways {
+            let component = now.component(&name).filter(|one| one.name == name);
+            shared.look_at(&now, component, &gateway).await;
+            let is_idle = gateway.forget_idle();
+            if is_idle && component.is_none() {
+                shared.gateways.lock().remove(&name);
+            }
+        }
+    }
+}
+
+impl Shared {
+    async fn look_at(
+        &self,
+        config: &Config,
+        component: Option<&ExternalComponent>,
+        gateway: &Gateway,
+    ) {
+        let Some(component) = component else {
+            for place in gateway.places() {
+                place.end(StreamError::new(StreamCondition::HostGone));
+            }
+            let error = StanzaError::new(StanzaCondition::RemoteServerNotFound);
+            for line in gateway.all_lines() {
+                self.give_up(&line, &error, |_| true).await;
+            }
+            return;
+        };
+        let error = StanzaError::new(StanzaCondition::RemoteServerTimeout)
+            .kind(ErrorType::Wait)
+            .text("the component is not connected");
+        let max_age = Duration::from_secs(config.federation.message_seconds.into());
+        for line in gateway.lines_of_nobody(component) {
+            self.read_outbox(config, component, &line).await;
+            let is_over = |kept: bool, age: Duration| match kept {
+                true => age >= max_age,
+                false => age >= RETURN,
+            };
+            let give_up = self.give_up(&line, &error, |one| {
+                is_over(one.outbound.kept.is_some(), one.since.elapsed())
+            });
+            give_up.await;
+        }
+    }
+
+    /// Returns to their senders what `over` holds for.
+    async fn give_up(&self, line: &Line, error: &StanzaError, over: impl Fn(&Waiting) -> bool) {
+        let given_up = line.queue.give_up(|one, _| over(one));
+        outbox::give_back(&*self.parts.arrivals, &self.cleared, given_up, error).await;
+    }
+
+    /// Messages that did not fit into memory, or that an earlier run has left.
+    pub(crate) async fn read_outbox(
+        &self,
+        config: &Config,
+        component: &ExternalComponent,
+        line: &Line,
+    ) {
+        let Some(from) = line.queue.stored_from(Bound::of(&config.federation)) else {
+            return;
+        };
+        let pair = (line.from.as_str(), line.to.as_str());
+        if let Some(page) = outbox::read(&*self.parts.storage, &self.cleared, pair, from).await {
+            let found = page.found.into_iter();
+            let its = found.filter(|one| line.has(component, one)).collect();
+            line.queue.refill(its, page.next, page.complete);
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! Determines which members of a room missed a message because they had no client in it. A feature that sends them stanzas
+//! about it implements [`AbsenceNotifier`].
+
+use std::collections::BTreeSet;
+
+use eider_storage::Timestamp;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::stanza::Stanza;
+
+use crate::room::{Effect, Effects, Notification, Room};
+use crate::task::{Known, Task};
+
+/// Is called for each message that belongs in a room's archive or history.
+pub trait AbsenceNotifier: Send + Sync {
+    /// Returns the notifications to send, in order. The message counts as handled once they are stored. This runs in the room's
+    /// task, so it must not block.
+    fn said(&self, missed: &Missed<'_>) -> Vec<Notification>;
+}
+
+/// A message that absent members have missed. They are looked up on demand, because a room can have thousands.
+pub struct Missed<'a> {
+    pub(crate) room: &'a Room,
+    /// The message as the occupants received it.
+    pub message: &'a Stanza,
+    /// When it was sent.
+    pub at: Timestamp,
+}
+
+impl<'a> Missed<'a> {
+    /// The room's address.
+    pub fn room(&self) -> &'a BareJid {
+        &self.room.jid
+    }
+
+    /// The absent members, local or remote, that the message mentions.
+    pub fn mentioned(&self) -> BTreeSet<&'a str> {
+        let mut mentioned = self.room.mentioned(self.message);
+        self.remove_present(&mut mentioned);
+        mentioned
+    }
+
+    fn remove_present(&self, accounts: &mut BTreeSet<&str>) {
+        for (_, occupant) in self.room.occupants.iter() {
+            if accounts.is_empty() {
+                return;
+            }
+            accounts.remove(occupant.account.as_str());
+        }
+    }
+}
+
+impl Task {
+    /// Returns the notifications for absent members, except those who block the sender or are on a ban list.
+    pub(crate) async fn report(
+        &mut self,
+        message: &Stanza,
+        position: i64,
+        at: Timestamp,
+    ) -> Effects {
+        // The devices for a stored message were selected for its commit.
+        if position == 0 {
+            let wakes = self.wakes(message).await;
+            if let Some(push) = self.shared.post.delivery.push() {
+                wakes.iter().for_each(|wake| push.wake(wake, false));
+            }
+        }
+        let Known::Room(room) = &self.known else {
+            return Effects::default();
+        };
+        let missed = Missed { room, message, at };
+        let who = self.shared.absence_notifiers.iter();
+        let notifications: Vec<Notification> = who.flat_map(|one| one.said(&missed)).collect();
+        let mut out = Effects::default();
+        for notification in notifications {
+            let account = notification.to.bare();
+            let known = self.shared.facts.load(&account).await.unwrap_or_default();
+            let blocks =
+                known.is_some_and(|facts| message.from().is_some_and(|by| facts.blocks(by)));
+            if !blocks && self.shared.banned(&account, self.jid.domain()).is_none() {
+                out.0.push(Effect::Post(Box::new(notification)));
+            }
+        }
+        out
+    }
+}

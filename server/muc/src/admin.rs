@@ -1,0 +1,240 @@
+//! XEP-0045 §8, §9: reading and changing the lists of roles and affiliations. A request is applied completely or not at all.
+
+use eider_storage::RoomAffiliation;
+use eider_xep::archive::Senders;
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::muc::admin::{self, Entry as ListEntry, List};
+use eider_xmpp::payload::muc::{Affiliation, Role};
+
+use crate::affiliation::Entry;
+use crate::change::{Change, Lasting, NewRole, Ranks};
+use crate::role::Rank;
+use crate::room::{Ask, Effect, Effects, Room};
+use crate::{affiliation, nick, refuse, role};
+
+fn malformed(error: admin::Error) -> StanzaError {
+    let condition = match error {
+        admin::Error::Malformed => StanzaCondition::BadRequest,
+        admin::Error::Jid => StanzaCondition::JidMalformed,
+    };
+    refuse(condition).text(error.to_string())
+}
+
+impl Room {
+    /// The requester's affiliation and role. Only occupants have a role.
+    fn rank_of(&self, ask: &Ask) -> Rank {
+        let occupant = self.occupants.of(ask.from.key);
+        Rank {
+            affiliation: self.affiliations.of(&ask.from.bare),
+            role: occupant.map_or(Role::None, |occupant| occupant.role),
+        }
+    }
+
+    /// `muc#admin` of type get.
+    pub(crate) fn show_list(
+        &self,
+        ask: &Ask,
+        query: &Element,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let asker = self.rank_of(ask);
+        match admin::list(query).map_err(malformed)? {
+            List::Role(role) => {
+                if asker.role != Role::Moderator {
+                    return Err(refuse(StanzaCondition::Forbidden));
+                }
+                let all = self.occupants.iter().map(|(_, occupant)| occupant);
+                let shown = all.filter(|occupant| occupant.role == role);
+                let answer = admin::answer(shown.map(|occupant| ListEntry {
+                    jid: Some(occupant.newest().handle.full.as_str()),
+                    affiliation: occupant.affiliation,
+                    role: Some(role),
+                    nick: Some(occupant.nick()),
+                    reason: None,
+                }));
+                out.result(ask, Some(answer));
+            }
+            List::Affiliation(affiliation) => {
+                if !self.may_see(asker, affiliation) {
+                    return Err(refuse(StanzaCondition::Forbidden));
+                }
+                // A reserved nick would tie a real JID to messages that were sent anonymously.
+                let shows_nicks = self.visible_senders(ask) == Senders::All;
+                let shown = self.affiliations.list(affiliation);
+                let answer = admin::answer(shown.map(|(jid, entry)| ListEntry {
+                    jid: Some(jid),
+                    affiliation,
+                    role: None,
+                    nick: entry.nick.as_deref().filter(|_| shows_nicks),
+                    reason: entry.reason.as_deref(),
+                }));
+                out.result(ask, Some(answer));
+            }
+        }
+        Ok(())
+    }
+
+    /// §9.5, §10.5: whether the requester may read a list, which contains real JIDs. In a non-anonymous room all members may,
+    /// because they need the lists for encryption.
+    fn may_see(&self, asker: Rank, list: Affiliation) -> bool {
+        let is_of_admins = list <= Affiliation::Member;
+        match asker.affiliation {
+            Affiliation::Owner => true,
+            Affiliation::Admin if is_of_admins => true,
+            Affiliation::Outcast => false,
+            _ if list <= Affiliation::None || !self.config.shows_jids => false,
+            Affiliation::None => self.config.member_list.has(asker.role),
+            Affiliation::Member | Affiliation::Admin => true,
+        }
+    }
+
+    /// `muc#admin` of type set.
+    pub(crate) fn change_list(
+        &mut self,
+        ask: &Ask,
+        query: &Element,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let asker = self.rank_of(ask);
+        let mut ranks = Ranks {
+            by: Some(ask.clone()),
+            ..Ranks::default()
+        };
+        for change in admin::changes(query).map_err(malformed)? {
+            match change {
+                admin::Change::Role { nick, role, reason } => {
+                    ranks
+                        .roles
+                        .push(self.new_role(ask, asker, (&nick, role), reason)?);
+                }
+                admin::Change::Affiliation {
+                    jid,
+                    affiliation,
+                    nick,
+                    reason,
+                } => {
+                    let own = jid.bare_str() == ask.from.bare.as_str();
+                    let (new, account) = self.new_entry(&jid, affiliation, nick, reason)?;
+                    let was = self.affiliations.get(&new.jid);
+                    let was = was.map_or(Affiliation::None, |entry| entry.affiliation);
+                    affiliation::may_change(asker.affiliation, own, was, affiliation)
+                        .map_err(refuse)?;
+                    if was != affiliation {
+                        let notification = self.tell_absent(&account, affiliation, ask);
+                        let post =
+                            notification.map(|notification| Effect::Post(Box::new(notification)));
+                        ranks.then.extend(post);
+                    }
+                    ranks.affiliations.push(new);
+                }
+            }
+        }
+        self.store_ranks(ranks, out)
+    }
+
+    /// Stores changed affiliations before applying them. A change of roles alone applies at once.
+    fn store_ranks(&mut self, ranks: Ranks, out: &mut Effects) -> Result<(), StanzaError> {
+        if ranks.affiliations.is_empty() {
+            self.rank(ranks, 321, out);
+            return Ok(());
+        }
+        if self.affiliations.lose_the_last_owner(&ranks.affiliations) {
+            return Err(
+                refuse(StanzaCondition::Conflict).text("a room must keep at least one owner")
+            );
+        }
+        let change = Change::Set(None, ranks.affiliations.clone());
+        let lasting = Box::new(Lasting::Ranks(ranks));
+        out.0.push(Effect::Store(change, lasting));
+        Ok(())
+    }
+
+    fn new_role(
+        &self,
+        ask: &Ask,
+        asker: Rank,
+        (nick, role): (&str, Role),
+        reason: Option<String>,
+    ) -> Result<NewRole, StanzaError> {
+        if asker.role != Role::Moderator {
+            return Err(refuse(StanzaCondition::Forbidden));
+        }
+        let key = nick::key(nick).unwrap_or_default();
+        let target = self.occupants.get(&key);
+        let target = target.ok_or_else(|| refuse(StanzaCondition::ItemNotFound))?;
+        // §8.2: one may kick oneself.
+        let leaves = role == Role::None && target.account == ask.from.bare;
+        if !leaves {
+            role::may_change(asker, target.rank(), role).map_err(refuse)?;
+        }
+        Ok(NewRole { key, role, reason })
+    }
+
+    /// Builds the new affiliation entry for an account or a domain.
+    fn new_entry(
+        &self,
+        jid: &Jid,
+        affiliation: Affiliation,
+        nick: Option<String>,
+        reason: Option<String>,
+    ) -> Result<(RoomAffiliation, BareJid), StanzaError> {
+        let account = jid.bare();
+        affiliation::check_holder(&account, affiliation)?;
+        let old = self.affiliations.get(account.as_str());
+        let kept = old.and_then(|entry| entry.nick.clone());
+        let nick = match nick {
+            Some(nick) => Some(nick).filter(|nick| !nick.is_empty()),
+            None => kept,
+        };
+        // §9.1: a banned user loses the reserved nickname.
+        let nick = nick.filter(|_| affiliation > Affiliation::None);
+        let holder = nick.as_deref().and_then(nick::key);
+        let holder = holder.and_then(|key| self.affiliations.holder(&key));
+        if holder.is_some_and(|holder| holder != account.as_str()) {
+            return Err(
+                refuse(StanzaCondition::Conflict).text("this nickname is reserved by another user")
+            );
+        }
+        let entry = Entry {
+            affiliation,
+            nick,
+            reason,
+            ..Entry::none_of(old)
+        };
+        Ok((entry.stored(account.as_str()), account))
+    }
+
+    /// §10.5, §10.8: turns a form's complete list into changes. Users who are no longer listed get the affiliation `below`.
+    pub(crate) fn listed(
+        &self,
+        (affiliation, below): (Affiliation, Affiliation),
+        wanted: &[BareJid],
+        changes: &mut Vec<RoomAffiliation>,
+    ) {
+        let is_wanted = |jid: &str| wanted.iter().any(|wanted| wanted.as_str() == jid);
+        for (jid, entry) in self.affiliations.list(affiliation) {
+            if !is_wanted(jid) && !changes.iter().any(|change| change.jid == jid) {
+                let fallen = Entry {
+                    affiliation: below,
+                    ..entry.clone()
+                };
+                changes.push(fallen.stored(jid));
+            }
+        }
+        for jid in wanted {
+            let old = self.affiliations.get(jid.as_str());
+            if old.is_some_and(|entry| entry.affiliation == affiliation) {
+                continue;
+            }
+            let entry = Entry {
+                affiliation,
+                pending: false,
+                ..old.cloned().unwrap_or_default()
+            };
+            changes.retain(|change| change.jid != jid.as_str());
+            changes.push(entry.stored(jid.as_str()));
+        }
+    }
+}

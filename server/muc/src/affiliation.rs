@@ -1,0 +1,236 @@
+//! XEP-0045 §5.2: a room's affiliations (owners, admins, members and outcasts), and the rules for changing them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+
+use eider_storage::RoomAffiliation;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::payload::muc::Affiliation;
+
+use crate::nick;
+
+/// The stored affiliation of a registration that awaits an admin's approval (§9.9).
+const PENDING: &str = "pending";
+
+/// A room's record of an account or a domain.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Entry {
+    pub affiliation: Affiliation,
+    /// Whether a membership request awaits approval.
+    pub pending: bool,
+    /// The reserved nickname.
+    pub nick: Option<String>,
+    /// The reason that was given for the affiliation.
+    pub reason: Option<String>,
+    /// XEP-0317: the URIs of the assigned hats, separated by spaces.
+    pub hats: String,
+}
+
+impl Entry {
+    /// An entry without an affiliation. It keeps the hats, which are assigned independently.
+    pub fn none_of(known: Option<&Entry>) -> Entry {
+        Entry {
+            hats: known.map(|entry| entry.hats.clone()).unwrap_or_default(),
+            ..Entry::default()
+        }
+    }
+
+    /// Whether this is the entry of an account that is a member, admin or owner.
+    fn is_member(&self, jid: &str) -> bool {
+        !self.pending && self.affiliation >= Affiliation::Member && jid.contains('@')
+    }
+
+    /// Converts the entry to its database row.
+    pub fn stored(&self, jid: &str) -> RoomAffiliation {
+        let affiliation = if self.pending {
+            PENDING
+        } else {
+            self.affiliation.as_str()
+        };
+        RoomAffiliation {
+            jid: jid.to_owned(),
+            affiliation: affiliation.to_owned(),
+            nick: self.nick.clone(),
+            reason: self.reason.clone(),
+            hats: self.hats.clone(),
+        }
+    }
+}
+
+impl From<&RoomAffiliation> for Entry {
+    fn from(stored: &RoomAffiliation) -> Entry {
+        Entry {
+            affiliation: Affiliation::from_name(&stored.affiliation).unwrap_or_default(),
+            pending: stored.affiliation == PENDING,
+            nick: stored.nick.clone(),
+            reason: stored.reason.clone(),
+            hats: stored.hats.clone(),
+        }
+    }
+}
+
+/// All affiliation entries of a room.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Affiliations {
+    by_jid: BTreeMap<String, Entry>,
+    /// Maps the key of each reserved nickname to its holder's JID.
+    by_nick: BTreeMap<String, String>,
+    /// An index, so that a join need not search all members for the owners.
+    pub(crate) owners: BTreeSet<String>,
+}
+
+impl Affiliations {
+    /// Builds the entries from their database rows.
+    pub fn new(stored: &[RoomAffiliation]) -> Affiliations {
+        let mut all = Affiliations::default();
+        stored.iter().for_each(|new| all.set(new));
+        all
+    }
+
+    /// Applies a change that has been stored.
+    pub fn set(&mut self, new: &RoomAffiliation) {
+        let entry = Entry::from(new);
+        let nick_of = |entry: &Entry| entry.nick.as_deref().and_then(nick::key);
+        if let Some(old) = self.by_jid.remove(&new.jid)
+            && let Some(key) = nick_of(&old)
+        {
+            self.by_nick.remove(&key);
+        }
+        if let Some(key) = nick_of(&entry) {
+            self.by_nick.insert(key, new.jid.clone());
+        }
+        if entry.affiliation == Affiliation::Owner {
+            self.owners.insert(new.jid.clone());
+        } else {
+            self.owners.remove(&new.jid);
+        }
+        if entry.pending || entry.affiliation != Affiliation::None || !entry.hats.is_empty() {
+            self.by_jid.insert(new.jid.clone(), entry);
+        }
+    }
+
+    /// The entry of exactly this JID, ignoring that of its domain.
+    pub fn get(&self, jid: &str) -> Option<&Entry> {
+        self.by_jid.get(jid)
+    }
+
+    /// The affiliation of exactly this JID, whatever its domain has. A pending registration is none.
+    pub fn own(&self, jid: &str) -> Affiliation {
+        let entry = self.get(jid).filter(|entry| !entry.pending);
+        entry.map_or(Affiliation::None, |entry| entry.affiliation)
+    }
+
+    /// §9.2: an account's own affiliation, else that of its domain.
+    pub fn of(&self, account: &BareJid) -> Affiliation {
+        match self.own(account.as_str()) {
+            Affiliation::None => self.own(account.domain()),
+            own => own,
+        }
+    }
+
+    /// The entries that end with an account or a host. For a host, these are its domain and all its addresses, except bans.
+    pub fn ending_with(&self, gone: &BareJid) -> Vec<&String> {
+        if gone.localpart().is_some() {
+            return Vec::from_iter(self.by_jid.get_key_value(gone.as_str()).map(|(jid, _)| jid));
+        }
+        let ending = self.by_jid.iter().filter(|(jid, entry)| {
+            jid.rsplit('@').next() == Some(gone.domain())
+                && entry.affiliation != Affiliation::Outcast
+        });
+        ending.map(|(jid, _)| jid).collect()
+    }
+
+    /// The JID that has reserved the nickname with this key.
+    pub fn holder(&self, key: &str) -> Option<&str> {
+        self.by_nick.get(key).map(String::as_str)
+    }
+
+    /// The accounts that are members, admins or owners, ordered by JID.
+    pub fn members(&self) -> impl Iterator<Item = &str> {
+        let all = self.by_jid.iter();
+        all.filter_map(|(jid, entry)| entry.is_member(jid).then_some(jid.as_str()))
+    }
+
+    /// Returns the account's JID if it is a member, admin or owner.
+    pub fn member(&self, account: &str) -> Option<&str> {
+        let (jid, entry) = self.by_jid.get_key_value(account)?;
+        entry.is_member(jid).then_some(jid.as_str())
+    }
+
+    /// The keys of reserved nicknames from `key` onwards, each with its holder.
+    pub fn nicks_from<'a>(&'a self, key: &str) -> impl Iterator<Item = (&'a str, &'a str)> {
+        let from: (Bound<&str>, Bound<&str>) = (Bound::Included(key), Bound::Unbounded);
+        let nicks = self.by_nick.range::<str, _>(from);
+        nicks.map(|(key, jid)| (key.as_str(), jid.as_str()))
+    }
+
+    /// The entries with this affiliation, ordered by JID.
+    pub fn list(&self, affiliation: Affiliation) -> impl Iterator<Item = (&str, &Entry)> {
+        let all = self.by_jid.iter().map(|(jid, entry)| (jid.as_str(), entry));
+        all.filter(move |(_, entry)| !entry.pending && entry.affiliation == affiliation)
+    }
+
+    /// The membership requests that await approval.
+    pub fn pending(&self) -> impl Iterator<Item = (&str, &Entry)> {
+        let all = self.by_jid.iter().map(|(jid, entry)| (jid.as_str(), entry));
+        all.filter(|(_, entry)| entry.pending)
+    }
+
+    /// The entries that have hats.
+    pub fn with_hats(&self) -> impl Iterator<Item = (&str, &Entry)> {
+        let all = self.by_jid.iter().map(|(jid, entry)| (jid.as_str(), entry));
+        all.filter(|(_, entry)| !entry.hats.is_empty())
+    }
+
+    /// Whether these changes remove the last owner. A room may already have none, if its owner's account was removed.
+    pub fn lose_the_last_owner(&self, changes: &[RoomAffiliation]) -> bool {
+        let owner = Affiliation::Owner.as_str();
+        let last = |jid: &str| changes.iter().rfind(|change| change.jid == jid);
+        let stays = |jid: &str| last(jid).is_none_or(|change| change.affiliation == owner);
+        let mut owners = self.list(Affiliation::Owner).peekable();
+        owners.peek().is_some()
+            && !owners.any(|(jid, _)| stays(jid))
+            && !changes
+                .iter()
+                .any(|change| change.affiliation == owner && stays(&change.jid))
+    }
+}
+
+/// §5.2.2: checks that `asker` may change an affiliation from `was` to `is`. `own` is true if it is the requester's own.
+///
+/// # Errors
+/// `forbidden` if the requester's rank is too low, `not-allowed` if the target ranks as high or higher, and `conflict` for
+/// banning oneself.
+pub fn may_change(
+    asker: Affiliation,
+    own: bool,
+    was: Affiliation,
+    is: Affiliation,
+) -> Result<(), StanzaCondition> {
+    if asker < Affiliation::Admin {
+        return Err(StanzaCondition::Forbidden);
+    }
+    if own && is == Affiliation::Outcast {
+        return Err(StanzaCondition::Conflict);
+    }
+    if asker == Affiliation::Owner || was.max(is) < Affiliation::Admin {
+        Ok(())
+    } else if is >= Affiliation::Admin {
+        Err(StanzaCondition::Forbidden)
+    } else {
+        Err(StanzaCondition::NotAllowed)
+    }
+}
+
+/// Checks that a JID can have an affiliation. That of a domain applies to all its users.
+///
+/// # Errors
+/// `not-acceptable` for a domain as admin or owner.
+pub fn check_holder(jid: &BareJid, affiliation: Affiliation) -> Result<(), StanzaError> {
+    if jid.localpart().is_some() || affiliation <= Affiliation::Member {
+        return Ok(());
+    }
+    let text = "a domain can be a member or be banned, but cannot be an admin or owner";
+    Err(StanzaError::new(StanzaCondition::NotAcceptable).text(text))
+}

@@ -1,0 +1,62 @@
+//! Making a room non-anonymous does not reveal the real JIDs behind earlier messages.
+
+use eider_storage::Position;
+use eider_xep::archive::Senders;
+use eider_xmpp::payload::muc::{Affiliation, Role};
+
+use crate::change::{Change, Lasting};
+use crate::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
+use crate::occupant::Remark;
+use crate::room::{Ask, Effect, Effects, Room};
+
+impl Room {
+    /// The archived messages whose real sender the requester may see.
+    pub(crate) fn visible_senders(&self, ask: &Ask) -> Senders {
+        let occupant = self.occupants.of(ask.from.key);
+        let is_moderator = occupant.is_some_and(|one| one.role == Role::Moderator)
+            || self.affiliations.of(&ask.from.bare) >= Affiliation::Admin;
+        let boundary = self.config.anonymous_up_to.min(self.now().position);
+        match (is_moderator, self.config.shows_jids) {
+            (false, false) => Senders::Hidden,
+            (false, true) if boundary > 0 => Senders::After(Position(boundary)),
+            _ => Senders::All,
+        }
+    }
+
+    /// Gives every occupant the id that [`Room::occupant_id`] now computes.
+    pub(crate) fn renew_occupant_ids(&mut self) {
+        let occupants = self.occupants.iter();
+        let ids: Vec<_> = occupants
+            .map(|(key, occupant)| (key.clone(), self.occupant_id(&occupant.account)))
+            .collect();
+        for (key, id) in ids {
+            if let Some(occupant) = self.occupants.get_mut(&key) {
+                occupant.id = id;
+                occupant.renew();
+            }
+        }
+    }
+
+    /// Sends each occupant its own presence, from which clients learn the id of their own messages.
+    pub(crate) fn send_own_ids(&self, out: &mut Effects) {
+        for (_, occupant) in self.occupants.iter() {
+            self.tell_own(occupant, None, &Remark::default(), out);
+        }
+    }
+
+    /// Stores where the anonymous part of the archive ends, before the first message that follows it. If that fails, the
+    /// message counts as anonymous too.
+    pub(crate) fn end_anonymous_period(&self, out: &mut Effects) {
+        if !self.config.shows_jids || self.config.anonymous_up_to != UNTIL_NEXT_MESSAGE {
+            return;
+        }
+        let position = self.now().position;
+        let config = RoomConfig {
+            anonymous_up_to: position,
+            ..self.config.clone()
+        };
+        let change = Change::Set(Some(config.stored(self.subject.as_ref())), Vec::new());
+        let lasting = Box::new(Lasting::AnonymousUpTo(position));
+        out.0.push(Effect::Store(change, lasting));
+    }
+}

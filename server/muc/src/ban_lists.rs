@@ -1,0 +1,141 @@
+//! Enforces ban lists in rooms. A listed user cannot join any room of a service that uses the list, and is removed from those
+//! that it is in. The lists themselves are in the top-level `ban_lists` module.
+
+use std::sync::Arc;
+
+use eider_core::ban_lists::{BanLists, Hashes, News, Source, has, restored};
+use eider_services::ban_lists::{Bans, Follower, entries_max};
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::payload::muc::Role;
+use futures_util::future::BoxFuture;
+use futures_util::stream::{self, StreamExt};
+
+use crate::change::{NewRole, Ranks};
+use crate::delivery;
+use crate::room::{Effects, Event, Room};
+use crate::service::{Rooms, Shared};
+use crate::task::{Job, Known, Task, What};
+
+/// Number of rooms that are notified of new entries concurrently.
+const ROOMS_AT_ONCE: usize = 16;
+
+impl Rooms {
+    /// The ban lists, which rooms and federation rules share.
+    pub fn ban_lists(&self) -> &Arc<BanLists> {
+        &self.0.ban_lists
+    }
+
+    /// Keeps the lists up to date until the server stops. Call it before serving clients, so that the stored entries apply.
+    pub async fn follow_ban_lists(&self) {
+        let shared = &self.0;
+        let Some(routes) = shared.routes() else {
+            return;
+        };
+        let follower = Follower {
+            config: shared.config.clone(),
+            storage: shared.storage.clone(),
+            lists: shared.ban_lists.clone(),
+            bans: Arc::new(Enforcer(shared.clone())),
+            routes: Arc::downgrade(&routes),
+            remote_domains: shared.remote_domains.clone(),
+            metrics: shared.metrics.clone(),
+            peers: shared.sessions.peers.clone(),
+            closing: shared.closing.clone(),
+            tasks: shared.tasks.clone(),
+        };
+        Arc::new(follower).start().await;
+    }
+
+    /// Applies a change of a ban list that the keeper has sent, and removes the newly banned occupants.
+    pub async fn ban_list_news(
+        &self,
+        (reader, name): (&str, &str),
+        (added, gone): (&[u8], &[u8]),
+        is_purged: bool,
+    ) {
+        let Some(list) = Source::new(reader, name) else {
+            return;
+        };
+        let news = News {
+            added: restored(added),
+            gone: restored(gone),
+            is_purged,
+        };
+        let max = entries_max(&self.0.config.borrow(), &list);
+        let new = self.0.ban_lists.change(&list, news, max);
+        if !new.is_empty() {
+            Enforcer(self.0.clone()).banned(&list, new).await;
+        }
+    }
+}
+
+/// Removes newly banned users from the loaded rooms.
+struct Enforcer(Arc<Shared>);
+
+impl Bans for Enforcer {
+    fn banned<'a>(&'a self, list: &'a Source, new: Hashes) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let (new, name): (_, Arc<str>) = (Arc::new(new), list.name().into());
+            let rooms = self.0.loaded(|room| room.domain() == list.reader.as_str());
+            stream::iter(rooms)
+                .for_each_concurrent(ROOMS_AT_ONCE, |room| {
+                    let what = What::Event(Event::Banned(new.clone(), name.clone()));
+                    async move { self.0.tell(&room, Job { what, done: None }).await }
+                })
+                .await;
+        })
+    }
+}
+
+impl Shared {
+    /// Returns an error if a ban list excludes the account from all rooms of a service.
+    pub(crate) fn banned(&self, account: &BareJid, rooms: &str) -> Option<StanzaError> {
+        let has_lists = self.with_host(rooms, |host| !host.rooms.ban_lists.is_empty());
+        let list = has_lists.then(|| self.ban_lists.names(account, rooms))??;
+        let text = format!("your address or your server is on a ban list of this service: {list}");
+        Some(StanzaError::new(StanzaCondition::Forbidden).text(text))
+    }
+}
+
+impl Task {
+    /// Refuses stanzas from banned users who are not in the room. [`Event::Banned`] removes those who are.
+    pub(crate) fn refuse_banned(&self, what: &What) -> Option<Effects> {
+        let (What::Event(Event::Received(ask, _)) | What::MaybeResent(ask, ..)) = what else {
+            return None;
+        };
+        let is_inside = match &self.known {
+            Known::Room(room) => room.occupants().key_of(ask.from.key).is_some(),
+            Known::Unread(_) | Known::Nothing(_) => false,
+        };
+        if is_inside || delivery::is_farewell(&ask.stanza) {
+            return None;
+        }
+        let error = self.shared.banned(&ask.from.bare, self.jid.domain())?;
+        let mut out = Effects::default();
+        out.refuse(ask, &error.by(self.jid.to_jid()));
+        Some(out)
+    }
+}
+
+impl Room {
+    /// Removes newly banned occupants. They keep their affiliations, and can rejoin once they are off the list.
+    pub(crate) fn remove_banned(&mut self, banned: &Hashes, list: &str, out: &mut Effects) {
+        let all = self.occupants.iter();
+        let found = all.filter(|(_, occupant)| has(banned, &occupant.account));
+        let roles: Vec<NewRole> = found
+            .map(|(key, _)| NewRole {
+                key: key.clone(),
+                role: Role::None,
+                reason: Some(format!("on a ban list of this service: {list}")),
+            })
+            .collect();
+        if !roles.is_empty() {
+            let ranks = Ranks {
+                roles,
+                ..Ranks::default()
+            };
+            self.rank(ranks, 321, out);
+        }
+    }
+}

@@ -1,0 +1,266 @@
+//! Applies contact policies, block lists and privacy lists to the real JIDs behind the stanzas that a room passes from one
+//! person to another. Messages to the whole room are not affected.
+//!
+//! A list applies to a real JID only if the list's owner may know that JID. Otherwise the owner could identify an anonymous
+//! occupant by blocking one candidate after another.
+
+use eider_base::errors::{separated, storage_error};
+use eider_config::Feature;
+use eider_core::account::cache::{CachedAccount, Known};
+use eider_core::push::{InRoom, Mentions, Wake};
+use eider_storage::{Error, Timestamp};
+use eider_xep::request_kind;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::blocking::blocked_error;
+use eider_xmpp::payload::muc::Affiliation;
+use eider_xmpp::payload::privacy::{Traffic, denied};
+use eider_xmpp::stanza::{Kind, Stanza};
+use futures_util::future::try_join_all;
+
+use crate::change::Ranks;
+use crate::occupant::Occupant;
+use crate::room::{Ask, Room};
+use crate::service::Shared;
+use crate::{nick, refuse};
+
+const LOADS_AT_ONCE: usize = 16;
+
+/// The sender or the recipient of a stanza that a room passes on.
+pub struct Party {
+    real: Jid,
+    /// The occupant JID, if the party is in the room.
+    alias: Option<Jid>,
+    /// Whether the real JID is hidden from the other party.
+    pub(crate) is_anonymous: bool,
+}
+
+/// The two people between whom a room passes a stanza.
+pub struct Parties {
+    pub(crate) sender: Party,
+    pub(crate) recipient: Party,
+}
+
+impl Party {
+    /// A party whom the other knows only by the real JID.
+    pub(crate) fn named(real: Jid) -> Party {
+        Party {
+            real,
+            alias: None,
+            is_anonymous: false,
+        }
+    }
+
+    /// The addresses by which the other party's lists can match this one.
+    fn addresses(&self) -> impl Iterator<Item = &Jid> {
+        let real = (!self.is_anonymous).then_some(&self.real);
+        self.alias.iter().chain(real)
+    }
+}
+
+impl Room {
+    fn occupant_at(&self, address: Option<&Jid>) -> Option<&Occupant> {
+        self.occupants.get(&nick::key(address?.resource()?)?)
+    }
+
+    /// The parties of a stanza for a real JID, such as an invitation. The recipient's lists apply even to an anonymous sender,
+    /// who could otherwise avoid any block by creating a room.
+    pub(crate) fn parties_by_jid(&self, ask: &Ask, to: Jid) -> Parties {
+        let sender = Party {
+            alias: self.occupants.of(ask.from.key).map(|one| one.jid.to_jid()),
+            ..Party::named(ask.from.full.clone())
+        };
+        let recipient = Party::named(to);
+        Parties { sender, recipient }
+    }
+
+    /// The parties of a stanza for the client `to` of an occupant. A sender who is not in the room is not anonymous.
+    pub(crate) fn parties_by_nick(&self, ask: &Ask, target: &Occupant, to: Jid) -> Parties {
+        let role = self.occupants.of(ask.from.key).map(|one| one.role);
+        let sees_target = role.is_some_and(|role| self.sees_jids(role));
+        let mut parties = self.parties_by_jid(ask, to);
+        parties.sender.is_anonymous = role.is_some() && !self.sees_jids(target.role);
+        parties.recipient.is_anonymous = !sees_target;
+        parties.recipient.alias = Some(target.jid.to_jid());
+        parties
+    }
+
+    /// The parties of a notification about a groupchat message. `None` if an operator sent the message.
+    pub(crate) fn parties_of_mention(&self, message: &Stanza, to: &BareJid) -> Option<Parties> {
+        let speaker = self.occupant_at(message.from())?;
+        let is_anonymous = !self.config.shows_jids;
+        let sender = Party {
+            real: speaker.newest().handle.full.clone(),
+            alias: Some(speaker.jid.to_jid()),
+            is_anonymous: is_anonymous && self.affiliations.of(to) < Affiliation::Admin,
+        };
+        let recipient = Party {
+            is_anonymous,
+            ..Party::named(to.to_jid())
+        };
+        Some(Parties { sender, recipient })
+    }
+
+    /// The parties of an IQ request to an occupant, or of an error in reply to a private message. The room sends these to the
+    /// client itself, so they do not pass the recipient's pipeline.
+    pub(crate) fn parties_of_relayed(&self, ask: &Ask) -> Option<(Parties, Traffic)> {
+        let stanza = &ask.stanza;
+        let traffic = match stanza.kind() {
+            Kind::Iq if request_kind(stanza).is_some() => Traffic::Iq,
+            Kind::Message if stanza.is_error() && self.recent_private.has(ask.from.key, stanza) => {
+                Traffic::Message
+            }
+            _ => return None,
+        };
+        let target = self.occupant_at(stanza.to())?;
+        self.occupants.key_of(ask.from.key)?;
+        let mut parties = self.parties_by_nick(ask, target, target.newest().handle.full.clone());
+        // A request cannot be dropped unnoticed, and a refusal would show which occupant blocks the sender's real JID.
+        parties.sender.is_anonymous |= traffic == Traffic::Iq && parties.recipient.is_anonymous;
+        Some((parties, traffic))
+    }
+}
+
+impl Shared {
+    /// The local account with this address. A remote address costs no query.
+    pub(crate) async fn account(&self, jid: &BareJid) -> Result<Known, Error> {
+        if self.config.borrow().host(jid.domain()).is_none() {
+            return Ok(None);
+        }
+        self.facts.load(jid).await
+    }
+
+    /// Whether the lists of `own`, whose account this is, stop a stanza from or to `other`.
+    fn lists_deny(
+        &self,
+        account: &CachedAccount,
+        own: &Party,
+        other: &Party,
+        traffic: Traffic,
+    ) -> bool {
+        let config = self.config.borrow().clone();
+        let host = config.host(own.real.domain());
+        let has_blocking = host.is_some_and(|host| host.has(Feature::Blocking));
+        other.addresses().any(|jid| {
+            (has_blocking && account.blocks(jid))
+                || self.facts.barriers.separates(&own.real, jid)
+                || account.refuses(&self.sessions, &own.real, jid, traffic)
+        })
+    }
+
+    /// Whether the recipient, whose account this is, refuses the sender's stanza.
+    fn recipient_refuses(
+        &self,
+        account: &CachedAccount,
+        parties: &Parties,
+        traffic: Traffic,
+    ) -> bool {
+        let Parties { sender, recipient } = parties;
+        account.excludes(&sender.real) || self.lists_deny(account, recipient, sender, traffic)
+    }
+
+    /// The devices of an account that a groupchat message wakes. A sender whom its policy excludes wakes none. If its lists stop
+    /// the sender, the message counts as one that mentions nobody.
+    pub(crate) fn wake(
+        &self,
+        room: &Room,
+        account: &CachedAccount,
+        message: &Stanza,
+        mut place: InRoom,
+        at: Timestamp,
+    ) -> Option<Wake> {
+        let wake = Wake::for_room(account, message, &place, at)?;
+        if (account.blocks_anybody() || account.privacy.is_some() || self.facts.barriers.is_used())
+            && let Some(parties) = room.parties_of_mention(message, account.bare())
+            && self.recipient_refuses(account, &parties, Traffic::Message)
+        {
+            if account.excludes(&parties.sender.real) {
+                return None;
+            }
+            place.is_mentioned = false;
+            place.mentions = Mentions::of(&Stanza::empty(Kind::Message));
+            return Wake::for_room(account, message, &place, at);
+        }
+        Some(wake)
+    }
+
+    /// Whether the recipient accepts the sender's stanza.
+    ///
+    /// # Errors
+    /// The sender's own policy or lists stop the stanza, or an account cannot be read.
+    pub(crate) async fn is_accepted(
+        &self,
+        parties: &Parties,
+        traffic: Traffic,
+    ) -> Result<bool, StanzaError> {
+        let Parties { sender, recipient } = parties;
+        let (from, to) = (sender.real.bare(), recipient.real.bare());
+        if from == to {
+            return Ok(true);
+        }
+        let failed = |error: Error| storage_error(&error);
+        if let Some(account) = self.account(&from).await.map_err(failed)? {
+            let is_beyond_barrier = |jid: &Jid| self.facts.barriers.separates(&sender.real, jid);
+            if account.excludes(&recipient.real) || recipient.addresses().any(is_beyond_barrier) {
+                return Err(separated());
+            }
+            if self.lists_deny(&account, sender, recipient, Traffic::Other) {
+                let is_blocked = recipient.addresses().any(|jid| account.blocks(jid));
+                return Err(if is_blocked {
+                    blocked_error()
+                } else {
+                    denied()
+                });
+            }
+        }
+        let account = self.account(&to).await.map_err(failed)?;
+        Ok(account.is_none_or(|account| !self.recipient_refuses(&account, parties, traffic)))
+    }
+
+    /// Checks that a user adds only people whom they could invite. Members get mention and push notifications.
+    pub(crate) async fn check_new_members(
+        &self,
+        room: &Room,
+        ranks: &Ranks,
+    ) -> Result<(), StanzaError> {
+        let Some(by) = &ranks.by else {
+            return Ok(());
+        };
+        for changes in ranks.affiliations.chunks(LOADS_AT_ONCE) {
+            let mut checks = Vec::new();
+            for new in changes {
+                let has_applied = room
+                    .affiliations
+                    .get(&new.jid)
+                    .is_some_and(|old| old.pending);
+                if Affiliation::from_name(&new.affiliation) >= Some(Affiliation::Member)
+                    && room.affiliations.own(&new.jid) < Affiliation::Member
+                    && !has_applied
+                    && let Ok(account) = BareJid::parse(&new.jid)
+                {
+                    checks.push(self.check_new_member(room, by, account));
+                }
+            }
+            try_join_all(checks).await?;
+        }
+        Ok(())
+    }
+
+    async fn check_new_member(
+        &self,
+        room: &Room,
+        by: &Ask,
+        account: BareJid,
+    ) -> Result<(), StanzaError> {
+        let parties = room.parties_by_jid(by, account.to_jid());
+        let accepted = self.is_accepted(&parties, Traffic::Message).await;
+        // An occupant has chosen to take part.
+        let is_inside = || room.occupants.iter().any(|(_, one)| one.account == account);
+        if matches!(accepted, Ok(true)) || is_inside() {
+            return Ok(());
+        }
+        accepted?;
+        let text = format!("you cannot add {account} to this room");
+        Err(refuse(StanzaCondition::ItemNotFound).text(text))
+    }
+}

@@ -1,0 +1,144 @@
+//! XEP-0425: an administrator retracts all messages of one sender in a room, one page of the archive at a time.
+//!
+//! Each tombstone is committed together with its announcement, and tombstones are skipped. An interrupted run can therefore be
+//! repeated, and no progress is stored.
+
+use eider_base::{clock, tasks};
+use eider_core::peers::messages::RetractPage;
+use eider_storage::{ArchiveFilter, Position};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::retraction::Moderated;
+use eider_xmpp::stanza::Stanza;
+use tokio::sync::oneshot;
+
+use crate::service::Rooms;
+use crate::task::{Job, Known, Task, What};
+
+/// Archive rows per page. The room handles other jobs between two pages.
+const PAGE_ROWS: u32 = 100;
+
+/// The number of retracted messages, and the last position that was read, or `None` at the end of the archive.
+type Outcome = (u32, Option<i64>);
+
+/// A page to retract. If that fails, `reply` is dropped.
+pub struct Order {
+    page: RetractPage,
+    reply: oneshot::Sender<Outcome>,
+}
+
+/// Whether a message has content. Tombstones, receipts, read markers and bare retractions have none.
+fn has_content(message: &Stanza) -> bool {
+    let mut children = message.children();
+    message.has("body", ns::CLIENT)
+        || !children.any(|child| {
+            matches!(
+                child.ns.as_ref(),
+                ns::RETRACTION | ns::RECEIPTS | ns::MARKERS
+            )
+        })
+}
+
+impl Rooms {
+    /// Retracts the messages of `sender` in a room on any member, and adds their number to `count`. Returns false if it was
+    /// interrupted. With `erase`, nothing is announced, and the sender is removed from all its rows.
+    pub async fn retract_all(
+        &self,
+        room: &BareJid,
+        sender: &BareJid,
+        reason: Option<&str>,
+        erase: bool,
+        count: &mut u64,
+    ) -> bool {
+        let (peers, mut next) = (&self.0.sessions.peers, Some(0));
+        while let Some(after) = next {
+            let page = RetractPage {
+                room: room.clone(),
+                sender: sender.clone(),
+                reason: reason.map(str::to_owned),
+                after,
+                erase,
+            };
+            let outcome = match peers.remote_slot(&room.to_jid()) {
+                Some(slot) => peers.ask(slot, &page).get().await,
+                None => self.retract_page(page).await,
+            };
+            let Some((retracted, last)) = outcome else {
+                return false;
+            };
+            *count += u64::from(retracted);
+            next = last;
+        }
+        true
+    }
+
+    /// Retracts one page in a room whose home is this member. Returns `None` unless all of it is known to be stored.
+    pub async fn retract_page(&self, page: RetractPage) -> Option<(u32, Option<i64>)> {
+        let (reply, outcome) = oneshot::channel();
+        let room = page.room.clone();
+        let what = What::RetractPage(Box::new(Order { page, reply }));
+        self.0.tell(&room, Job { what, done: None }).await;
+        outcome.await.ok()
+    }
+}
+
+impl Task {
+    /// Submits the retractions of one page, and replies when the occupants have been sent all of them.
+    pub(crate) async fn retract_page(&mut self, order: Order) {
+        let Order { page, reply } = order;
+        let Known::Room(room) = &self.known else {
+            // The room has been destroyed with its archive.
+            let _ = reply.send((0, None));
+            return;
+        };
+        let filter = ArchiveFilter {
+            with: Some((page.sender.as_str().to_owned(), None)),
+            after: (page.after > 0).then_some(Position(page.after)),
+            ..ArchiveFilter::default()
+        };
+        let Ok(rows) = self.rows(room.id(), &filter, PAGE_ROWS).await else {
+            return;
+        };
+        if page.erase {
+            if self.erase_rows(&page.sender, &rows).await.is_some() {
+                let _ = reply.send((rows.len() as u32, rows.last().map(|row| row.pos.0)));
+            }
+            return;
+        }
+        let (occupant_id, is_kept) = (room.occupant_id(&room.jid), room.may_keep());
+        let moderated = Moderated {
+            by: room.jid.as_str(),
+            occupant_id: &occupant_id,
+            reason: page.reason.as_deref(),
+        };
+        let (last, now) = (rows.last().map(|row| row.pos.0), clock::timestamp());
+        let mut retractions = Vec::new();
+        for row in rows {
+            if let Some(said) = Stanza::parse_stored(row.bytes).ok().filter(has_content) {
+                let id = room
+                    .ids
+                    .messages
+                    .of(room.id(), room.jid.as_str(), row.pos, &said);
+                let (announcement, retracted) = room.moderation(&moderated, &id, now);
+                retractions.push((announcement, room.burial(&[(row.pos, said)], &retracted)));
+            }
+        }
+        let mut commits = Vec::new();
+        for (announcement, burial) in retractions {
+            let (done, committed) = oneshot::channel();
+            let from = self.jid.to_jid();
+            self.commit(announcement, from, is_kept, burial, Some(done))
+                .await;
+            commits.push(committed);
+        }
+        tasks::spawn(async move {
+            let count = commits.len() as u32;
+            for committed in commits {
+                if !matches!(committed.await, Ok(Ok(_))) {
+                    return;
+                }
+            }
+            let _ = reply.send((count, last));
+        });
+    }
+}

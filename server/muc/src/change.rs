@@ -1,0 +1,436 @@
+//! Persistent changes to a room, such as affiliations, configuration and destruction. [`Change`] describes the database write.
+//! [`Lasting`] is applied and announced to the occupants after that write has succeeded.
+
+use std::collections::HashSet;
+
+use eider_storage::{RoomAffiliation, RoomGone, RoomSettings};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::muc::user::{self, Destroy, Item};
+use eider_xmpp::payload::muc::{Affiliation, Role};
+use eider_xmpp::stanza::{Kind, Stanza};
+
+use crate::affiliation::Entry;
+use crate::config::RoomConfig;
+use crate::hats::HatChange;
+use crate::occupant::{Forms, Occupant, Remark};
+use crate::presence::NOT_AN_OCCUPANT;
+use crate::push::Wakeable;
+use crate::role;
+use crate::room::{Ask, Effect, Effects, Room};
+
+/// A write to the database.
+pub enum Change {
+    /// Changes the settings, affiliations, or both.
+    Set(Option<RoomSettings>, Vec<RoomAffiliation>),
+    /// Replaces the vCard, and the settings with its avatar hashes.
+    Card(Option<String>, RoomSettings),
+    /// Destroys the room, and optionally reserves its name.
+    Destroy(Option<RoomGone>),
+}
+
+/// A role that an occupant is given.
+pub struct NewRole {
+    /// The key of the occupant's nickname.
+    pub key: String,
+    pub role: Role,
+    pub reason: Option<String>,
+}
+
+/// Affiliations and roles that change together.
+#[derive(Default)]
+pub struct Ranks {
+    /// The new affiliations, as database rows.
+    pub affiliations: Vec<RoomAffiliation>,
+    /// Role changes that do not follow from an affiliation.
+    pub roles: Vec<NewRole>,
+    /// The request that caused the change.
+    pub by: Option<Ask>,
+    /// Effects to carry out after the change.
+    pub then: Vec<Effect>,
+}
+
+/// A change to apply in memory once it has been stored.
+pub enum Lasting {
+    /// Affiliations, and roles with them.
+    Ranks(Ranks),
+    /// A configuration, with the affiliations that its form names.
+    Config(Box<RoomConfig>, Ranks),
+    /// The archive position up to which senders stay anonymous.
+    AnonymousUpTo(i64),
+    /// Changed hats or hat assignments.
+    Hats(Box<HatChange>),
+    /// A new subject: the message to reflect now, the same with a `<delay/>` for later joins, and the request.
+    Subject(Stanza, Stanza, Ask),
+    /// The room has been destroyed.
+    Destroyed {
+        /// The reason and the alternative room to announce.
+        destroy: Option<Destroy>,
+        /// The request that caused it.
+        by: Option<Ask>,
+    },
+}
+
+impl Lasting {
+    /// The request that gets an error if the change cannot be stored.
+    pub fn by(&self) -> Option<&Ask> {
+        match self {
+            Lasting::Ranks(ranks) | Lasting::Config(_, ranks) => ranks.by.as_ref(),
+            Lasting::AnonymousUpTo(_) => None,
+            Lasting::Hats(hat_change) => Some(&hat_change.by),
+            Lasting::Subject(.., by) => Some(by),
+            Lasting::Destroyed { by, .. } => by.as_ref(),
+        }
+    }
+}
+
+/// A removed occupant, with the status code and the reason to announce.
+struct Removal {
+    occupant: Occupant,
+    code: u16,
+    reason: Option<String>,
+}
+
+impl Room {
+    pub(crate) fn stored(&mut self, lasting: Lasting, out: &mut Effects) {
+        match lasting {
+            Lasting::Ranks(ranks) => self.rank(ranks, 321, out),
+            Lasting::Config(config, ranks) => {
+                let before = std::mem::replace(&mut self.config, *config);
+                let has_new_ids = before.anonymity_changes != self.config.anonymity_changes;
+                if has_new_ids {
+                    self.renew_occupant_ids();
+                }
+                self.rank(ranks, if before.members_only { 321 } else { 322 }, out);
+                self.tell_config(&before, out);
+                if has_new_ids {
+                    self.send_own_ids(out);
+                }
+            }
+            Lasting::AnonymousUpTo(position) => self.config.anonymous_up_to = position,
+            Lasting::Hats(hat_change) => {
+                let before = self.fit(*hat_change, out);
+                self.tell_config(&before, out);
+            }
+            Lasting::Subject(reflected, delayed, _) => {
+                self.subject = Some(delayed);
+                out.tell_all(reflected);
+            }
+            Lasting::Destroyed { destroy, by } => self.ended(destroy.as_ref(), by.as_ref(), out),
+        }
+    }
+
+    /// §8.2, §9.1: applies affiliations and roles. Removed occupants are notified first, then the requester, then the others.
+    /// `non_members` is the status code for those whom a members-only room removes.
+    pub(crate) fn rank(&mut self, ranks: Ranks, non_members: u16, out: &mut Effects) {
+        let by = ranks.by.as_ref();
+        let actor = by.and_then(|ask| self.occupants.of(ask.from.key));
+        let actor = actor.map(|occupant| occupant.nick().to_owned());
+        let unseen = self.set_affiliations(&ranks.affiliations);
+        let mut removed = Vec::new();
+        let mut shown: Vec<(String, Role, Option<String>)> = Vec::new();
+        self.follow_affiliations(&ranks.affiliations, non_members, &mut removed, &mut shown);
+        for new in ranks.roles {
+            if new.role == Role::None {
+                removed.extend(self.occupants.remove(&new.key).map(|occupant| Removal {
+                    occupant,
+                    code: 307,
+                    reason: new.reason,
+                }));
+            } else if let Some(occupant) = self.occupants.get_mut(&new.key) {
+                let was = std::mem::replace(&mut occupant.role, new.role);
+                occupant.renew();
+                shown.push((new.key, was, new.reason));
+            }
+        }
+        self.occupants.reindex(&self.config);
+        for removal in &removed {
+            let codes = [removal.code];
+            let remark = removal.remark(&codes, actor.as_deref());
+            let farewell = removal.occupant.farewell();
+            for client in &removal.occupant.clients {
+                let own = removal
+                    .occupant
+                    .own(&farewell, &client.handle.full, &remark);
+                out.send(&client.handle, own);
+            }
+        }
+        if let Some(ask) = by.filter(|ask| ask.stanza.kind() == Kind::Iq) {
+            out.result(ask, None);
+        }
+        for removal in &removed {
+            let codes = [removal.code];
+            let remark = removal.remark(&codes, actor.as_deref());
+            self.tell_gone(
+                &removal.occupant,
+                &removal.occupant.farewell(),
+                &remark,
+                out,
+            );
+        }
+        for (key, was, reason) in shown {
+            self.tell_changed(&key, was, reason.as_deref(), out);
+        }
+        for (jid, affiliation) in unseen {
+            self.announce_affiliation(jid, affiliation, out);
+        }
+        out.0.extend(ranks.then);
+        self.end_if_deserted(out);
+    }
+
+    /// Applies stored affiliations. Returns the changes that no occupant's presence will show.
+    fn set_affiliations<'a>(
+        &mut self,
+        changes: &'a [RoomAffiliation],
+    ) -> Vec<(&'a str, Affiliation)> {
+        if changes.is_empty() {
+            return Vec::new();
+        }
+        self.wakeable = Wakeable::default();
+        let occupants = self.occupants.iter().map(|(_, occupant)| occupant);
+        let visible = occupants.filter(|occupant| self.config.broadcast.has(occupant.role));
+        let visible: HashSet<&str> = visible.map(|occupant| occupant.account.as_str()).collect();
+        let mut unseen = Vec::new();
+        for new in changes {
+            let before = self.affiliations.own(&new.jid);
+            self.affiliations.set(new);
+            let after = self.affiliations.own(&new.jid);
+            if before != after && !visible.contains(new.jid.as_str()) {
+                unseen.push((new.jid.as_str(), after));
+            }
+        }
+        unseen
+    }
+
+    /// §10.3: announces the affiliation of an absent user to the occupants who see real JIDs. Their clients decide from it
+    /// whom to encrypt for.
+    fn announce_affiliation(&self, jid: &str, affiliation: Affiliation, out: &mut Effects) {
+        let item = Item {
+            affiliation,
+            jid: Some(jid),
+            ..NOT_AN_OCCUPANT
+        };
+        let x = user::x(Some(&item), &[], None);
+        let message = Stanza::empty(Kind::Message);
+        let message = message.rewrite().from(self.jid.clone()).append(&x).build();
+        if self.config.shows_jids {
+            return out.tell_all(message);
+        }
+        let clients = self.occupants.clients();
+        for (_, client) in clients.filter(|(occupant, _)| self.sees_jids(occupant.role)) {
+            out.send(&client.handle, message.clone());
+        }
+    }
+
+    /// Updates the occupants' roles after a change of affiliations, and removes those who may no longer stay.
+    fn follow_affiliations(
+        &mut self,
+        changes: &[RoomAffiliation],
+        non_members: u16,
+        removed: &mut Vec<Removal>,
+        shown: &mut Vec<(String, Role, Option<String>)>,
+    ) {
+        let mut going = Vec::new();
+        let keys: Vec<String> = self.occupants.iter().map(|(key, _)| key.clone()).collect();
+        for key in keys {
+            let Some(occupant) = self.occupants.get_mut(&key) else {
+                continue;
+            };
+            let is = self.affiliations.of(&occupant.account);
+            let is_outside = self.config.members_only && is < Affiliation::Member;
+            let of = |jid: &str| changes.iter().find(|new| new.jid == jid);
+            let reason = of(occupant.account.as_str()).or_else(|| of(occupant.account.domain()));
+            let reason = reason.and_then(|new| new.reason.clone());
+            let was = std::mem::replace(&mut occupant.affiliation, is);
+            if is == Affiliation::Outcast {
+                going.push((key, 301, reason));
+            } else if is_outside {
+                going.push((key, non_members, reason));
+            } else if was != is {
+                let role = role::after(occupant.role, was, is, &self.config);
+                let before = std::mem::replace(&mut occupant.role, role);
+                occupant.renew();
+                shown.push((key, before, reason));
+            }
+        }
+        for (key, code, reason) in going {
+            removed.extend(self.occupants.remove(&key).map(|occupant| Removal {
+                occupant,
+                code,
+                reason,
+            }));
+        }
+    }
+
+    /// Broadcasts an occupant's departure.
+    pub(crate) fn tell_gone(
+        &self,
+        occupant: &Occupant,
+        said: &Stanza,
+        remark: &Remark<'_>,
+        out: &mut Effects,
+    ) {
+        if !self.config.broadcast.has(occupant.role) {
+            return;
+        }
+        let remark = Remark {
+            is_gone: true,
+            ..*remark
+        };
+        let Some(client) = occupant.clients.last() else {
+            return;
+        };
+        out.tell(occupant.forms(said, &client.handle.full, &remark), occupant);
+    }
+
+    /// Broadcasts an occupant's current presence. `was` is its previous role.
+    pub(crate) fn tell_changed(
+        &self,
+        key: &str,
+        was: Role,
+        reason: Option<&str>,
+        out: &mut Effects,
+    ) {
+        let Some(occupant) = self.occupants.get(key) else {
+            return;
+        };
+        let remark = Remark {
+            reason,
+            ..Remark::default()
+        };
+        self.tell_own(occupant, None, &remark, out);
+        let newest = occupant.newest();
+        if self.config.broadcast.has(occupant.role) {
+            let forms = match reason {
+                None => occupant.both(),
+                Some(_) => occupant.forms(&newest.said(), &newest.handle.full, &remark),
+            };
+            out.tell(forms, occupant);
+        } else if self.config.broadcast.has(was) {
+            // The presence of the new role is not broadcast, so the occupant appears to leave.
+            let farewell = occupant.farewell();
+            out.tell(
+                occupant.forms(&farewell, &newest.handle.full, &remark),
+                occupant,
+            );
+        }
+    }
+
+    /// Sends the self-presence to all of an occupant's clients except `but`.
+    pub(crate) fn tell_own(
+        &self,
+        occupant: &Occupant,
+        but: Option<u64>,
+        remark: &Remark<'_>,
+        out: &mut Effects,
+    ) {
+        let said = occupant.newest().said();
+        let others = occupant.clients.iter();
+        for client in others.filter(|client| Some(client.handle.key) != but) {
+            let own = occupant.own(&said, &client.handle.full, remark);
+            out.send(&client.handle, own);
+        }
+    }
+
+    /// §10.2.1: notifies the occupants of a configuration change.
+    fn tell_config(&self, before: &RoomConfig, out: &mut Effects) {
+        let now = &self.config;
+        let unlocked = RoomConfig {
+            is_open: now.is_open,
+            ..before.clone()
+        };
+        if unlocked == *now {
+            return;
+        }
+        // Also beside the specific codes: many clients reload the room's features only on 104.
+        let mut codes: Vec<u16> = vec![104];
+        // A locked room has had no public log to disable, and clients show 171 as "messages are not stored".
+        let starts_private = !before.is_open && now.archived && !now.is_publicly_logged();
+        if before.is_publicly_logged() != now.is_publicly_logged()
+            && self.bounds.archives
+            && !starts_private
+        {
+            codes.push(if now.is_publicly_logged() { 170 } else { 171 });
+        }
+        if before.shows_jids != now.shows_jids {
+            codes.push(if now.shows_jids { 172 } else { 173 });
+        }
+        let message = Element::new("message", ns::CLIENT)
+            .with_attr("from", self.jid.as_str())
+            .with_attr("type", "groupchat");
+        let message = Stanza::from_element(&message);
+        let x = user::x(None, &codes, None);
+        out.tell_all(message.rewrite().append(&x).build());
+    }
+
+    /// Removes all occupants because the service was disabled (status 332). The stored room is unchanged.
+    pub(crate) fn switched_off(&mut self, out: &mut Effects) {
+        let remark = Remark {
+            codes: &[332],
+            is_gone: true,
+            ..Remark::default()
+        };
+        for occupant in self.occupants.take() {
+            let farewell = occupant.farewell();
+            for client in &occupant.clients {
+                let own = occupant.own(&farewell, &client.handle.full, &remark);
+                out.send(&client.handle, own);
+            }
+        }
+    }
+
+    /// §10.9: announces the room's destruction to each client, and then answers the request.
+    fn ended(&mut self, destroy: Option<&Destroy>, by: Option<&Ask>, out: &mut Effects) {
+        self.is_over = true;
+        let nothing = Destroy::default();
+        let remark = Remark {
+            destroy: Some(destroy.unwrap_or(&nothing)),
+            is_gone: true,
+            ..Remark::default()
+        };
+        for mut occupant in self.occupants.take() {
+            occupant.affiliation = Affiliation::None;
+            let farewell = occupant.farewell();
+            for client in &occupant.clients {
+                let own = occupant.own(&farewell, &client.handle.full, &remark);
+                out.send(&client.handle, own);
+            }
+        }
+        if let Some(ask) = by {
+            out.result(ask, None);
+        }
+    }
+
+    /// Drops the affiliations of a removed account or an erased host. The caller deletes the stored ones.
+    pub(crate) fn account_gone(&mut self, account: &BareJid, out: &mut Effects) {
+        let ending = self.affiliations.ending_with(account).into_iter();
+        let affiliations = Vec::from_iter(ending.map(|jid| Entry::default().stored(jid)));
+        if !affiliations.is_empty() {
+            let ranks = Ranks {
+                affiliations,
+                ..Ranks::default()
+            };
+            self.rank(ranks, 321, out);
+        }
+    }
+}
+
+impl Removal {
+    fn remark<'a>(&'a self, codes: &'a [u16], actor: Option<&'a str>) -> Remark<'a> {
+        Remark {
+            codes,
+            actor,
+            reason: self.reason.as_deref(),
+            is_gone: true,
+            ..Remark::default()
+        }
+    }
+}
+
+impl Forms {
+    /// Selects the form with or without real JIDs.
+    pub fn of(&self, sees_jids: bool) -> &Stanza {
+        if sees_jids { &self.open } else { &self.closed }
+    }
+}

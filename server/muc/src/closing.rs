@@ -1,0 +1,144 @@
+//! Unloads a room and preserves its occupant list for when it is loaded again. This happens after a panic, after a change whose
+//! outcome is unknown, when its slot moves, and at shutdown.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_core::sessions::SessionHandle;
+use eider_storage::{AccountId, Position, RoomOccupant};
+use eider_xmpp::jid::Jid;
+
+use crate::change::Change;
+use crate::read_position::{DeliveryState, ReadPosition};
+use crate::room::Room;
+use crate::stored_occupants::Storing;
+use crate::task::{Known, Task};
+
+/// Limits for retrying the last write of the occupant list.
+const ATTEMPTS_MAX: u32 = 20;
+const RETRY_INTERVAL: Duration = Duration::from_millis(300);
+
+/// A room's occupant list in its stored form.
+pub(crate) struct Inside {
+    /// The room's id in the database.
+    pub room: AccountId,
+    /// One entry per client.
+    pub occupants: Vec<RoomOccupant>,
+}
+
+fn sessions(room: &Room) -> HashMap<Jid, Arc<SessionHandle>> {
+    let handles = room.occupants().clients().map(|(_, client)| &client.handle);
+    handles.map(|one| (one.full.clone(), one.clone())).collect()
+}
+
+impl Task {
+    /// Discards the room's state in memory, but keeps its occupants for the reload.
+    pub(crate) fn give_up(&mut self) {
+        if let Known::Room(room) = &self.known {
+            self.given_up = sessions(room);
+            // An interrupted broadcast is repeated: some clients get it twice, but none misses it.
+            let heard = self.telling.take().unwrap_or(room.now());
+            self.known = Known::Unread(Some(Inside::of(room, heard)));
+        }
+    }
+
+    /// Discards the room's state after a write with an unknown outcome. After the reload, occupants whose affiliation may have
+    /// changed get the role that follows from it.
+    pub(crate) fn doubt(&mut self, change: &Change) {
+        let Known::Room(room) = &self.known else {
+            return;
+        };
+        self.given_up = sessions(room);
+        let mut inside = Inside::of(room, room.now());
+        if let Change::Set(_, affiliations) = change {
+            for who in &mut inside.occupants {
+                let account = who.jid.split('/').next();
+                if affiliations.iter().any(|new| Some(&*new.jid) == account) {
+                    who.role.clear();
+                }
+            }
+        }
+        self.known = Known::Unread(Some(inside));
+    }
+
+    /// A client has left while the room cannot be loaded. An occupant without a presence is not admitted again, and the
+    /// others are notified when the room is back.
+    pub(crate) fn note_departure(&mut self, client: &SessionHandle) {
+        if let Known::Unread(Some(inside)) = &mut self.known {
+            let occupants = inside.occupants.iter_mut();
+            for occupant in occupants.filter(|one| one.jid == client.full.as_str()) {
+                occupant.presence.clear();
+            }
+        }
+    }
+
+    /// Finishes the queued jobs, and stores the occupants for the next load.
+    pub(crate) async fn close(mut self) {
+        self.jobs.close();
+        let mut last = self.held.take();
+        loop {
+            while let Some(first) = self.committing.front_mut() {
+                let answer = (&mut first.answer).await;
+                self.committed(answer).await;
+            }
+            let job = match last.take() {
+                Some(job) => Some(job),
+                None => self.jobs.recv().await,
+            };
+            let Some(job) = job else { break };
+            self.work(job).await;
+        }
+        let is_noted = !std::mem::replace(&mut self.storing, Storing::Done).is_done();
+        let inside = match self.known {
+            Known::Room(room) => Some(Inside::of(&room, room.now())),
+            Known::Unread(inside) => inside,
+            Known::Nothing(_) => None,
+        };
+        let Some(Inside { room, occupants }) =
+            inside.filter(|one| is_noted || !one.occupants.is_empty())
+        else {
+            return;
+        };
+        let storage = &self.shared.storage;
+        let mut turn = self.shared.turns.closing().await;
+        for _ in 0..ATTEMPTS_MAX {
+            match storage.room_occupants_set(room, &occupants).await {
+                Ok(()) => return,
+                Err(error) => {
+                    tracing::warn!(room = %self.jid, %error, "cannot store the occupants of a closing room");
+                    drop(turn.take());
+                    tokio::time::sleep(RETRY_INTERVAL).await;
+                }
+            }
+        }
+    }
+}
+
+impl Inside {
+    /// `now` is the position of the clients that are up to date.
+    pub(crate) fn of(room: &Room, now: ReadPosition) -> Inside {
+        let clients = Inside::clients(room, now).chain(room.unsent_departures());
+        Inside {
+            room: room.id(),
+            occupants: clients.chain(room.granted()).collect(),
+        }
+    }
+
+    /// The entries of the clients that are currently in the room.
+    pub(crate) fn clients(room: &Room, now: ReadPosition) -> impl Iterator<Item = RoomOccupant> {
+        let clients = room.occupants().clients();
+        clients.map(move |(occupant, client)| RoomOccupant {
+            jid: client.handle.full.as_str().to_owned(),
+            nick: occupant.nick().to_owned(),
+            role: occupant.role.as_str().to_owned(),
+            presence: client.presence.clone(),
+            heard: Position(match client.delivery_state {
+                DeliveryState::Behind(heard) => heard.position,
+                DeliveryState::Live | DeliveryState::Inactive(_) => now.position,
+            }),
+            live: client.delivery_state == DeliveryState::Live
+                && client.handle.mailbox.lost_since().is_none(),
+        })
+    }
+}

@@ -1,0 +1,223 @@
+//! Keeps an account with a contact policy and the users that it excludes from being in a room together.
+//!
+//! No policy excludes the account's own domain, so a room whose occupants all have the same domain needs no check.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::errors::storage_error;
+use eider_core::account::cache::CachedAccount;
+use eider_storage::Error;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::muc::{Affiliation, Join, Role};
+use eider_xmpp::stanza::{Kind, PresenceType};
+use tokio::time::Instant;
+
+use crate::change::{NewRole, Ranks};
+use crate::occupant::Occupant;
+use crate::refuse;
+use crate::room::{Ask, Effect, Effects, Event, Room};
+use crate::service::Shared;
+use crate::task::{Known, Task};
+
+/// The occupants are checked this often even if no account has changed, in case a change coincided with the last check.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(30);
+/// After an account has changed, the occupants are checked before the next message, whose broadcast visits them all anyway.
+/// Other stanzas cause a check at most this often, because accounts change all the time on a large server.
+const RECHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
+const REASON: &str =
+    "a contact policy on this server does not allow you to share this room with one of its users";
+
+/// The last check of all occupants of a room.
+#[derive(Clone, Copy)]
+pub struct PolicyCheck {
+    /// The account cache's version.
+    version: u64,
+    at: Instant,
+    /// Whether no occupant had a policy. A join then need not visit the occupants.
+    found_none: bool,
+}
+
+impl Shared {
+    /// An occupant's account, if it has a contact policy. An occupant whose home has failed is checked when it returns.
+    async fn with_policy(&self, occupant: &Occupant) -> Result<Option<Arc<CachedAccount>>, Error> {
+        let handle = &occupant.newest().handle;
+        if !handle.may_block() || handle.mailbox.lost_since().is_some() {
+            return Ok(None);
+        }
+        let account = self.account(&occupant.account).await?;
+        Ok(account.filter(|account| account.has_policy()))
+    }
+
+    /// Whether the room has owners, and all of them exclude this user. They could otherwise take turns to read its history.
+    async fn owners_exclude(&self, room: &Room, user: &Jid) -> Result<bool, Error> {
+        let mut has_owner = false;
+        for owner in &room.affiliations.owners {
+            let account = match BareJid::parse(owner) {
+                Ok(owner) if owner.domain() != user.domain() => self.account(&owner).await?,
+                _ => None,
+            };
+            if account.is_none_or(|account| !account.excludes(user)) {
+                return Ok(false);
+            }
+            has_owner = true;
+        }
+        Ok(has_owner)
+    }
+
+    /// Checks a stanza from a user who is not in the room. Returns the keys of the occupants who must leave for this user to
+    /// join, or `None` if the user is refused. An occupant cannot lock out an admin or owner of a higher rank.
+    async fn admit(&self, room: &Room, ask: &Ask) -> Result<Option<Vec<String>>, Error> {
+        let (user, stanza) = (&ask.from, &ask.stanza);
+        let is_presence = stanza.kind() == Kind::Presence;
+        let is_available = is_presence && stanza.presence_type() == Ok(PresenceType::Available);
+        let x = stanza.child("x", ns::MUC).filter(|_| is_available);
+        if (x.is_some() || !is_presence) && self.owners_exclude(room, &user.full).await? {
+            return Ok(None);
+        }
+        let mut leaving = Vec::new();
+        let x = x.filter(|_| room.occupants.may_differ_from(user.bare.domain()));
+        let Some(Ok(rank)) = x.map(|x| room.admits(ask, Join::parse(&x).password.as_deref()))
+        else {
+            return Ok(Some(leaving));
+        };
+        let own = self.account(&user.bare).await?;
+        let own = own.filter(|own| own.has_policy());
+        if own.is_none()
+            && room.occupants.is_mixed()
+            && room.policies_checked.is_some_and(|last| last.found_none)
+        {
+            return Ok(Some(leaving));
+        }
+        for (key, occupant) in room.occupants.iter() {
+            let (theirs, jid) = (
+                self.with_policy(occupant).await?,
+                &occupant.newest().handle.full,
+            );
+            if own.as_ref().is_some_and(|own| own.excludes(jid))
+                || theirs.is_some_and(|theirs| theirs.excludes(&user.full))
+            {
+                if rank < Affiliation::Admin || rank <= occupant.affiliation {
+                    return Ok(None);
+                }
+                leaving.push(key.clone());
+            }
+        }
+        Ok(Some(leaving))
+    }
+
+    /// The keys of the occupants whose policy excludes another occupant, or `None` if nobody has a policy.
+    async fn in_conflict(&self, room: &Room) -> Result<Option<Vec<String>>, Error> {
+        let (mut keys, mut domains) = (Vec::new(), BTreeMap::<&str, &Jid>::new());
+        for (key, occupant) in room.occupants.iter() {
+            let Some(account) = self.with_policy(occupant).await? else {
+                continue;
+            };
+            if domains.is_empty() {
+                for (one, client) in room.occupants.clients() {
+                    domains.insert(one.account.domain(), &client.handle.full);
+                }
+            }
+            if domains.values().any(|jid| account.excludes(jid)) {
+                keys.push(key.clone());
+            }
+        }
+        Ok((!domains.is_empty()).then_some(keys))
+    }
+}
+
+impl Task {
+    /// Applies contact policies and the users' lists before the room handles an event. Returns the reply if they stop it.
+    pub(crate) async fn screen(&mut self, event: &Event) -> Option<Effects> {
+        if self.is_recheck_due(event) {
+            Box::pin(self.recheck_policies()).await;
+        }
+        let (Event::Received(ask, _), Known::Room(room)) = (event, &self.known) else {
+            return None;
+        };
+        let error = if room.occupants.key_of(ask.from.key).is_none() {
+            Box::pin(self.check_admission(ask)).await.err()?
+        } else {
+            let (parties, traffic) = room.parties_of_relayed(ask)?;
+            let accepted = Box::pin(self.shared.is_accepted(&parties, traffic)).await;
+            match accepted {
+                Ok(true) => return None,
+                Ok(false) => refuse(StanzaCondition::ServiceUnavailable),
+                Err(error) => error,
+            }
+        };
+        let mut out = Effects::default();
+        out.refuse(ask, &error.by(self.jid.to_jid()));
+        Some(out)
+    }
+
+    async fn check_admission(&mut self, ask: &Ask) -> Result<(), StanzaError> {
+        let Known::Room(room) = &mut self.known else {
+            return Ok(());
+        };
+        let leaving = self.shared.admit(room, ask).await;
+        let leaving = leaving.map_err(|error| storage_error(&error))?;
+        let leaving = leaving.ok_or_else(|| refuse(StanzaCondition::NotAllowed).text(REASON))?;
+        let own = self.shared.facts.cached(ask.from.bare.as_str()).flatten();
+        if !room.occupants.is_mixed() || own.is_some_and(|own| own.has_policy()) {
+            room.policies_checked = None;
+        }
+        self.remove_for_policy(leaving).await;
+        Ok(())
+    }
+
+    fn is_recheck_due(&self, event: &Event) -> bool {
+        let room = match &self.known {
+            Known::Room(room) if room.occupants.is_mixed() => room,
+            _ => return false,
+        };
+        let is_message = match event {
+            Event::Received(ask, _) => ask.stanza.kind() == Kind::Message,
+            Event::Tick => false,
+            _ => return false,
+        };
+        room.policies_checked.is_none_or(|last| {
+            if last.version == self.shared.facts.version() {
+                last.at.elapsed() >= RECHECK_INTERVAL
+            } else {
+                is_message || last.at.elapsed() >= RECHECK_INTERVAL_MIN
+            }
+        })
+    }
+
+    async fn recheck_policies(&mut self) {
+        let Known::Room(room) = &mut self.known else {
+            return;
+        };
+        let version = self.shared.facts.version();
+        let keys = self.shared.in_conflict(room).await;
+        room.policies_checked = Some(PolicyCheck {
+            version,
+            at: Instant::now(),
+            found_none: matches!(keys, Ok(None)),
+        });
+        if let Ok(Some(keys)) = keys {
+            self.remove_for_policy(keys).await;
+        }
+    }
+
+    async fn remove_for_policy(&mut self, keys: Vec<String>) {
+        let Some(room) = self.room().filter(|_| !keys.is_empty()) else {
+            return;
+        };
+        let (mut ranks, mut out) = (Ranks::default(), Effects::default());
+        ranks.roles.extend(keys.into_iter().map(|key| NewRole {
+            key,
+            role: Role::None,
+            reason: Some(REASON.to_owned()),
+        }));
+        room.rank(ranks, 321, &mut out);
+        room.answer_for_gone(&mut out);
+        // A temporary room must not be destroyed while somebody is joining it. If it stays empty, the next tick does that.
+        out.0.retain(|effect| !matches!(effect, Effect::Store(..)));
+        self.carry_all(out, &mut None).await;
+    }
+}

@@ -1,0 +1,182 @@
+//! Delivers a room's stanzas to the mailboxes of its occupants, and applies their block lists. All recipients of a stanza share
+//! its bytes.
+
+use std::sync::Arc;
+
+use eider_base::fault;
+use eider_base::fault::Point;
+use eider_base::metrics::Metrics;
+use eider_core::account::cache::AccountCache;
+use eider_core::push::visible;
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::mailbox::{Delivery, Refused};
+use eider_core::sessions::outlet::Batch;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::payload::hints;
+use eider_xmpp::stanza::{Kind, PresenceType, Stanza, error_reply};
+
+use crate::read_position::DeliveryState;
+use crate::room::{Ask, Event, Frame, Room};
+
+/// Sends a reply to a client. Returns false if the mailbox refused it.
+pub fn answer(to: &Arc<SessionHandle>, stanza: Stanza) -> bool {
+    forget_address(to, &stanza);
+    to.mailbox.push(Delivery::answer(stanza)).is_ok()
+}
+
+/// Whether a joining client gets this presence or history message. It gets nothing from occupants that it blocks, because it
+/// would not see them leave either.
+pub async fn is_shown(to: &SessionHandle, stanza: &Stanza, facts: &AccountCache) -> bool {
+    !(may_block(facts, to) && blocks(facts, to, stanza).await)
+}
+
+/// Whether a stanza is an unavailable presence.
+pub fn is_farewell(stanza: &Stanza) -> bool {
+    stanza.kind() == Kind::Presence && stanza.presence_type() == Ok(PresenceType::Unavailable)
+}
+
+/// Forgets a client's directed presence when the room tells it that it has left. An error does not count, because the client may
+/// still be in the room.
+fn forget_address(to: &SessionHandle, stanza: &Stanza) {
+    if let Some(from) = stanza.from().filter(|_| is_farewell(stanza)) {
+        to.remove_directed(from);
+    }
+}
+
+/// Sends a stanza to one client.
+///
+/// # Errors
+/// The client's mailbox refused it.
+pub fn send(to: &Arc<SessionHandle>, stanza: Stanza) -> Result<(), Refused> {
+    forget_address(to, &stanza);
+    let delivery = if is_farewell(&stanza) {
+        // This may exceed the mailbox's limit, since each one follows a join. It arrives before the stanzas of a later join.
+        Delivery::answer(stanza)
+    } else {
+        Delivery::room(stanza, 0)
+    };
+    to.mailbox.push(delivery)
+}
+
+/// Forwards an IQ to a client. If the mailbox refuses it, returns an event with an error reply on the client's behalf.
+pub fn request(to: &Arc<SessionHandle>, stanza: Stanza) -> Option<Event> {
+    let Err(_) = to.mailbox.push(Delivery::direct(stanza.clone())) else {
+        return None;
+    };
+    let error = StanzaError::new(StanzaCondition::ServiceUnavailable);
+    let stanza = error_reply(&stanza, &error)?;
+    let from = to.clone();
+    Some(Event::Received(Ask { from, stanza }, None))
+}
+
+/// A client that did not get a broadcast together with the others.
+pub struct Late {
+    /// The client's session.
+    pub to: Arc<SessionHandle>,
+    /// The stanza that it did not get.
+    pub stanza: Stanza,
+    /// Why the mailbox refused it. `None` if it was not offered, because the client is inactive or must get older stanzas first.
+    pub refused: Option<Refused>,
+}
+
+/// Whether a frame must be sent to an inactive client (XEP-0352). Messages must; joins and leaves can wait.
+pub fn wakes(frame: &Frame) -> bool {
+    frame.position > 0 || visible(&frame.forms.open).is_some() || is_only_live(frame)
+}
+
+/// Whether a frame is a message that would be archived if the host allowed it. Such a message cannot be sent later.
+pub fn is_only_live(frame: &Frame) -> bool {
+    let stanza = &frame.forms.open;
+    frame.position == 0 && stanza.kind() == Kind::Message && hints::is_kept(stanza)
+}
+
+/// Broadcasts a frame to all occupants in the form that each may see, except those who block the sender (XEP-0191 §2.1). Returns
+/// the clients that did not get it and need individual handling.
+pub async fn tell(
+    room: &Room,
+    frame: &Frame,
+    facts: &AccountCache,
+    metrics: &Metrics,
+) -> Vec<Late> {
+    let (mut late, mut told, mut batch) = (Vec::new(), 0, Batch::default());
+    let (wakes, is_only_live) = (wakes(frame), is_only_live(frame));
+    for (client, stanza) in room.audience(frame) {
+        // A client that can wait gets this frame later, when it catches up.
+        let can_wait = match client.delivery_state {
+            DeliveryState::Live => false,
+            DeliveryState::Inactive(_) => !wakes,
+            DeliveryState::Behind(_) => !is_only_live,
+        };
+        if can_wait {
+            continue;
+        }
+        let handle = &client.handle;
+        if may_block(facts, handle) && blocks(facts, handle, stanza).await {
+            continue;
+        }
+        let is_live = client.delivery_state == DeliveryState::Live && (wakes || handle.is_awake());
+        let delivery = is_live.then(|| Delivery::room(stanza.clone(), frame.position));
+        let pushed = delivery.map(|delivery| batch.push(&handle.mailbox, delivery));
+        if let Some(Ok(())) = pushed {
+            told += 1;
+            fault::reached(Point::RoomHalfTold);
+            continue;
+        }
+        late.push(Late {
+            to: handle.clone(),
+            stanza: stanza.clone(),
+            refused: pushed.and_then(Result::err),
+        });
+    }
+    metrics.room_deliveries.inc_by(told);
+    late
+}
+
+/// Sends a missed broadcast to one client, unless it blocks the sender.
+///
+/// # Errors
+/// The client's mailbox refused it.
+pub async fn tell_one(
+    to: &Arc<SessionHandle>,
+    (stanza, position): (Stanza, i64),
+    facts: &AccountCache,
+) -> Result<(), Refused> {
+    if may_block(facts, to) && blocks(facts, to, &stanza).await {
+        return Ok(());
+    }
+    to.mailbox.push(Delivery::room(stanza, position))
+}
+
+fn may_block(facts: &AccountCache, handle: &SessionHandle) -> bool {
+    handle.may_block() || facts.barriers.is_used()
+}
+
+async fn blocks(facts: &AccountCache, handle: &SessionHandle, stanza: &Stanza) -> bool {
+    // The client may have joined before the barrier was raised.
+    if stanza
+        .from()
+        .is_some_and(|from| facts.barriers.separates(&handle.full, from))
+    {
+        return true;
+    }
+    if !handle.may_block() {
+        return false;
+    }
+    let known = match facts.cached(handle.bare.as_str()) {
+        Some(known) => known,
+        None => facts.load(&handle.bare).await.unwrap_or_default(),
+    };
+    let from = stanza.from();
+    known.is_some_and(|facts| from.is_some_and(|from| facts.blocks(from)))
+}
+
+/// Records whether a joining client blocks anyone. Broadcasts check the block list only for clients that do.
+pub async fn note_blocks(facts: &AccountCache, handle: &SessionHandle) {
+    // Cleared before the lookup, so that a concurrent change of the block list sets it again.
+    handle.set_may_block(false);
+    let known = facts.load(&handle.bare).await;
+    let is_open = known.is_ok_and(|known| known.is_none_or(|facts| !facts.blocks_anybody()));
+    if !is_open {
+        handle.set_may_block(true);
+    }
+}

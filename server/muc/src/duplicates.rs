@@ -1,0 +1,186 @@
+//! Detects messages that a client resends after a failed resumption, so that occupants do not see them twice. Only the sender
+//! gets the original reflection again, because its client is waiting for one.
+
+use std::collections::HashMap;
+use std::hash::BuildHasher as _;
+
+use eider_base::clock;
+use eider_base::errors::unconfirmed;
+use eider_core::sessions::resends::{Fingerprint, Sent};
+use eider_core::sessions::resumable::Resumable;
+use eider_storage::{ArchiveFilter, ArchivedRow, Direction, Error, PageRequest, Position};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::stanza_id;
+use eider_xmpp::stanza::Stanza;
+use foldhash::fast::FixedState;
+
+use crate::delivery;
+use crate::presence::is_the_rooms;
+use crate::room::{Ask, Effects};
+use crate::task::{Known, Task};
+
+/// The first page of a sender's earlier messages.
+const NEWEST: PageRequest = PageRequest {
+    direction: Direction::Backward,
+    anchor: None,
+    limit: 1_000,
+    bytes_max: 2 << 20,
+    count_max: 0,
+};
+/// Maximum pages that are read for one sender. The room waits meanwhile.
+const PAGES_MAX: usize = 10;
+/// Older messages are not compared.
+const EARLIER_SECONDS: u64 = 7_200;
+/// Maximum clients whose earlier messages a room remembers, and the maximum of all their messages together.
+const CLIENTS_MAX: usize = 1_000;
+const REMEMBERED_MAX: usize = 200_000;
+
+/// The digests by which an archived message is recognised.
+pub struct Earlier {
+    position: Position,
+    sent: Sent,
+    /// For a retracted message, the hash of its origin-id, because nothing else is left to compare.
+    retracted: Option<u64>,
+}
+
+impl Earlier {
+    fn of(row: &ArchivedRow, room: &BareJid, failed: &[Resumable]) -> Option<Earlier> {
+        let resource = row.peer_resource.as_deref().unwrap_or_default();
+        let from = Jid::parse(&format!("{}/{resource}", row.peer)).ok()?;
+        let stored = Stanza::parse_stored(row.bytes.clone()).ok()?;
+        let sent = stored.rewrite().strip(&is_the_rooms);
+        let sent = sent.from(from).to(room.to_jid()).build();
+        let is_retracted = stored.has("retracted", ns::RETRACTION);
+        Some(Earlier {
+            position: row.pos,
+            sent: Sent::stanza(&sent, row.at, failed)?,
+            retracted: is_retracted.then(|| origin_hash(&stored)).flatten(),
+        })
+    }
+}
+
+fn origin_hash(stanza: &Stanza) -> Option<u64> {
+    stanza_id::origin_id(stanza).map(|id| FixedState::default().hash_one(id))
+}
+
+/// A client and the session that it failed to resume. A federated user keeps its key however often its stream breaks.
+pub type SenderKey = (u64, Option<Resumable>);
+
+/// The key under which the earlier messages of a stanza's sender are remembered.
+pub fn sender_key(ask: &Ask, failed: &[Resumable]) -> SenderKey {
+    (ask.from.key, failed.first().copied())
+}
+
+/// Cuts the lists to an equal share of `limit` if together they exceed it. No list is dropped, because the room would have to
+/// read it again for its sender's next message.
+fn share_limit<K, T>(lists: &mut HashMap<K, Vec<T>>, limit: usize) {
+    if lists.values().map(Vec::len).sum::<usize>() > limit {
+        let share = limit / lists.len();
+        for list in lists.values_mut() {
+            list.truncate(share);
+            list.shrink_to_fit();
+        }
+    }
+}
+
+impl Task {
+    /// The archive position of the original, if this message is a duplicate. Each original is recognised once.
+    pub(crate) async fn find_original(
+        &mut self,
+        ask: &Ask,
+        failed: &[Resumable],
+    ) -> Result<Option<Position>, Error> {
+        let session = sender_key(ask, failed);
+        if !self.earlier.contains_key(&session) {
+            let earlier = self.read_earlier(ask, failed).await?;
+            if self.earlier.len() == CLIENTS_MAX {
+                self.earlier.clear();
+            }
+            self.earlier.insert(session, earlier);
+            share_limit(&mut self.earlier, REMEMBERED_MAX);
+        }
+        let earlier = self.earlier.entry(session).or_default();
+        if earlier.is_empty() {
+            return Ok(None);
+        }
+        let (new, origin) = (
+            Fingerprint::new(&ask.stanza, failed),
+            origin_hash(&ask.stanza),
+        );
+        let is_original =
+            |one: &Earlier| new.is(&one.sent) || (origin.is_some() && one.retracted == origin);
+        let found = earlier.iter().rposition(is_original);
+        Ok(found.map(|at| earlier.remove(at).position))
+    }
+
+    /// The sender's recent messages, newest first.
+    async fn read_earlier(&self, ask: &Ask, failed: &[Resumable]) -> Result<Vec<Earlier>, Error> {
+        let Known::Room(room) = &self.known else {
+            return Ok(Vec::new());
+        };
+        let own = ArchiveFilter {
+            with: Some((ask.from.bare.as_str().to_owned(), None)),
+            start: Some(clock::timestamp().minus_seconds(EARLIER_SECONDS)),
+            ..ArchiveFilter::default()
+        };
+        let (storage, mut request, mut earlier) = (&self.shared.storage, NEWEST, Vec::new());
+        for _ in 0..PAGES_MAX {
+            let page = storage.archive_query(room.id(), &own, &request).await?;
+            let rows = page.rows.iter().rev();
+            earlier.extend(rows.filter_map(|row| Earlier::of(row, &self.jid, failed)));
+            request.anchor = page.rows.first().map(|row| row.pos);
+            if page.complete || request.anchor.is_none() {
+                break;
+            }
+        }
+        Ok(earlier)
+    }
+
+    /// Answers the sender of a duplicate, or of a message that could not be compared.
+    pub(crate) async fn repeat(
+        &self,
+        ask: &Ask,
+        first: Result<Option<Position>, Error>,
+    ) -> Effects {
+        let mut out = Effects::default();
+        let (Ok(Some(position)), Known::Room(room)) = (first, &self.known) else {
+            out.refuse(ask, &unconfirmed());
+            return out;
+        };
+        self.shared.metrics.resends_recognised.inc();
+        // A session that has rejoined gets the original in its place among the other messages.
+        if self.is_back(&ask.from) {
+            return out;
+        }
+        let original = ArchiveFilter {
+            ids: Some(vec![position]),
+            ..ArchiveFilter::default()
+        };
+        let storage = &self.shared.storage;
+        let page = storage.archive_query(room.id(), &original, &NEWEST).await;
+        match page
+            .ok()
+            .and_then(|page| room.for_late_delivery(page.rows.first()?))
+        {
+            Some(told) => _ = delivery::answer(&ask.from, told),
+            None => out.refuse(ask, &unconfirmed()),
+        }
+        out
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_sender_keeps_its_newest_messages_at_the_limit() {
+        let mut lists = HashMap::from([("bot", vec![5, 4, 3, 2]), ("user", vec![1])]);
+        share_limit(&mut lists, 5);
+        assert_eq!(lists["bot"], [5, 4, 3, 2]);
+        share_limit(&mut lists, 4);
+        assert_eq!(lists["bot"], [5, 4]);
+        assert_eq!(lists["user"], [1]);
+    }
+}

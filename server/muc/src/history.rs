@@ -1,0 +1,206 @@
+//! XEP-0045 §7.2.13 to §7.2.15: the recent messages and the subject that a client gets when it joins.
+
+use std::collections::VecDeque;
+
+use eider_storage::Timestamp;
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::muc::HistoryWanted;
+use eider_xmpp::payload::{delay, stanza_id};
+use eider_xmpp::stanza::Stanza;
+
+use crate::slow_mode::Waits;
+
+/// Maximum total size of a room's history.
+const BYTES_MAX: usize = 1 << 20;
+
+struct Said {
+    at: Timestamp,
+    /// Includes the `<delay/>`.
+    stanza: Stanza,
+    /// Archive rows from this message up to the next one of the history.
+    rows: u64,
+}
+
+/// Limits what a room without an archive stores when it gets only markers and reactions.
+const ROWS_PER_MESSAGE_MAX: u64 = 100;
+
+/// The latest messages of a room.
+#[derive(Default)]
+pub struct History {
+    said: VecDeque<Said>,
+    bytes: usize,
+    /// The state of slow mode.
+    pub waits: Waits,
+}
+
+/// Adds a `<delay/>`, unless the message has one because it was imported from a one-to-one chat (§7.9).
+pub fn delayed(stanza: &Stanza, room: &BareJid, at: Timestamp) -> Stanza {
+    if stanza.has("delay", ns::DELAY) {
+        return stanza.clone();
+    }
+    let delay = delay::fragment(room.as_str(), at.0);
+    stanza.rewrite().append(&delay).build()
+}
+
+/// Whether an archived message belongs in the history. Read markers, receipts and reactions would crowd out the conversation.
+pub fn belongs(stanza: &Stanza) -> bool {
+    stanza.children().any(|child| {
+        matches!(
+            (child.ns.as_ref(), child.name),
+            (ns::CLIENT, "body") | (ns::EME, "encryption") | (ns::RETRACTION, _)
+        )
+    })
+}
+
+impl History {
+    /// The number of newest archive rows from which the history can be rebuilt.
+    pub fn rows(&self) -> u64 {
+        self.said.iter().map(|said| said.rows).sum()
+    }
+
+    /// Adds an archived message, and forgets the oldest beyond `max`.
+    pub fn push(&mut self, stanza: &Stanza, room: &BareJid, at: Timestamp, max: usize) {
+        if !belongs(stanza) {
+            if let Some(newest) = self.said.back_mut() {
+                newest.rows = (newest.rows + 1).min(ROWS_PER_MESSAGE_MAX);
+            }
+        } else if max > 0 {
+            let stanza = delayed(stanza, room, at);
+            self.bytes += stanza.as_bytes().len();
+            self.said.push_back(Said {
+                at,
+                stanza,
+                rows: 1,
+            });
+        }
+        while self.said.len() > max || self.bytes > BYTES_MAX {
+            let Some(oldest) = self.said.pop_front() else {
+                break;
+            };
+            self.bytes -= oldest.stanza.as_bytes().len();
+        }
+    }
+
+    /// The message with this stanza-id.
+    pub fn find(&self, room: &BareJid, id: &str) -> Option<&Stanza> {
+        let mut all = self.said.iter().map(|said| &said.stanza);
+        all.find(|said| stanza_id::id_by(said, room.as_str()).as_deref() == Some(id))
+    }
+
+    /// Replaces the message with this stanza-id.
+    pub fn replace(&mut self, room: &BareJid, id: &str, with: impl FnOnce(&Stanza) -> Stanza) {
+        let room = room.as_str();
+        let is_it = |said: &&mut Said| stanza_id::id_by(&said.stanza, room).as_deref() == Some(id);
+        if let Some(said) = self.said.iter_mut().find(is_it) {
+            self.bytes -= said.stanza.as_bytes().len();
+            said.stanza = with(&said.stanza);
+            self.bytes += said.stanza.as_bytes().len();
+        }
+    }
+
+    /// Removes the message with this stanza-id.
+    pub fn remove(&mut self, room: &BareJid, id: &str) {
+        let is_it =
+            |said: &Said| stanza_id::id_by(&said.stanza, room.as_str()).as_deref() == Some(id);
+        let Some(place) = self.said.iter().position(is_it) else {
+            return;
+        };
+        if let Some(gone) = self.said.remove(place) {
+            self.bytes -= gone.stanza.as_bytes().len();
+            // Its rows are still in the archive.
+            if let Some(earlier) = place.checked_sub(1).and_then(|at| self.said.get_mut(at)) {
+                earlier.rows += gone.rows;
+            }
+        }
+    }
+
+    /// The newest messages within all of the requested limits, oldest first.
+    pub fn wanted(&self, wanted: &HistoryWanted, now: Timestamp) -> Vec<Stanza> {
+        let since = wanted.since.unwrap_or(i64::MIN);
+        let recent = wanted
+            .seconds
+            .map(|seconds| now.minus_seconds(seconds.into()));
+        let since = since.max(recent.map_or(i64::MIN, |recent| recent.0));
+        let mut chars_left = wanted.max_chars.unwrap_or(usize::MAX);
+        let newest = self.said.iter().rev();
+        let newest = newest.take(wanted.max_stanzas.unwrap_or(usize::MAX));
+        let mut found: Vec<Stanza> = newest
+            .take_while(|said| said.at.0 >= since)
+            .map_while(|said| {
+                let text = String::from_utf8_lossy(said.stanza.as_bytes());
+                chars_left = chars_left.checked_sub(text.chars().count())?;
+                Some(said.stanza.clone())
+            })
+            .collect();
+        found.reverse();
+        found
+    }
+}
+
+/// §7.2.15: the empty subject that is sent if none was ever set.
+pub fn no_subject(room: &BareJid) -> Stanza {
+    let message = Element::new("message", ns::CLIENT)
+        .with_attr("from", room.as_str())
+        .with_attr("type", "groupchat")
+        .with_child(Element::new("subject", ns::CLIENT));
+    Stanza::from_element(&message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECOND: i64 = 1_000_000;
+
+    fn said(count: i64) -> History {
+        let room = BareJid::parse("coven@x").expect("a JID");
+        let mut history = History::default();
+        for n in 0..count {
+            let message = format!("<message id='{n}' type='groupchat'><body>{n}</body></message>");
+            let stanza = Stanza::parse_stored(message.into()).expect("well-formed");
+            history.push(&stanza, &room, Timestamp(n * SECOND), 5);
+        }
+        history
+    }
+
+    #[test]
+    fn the_smallest_that_fits_every_wish() {
+        let history = said(9);
+        let shown = |wanted: HistoryWanted| {
+            let stanzas = history.wanted(&wanted, Timestamp(9 * SECOND));
+            let ids = stanzas.iter().filter_map(Stanza::id);
+            ids.map(|id| id.into_owned()).collect::<String>()
+        };
+        let all = HistoryWanted::default();
+        assert_eq!(shown(all), "45678");
+        let most = |max_stanzas| HistoryWanted {
+            max_stanzas: Some(max_stanzas),
+            ..all
+        };
+        assert_eq!((shown(most(2)), shown(most(0))), ("78".into(), "".into()));
+        assert_eq!(
+            shown(HistoryWanted {
+                seconds: Some(2),
+                ..all
+            }),
+            "78"
+        );
+        let since = HistoryWanted {
+            since: Some(6 * SECOND),
+            ..most(9)
+        };
+        assert_eq!(shown(since), "678");
+        let one = history.said[4].stanza.as_bytes().len();
+        let chars = |max_chars| HistoryWanted {
+            max_chars: Some(max_chars),
+            ..all
+        };
+        assert_eq!(shown(chars(2 * one)), "78");
+        assert_eq!(
+            (shown(chars(one - 1)), shown(chars(0))),
+            ("".into(), "".into())
+        );
+    }
+}

@@ -1,0 +1,245 @@
+//! Converts the configuration and the messages of a room from another server.
+
+use std::collections::BTreeMap;
+
+use aws_lc_rs::{hmac, rand};
+use eider_base::sealed_ids::KEY_LEN_BYTES;
+use eider_config::Host;
+use eider_storage::{AccountId, Error, RoomSettings, Storage, Timestamp};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
+use eider_xmpp::payload::muc::Affiliation;
+use eider_xmpp::payload::retraction;
+use eider_xmpp::stanza::{Child, MessageType, Stanza};
+use tokio::sync::oneshot;
+
+use crate::affiliation::check_holder;
+use crate::avatar::hashes;
+use crate::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
+use crate::creating::initial_config;
+use crate::moderation::tombstone;
+use crate::presence::is_the_rooms;
+use crate::room::occupant_id;
+use crate::service::Rooms;
+use crate::task::{Job, What};
+
+/// The database entry with the key for occupant ids. The ids must stay the same for as long as a room exists.
+pub const OCCUPANT_ID_KEY: &str = "occupant_id_key";
+
+fn config_of(settings: &RoomSettings) -> RoomConfig {
+    serde_json::from_slice(&settings.config).unwrap_or_default()
+}
+
+fn stored(config: &RoomConfig, before: &RoomSettings) -> RoomSettings {
+    RoomSettings {
+        subject: before.subject.clone(),
+        ..config.stored(None)
+    }
+}
+
+/// The part of a configuration that its form sets, as JSON.
+fn comparable(config: RoomConfig) -> String {
+    let config = RoomConfig {
+        anonymous_up_to: 0,
+        anonymity_changes: 0,
+        hats: Vec::new(),
+        avatars: Vec::new(),
+        ..config
+    };
+    serde_json::to_string(&config).expect("texts, numbers and switches")
+}
+
+/// The settings of a room that nobody can join until it is configured.
+pub fn locked() -> RoomSettings {
+    RoomSettings {
+        // Otherwise it would be removed as abandoned.
+        persistent: true,
+        ..RoomConfig::default().stored(None)
+    }
+}
+
+/// A room's configuration in the form of [`configuration`], or `None` if the room is locked.
+pub fn configuration_of(settings: &RoomSettings) -> Option<String> {
+    Some(config_of(settings))
+        .filter(|config| config.is_open)
+        .map(comparable)
+}
+
+/// The host's defaults with these form fields applied. Adds the fields with invalid values to `notes`.
+///
+/// # Errors
+/// If the fields contradict each other, for example if a password is required and missing.
+pub fn configuration(
+    host: &Host,
+    fields: &BTreeMap<String, Vec<String>>,
+    notes: &mut Vec<String>,
+) -> Result<String, String> {
+    let defaults = RoomConfig {
+        persistent: true,
+        ..initial_config(host)
+    };
+    let mut form = Form::new(FormKind::Submit);
+    for (var, values) in fields {
+        let field = Field::new(var.as_str(), FieldKind::TextSingle).values(values.iter().cloned());
+        let is_valid = defaults
+            .submit(&Form::new(FormKind::Submit).with(field.clone()))
+            .is_ok();
+        // The password's fields are valid only together, and a room must not lose its protection.
+        if is_valid || var.contains("password") || var.contains("secret") {
+            form = form.with(field);
+        } else {
+            notes.push(format!(
+                "the value of {var} is invalid, so it has the default"
+            ));
+        }
+    }
+    // Other servers keep the password of a room whose protection is switched off.
+    if form.boolean("muc#roomconfig_passwordprotectedroom") == Some(false) {
+        form.fields
+            .retain(|field| field.var.as_deref() != Some("muc#roomconfig_roomsecret"));
+    }
+    let submitted = defaults
+        .submit(&form)
+        .map_err(|error| error.text.unwrap_or_default())?;
+    Ok(comparable(submitted.config))
+}
+
+/// The settings with a result of [`configuration`] applied.
+pub fn configured(settings: &RoomSettings, configuration: &str) -> RoomSettings {
+    let before = config_of(settings);
+    let mut config = RoomConfig {
+        anonymous_up_to: before.anonymous_up_to,
+        anonymity_changes: before.anonymity_changes,
+        hats: before.hats,
+        avatars: before.avatars,
+        ..serde_json::from_str(configuration).unwrap_or_default()
+    };
+    if before.is_open && config.shows_jids != before.shows_jids {
+        config.anonymous_up_to = UNTIL_NEXT_MESSAGE;
+        config.anonymity_changes = before.anonymity_changes.wrapping_add(1);
+    }
+    stored(&config, settings)
+}
+
+/// The settings of a room that has this vCard.
+pub fn with_card(settings: &RoomSettings, card: Option<&str>) -> RoomSettings {
+    let card = card.and_then(|xml| Element::parse_stored(xml).ok());
+    let config = RoomConfig {
+        avatars: card.as_ref().map(hashes).unwrap_or_default(),
+        ..config_of(settings)
+    };
+    stored(&config, settings)
+}
+
+/// Checks that `jid` can have the affiliation of this name.
+///
+/// # Errors
+/// Why it cannot.
+pub fn check_affiliation(jid: &BareJid, name: &str) -> Result<(), String> {
+    let affiliation = Affiliation::from_name(name).filter(|one| *one != Affiliation::None);
+    let affiliation = affiliation.ok_or_else(|| format!("{name:?} is not an affiliation"))?;
+    check_holder(jid, affiliation).map_err(|error| error.text.unwrap_or_default())
+}
+
+/// The tombstone of a message that the one with the id `by` has retracted. `None` if it is a tombstone or a retraction itself.
+pub fn retracted(said: &Stanza, room: &BareJid, by: Option<&str>, at: Timestamp) -> Option<Stanza> {
+    let stays =
+        |child: Child<'_>| child.is("retract", ns::RETRACTION) || retraction::is_the_rooms(&child);
+    if said.children().any(stays) {
+        return None;
+    }
+    let retracted = retraction::retracted(by, at.0, None);
+    Some(tombstone(said, room.as_str(), &[retracted.into()]))
+}
+
+/// Gives the imported messages of one room their occupant ids.
+pub struct Speakers {
+    room: BareJid,
+    id: AccountId,
+    anonymity_changes: u32,
+    key: hmac::Key,
+}
+
+impl Speakers {
+    /// Reads the key for occupant ids, or generates it if no server has started yet.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn load(
+        storage: &dyn Storage,
+        room: &BareJid,
+        id: AccountId,
+        settings: &RoomSettings,
+    ) -> Result<Speakers, Error> {
+        let key = match storage.meta_get(OCCUPANT_ID_KEY).await? {
+            Some(key) => key,
+            None => {
+                let mut fresh = [0; KEY_LEN_BYTES];
+                rand::fill(&mut fresh).expect("the system has randomness");
+                storage.meta_init(OCCUPANT_ID_KEY, &fresh).await?
+            }
+        };
+        Ok(Speakers {
+            room: room.clone(),
+            id,
+            anonymity_changes: config_of(settings).anonymity_changes,
+            key: hmac::Key::new(hmac::HMAC_SHA256, &key),
+        })
+    }
+
+    /// A message as the room would have archived it, without real JIDs, and its sender. If that is unknown, it is the occupant's
+    /// address, and the message keeps its old occupant id.
+    ///
+    /// # Errors
+    /// If the message is not from this room, or was not for all of its occupants.
+    pub fn reflected(
+        &self,
+        message: &Stanza,
+        sender: Option<Jid>,
+    ) -> Result<(Stanza, Jid), String> {
+        let room = self.room.as_str();
+        let from = message.from().filter(|from| from.bare_str() == room);
+        let from = from.ok_or("its sender is not an occupant of the room")?;
+        if message.message_type() == MessageType::Chat {
+            return Err("it is a private message, which all occupants could then read".to_owned());
+        }
+        let sender = sender.filter(|sender| sender.bare_str() != room);
+        let id = sender
+            .as_ref()
+            .map(|sender| occupant_id(&self.key, self.id, self.anonymity_changes, &sender.bare()));
+        let goes = |child: &Child<'_>| {
+            if child.is("occupant-id", ns::OCCUPANT_ID) {
+                id.is_some()
+            } else {
+                is_the_rooms(child)
+            }
+        };
+        let mut said = message
+            .rewrite()
+            .type_attr("groupchat")
+            .no_to()
+            .strip(&goes);
+        if let Some(id) = &id {
+            said = said.append(id);
+        }
+        Ok((said.build(), sender.unwrap_or_else(|| from.clone())))
+    }
+}
+
+impl Rooms {
+    /// Makes a room on this member, if it is loaded, read its stored state again. Its occupants stay.
+    pub async fn reload(&self, room: &BareJid) {
+        if self.0.loaded(|loaded| loaded == room).is_empty() {
+            return;
+        }
+        let (done, answer) = oneshot::channel();
+        let job = Job {
+            what: What::Reload,
+            done: Some(done),
+        };
+        self.0.tell(room, job).await;
+        let _ = answer.await;
+    }
+}

@@ -1,0 +1,217 @@
+//! XEP-0045 §7.8, §7.9: mediated invitations, which the room forwards, and the replies that decline them.
+
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::data_forms::Form;
+use eider_xmpp::payload::muc::user::{self, Item, Request};
+use eider_xmpp::payload::muc::{Affiliation, Role};
+use eider_xmpp::stanza::{Fragment, Kind, Stanza};
+use smallvec::SmallVec;
+
+use crate::affiliation::Entry;
+use crate::blocking::Party;
+use crate::change::{Change, Lasting, Ranks};
+use crate::room::{Ask, Effect, Effects, Notification, Room};
+use crate::{nick, refuse};
+
+impl Room {
+    /// Builds a message from the room itself to a user.
+    pub(crate) fn notification(
+        &self,
+        to: Jid,
+        id: Option<&str>,
+        payload: &Fragment,
+    ) -> Notification {
+        let message = Stanza::empty(Kind::Message);
+        let mut message = message.rewrite().from(self.jid.clone()).to(to.clone());
+        if let Some(id) = id {
+            message = message.id(id);
+        }
+        Notification {
+            stanza: message.append(payload).build(),
+            to,
+            copies: SmallVec::new(),
+            by: None,
+            own: None,
+            parties: None,
+        }
+    }
+
+    /// Handles a message to the room that is not a groupchat message: an invitation, a decline or a form.
+    pub(crate) fn request(&mut self, ask: &Ask, out: &mut Effects) -> Result<(), StanzaError> {
+        if let Some(form) = ask.stanza.child("x", ns::DATA_FORMS) {
+            let form = Form::parse(&form).map_err(|_| refuse(StanzaCondition::BadRequest))?;
+            return self.submitted(ask, &form, out);
+        }
+        let x = ask.stanza.child("x", ns::MUC_USER);
+        let request = x.as_ref().map(Request::parse).transpose();
+        let request = request
+            .map_err(|error| refuse(StanzaCondition::JidMalformed).text(error.to_string()))?;
+        match request.flatten() {
+            Some(Request::Invite(invites)) if invites.len() > user::INVITATIONS_MAX => {
+                let text = format!(
+                    "send at most {} invitations in one message",
+                    user::INVITATIONS_MAX
+                );
+                Err(refuse(StanzaCondition::NotAcceptable).text(text))
+            }
+            Some(Request::Invite(invites)) => self.invite(ask, &invites, out),
+            Some(Request::Decline(declined)) => self.decline(ask, &declined, out),
+            None => {
+                let text = "messages to the whole room must have the type groupchat";
+                Err(refuse(StanzaCondition::BadRequest).text(text))
+            }
+        }
+    }
+
+    /// Forwards invitations. §9.5: in a members-only room, the invitees also become members.
+    fn invite(
+        &self,
+        ask: &Ask,
+        invites: &[user::Letter],
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let inviter = self.speaker(ask)?;
+        let least = match (self.config.members_only, self.config.open_invitations) {
+            (true, false) => Affiliation::Admin,
+            (true, true) => Affiliation::Member,
+            (false, _) => Affiliation::None,
+        };
+        if inviter.affiliation < least {
+            return Err(refuse(StanzaCondition::Forbidden));
+        }
+        let mut ranks = Ranks {
+            by: Some(ask.clone()),
+            ..Ranks::default()
+        };
+        let from = self.inviter(ask);
+        for invite in invites {
+            let account = invite.jid.bare();
+            let affiliation = self.affiliations.of(&account);
+            if affiliation == Affiliation::Outcast {
+                return Err(
+                    refuse(StanzaCondition::NotAllowed).text("banned users cannot be invited")
+                );
+            }
+            // Only an admin's explicit request admits a whole domain.
+            let is_account = account.localpart().is_some();
+            if self.config.members_only && affiliation == Affiliation::None && is_account {
+                let member = Entry {
+                    affiliation: Affiliation::Member,
+                    ..Entry::none_of(self.affiliations.get(account.as_str()))
+                };
+                ranks.affiliations.push(member.stored(account.as_str()));
+            }
+            let x = invite.to_element("invite", from, self.config.password.as_deref());
+            let invitation =
+                self.notification(invite.jid.clone(), ask.stanza.id().as_deref(), &x.into());
+            ranks.then.push(Effect::Post(Box::new(Notification {
+                by: Some(ask.clone()),
+                parties: Some(self.parties_by_jid(ask, invite.jid.clone())),
+                ..invitation
+            })));
+        }
+        if ranks.affiliations.is_empty() {
+            out.0.extend(ranks.then);
+            return Ok(());
+        }
+        let change = Change::Set(None, ranks.affiliations.clone());
+        let lasting = Box::new(Lasting::Ranks(ranks));
+        out.0.push(Effect::Store(change, lasting));
+        Ok(())
+    }
+
+    /// The inviter's address as the invitee sees it. A room that hides real JIDs shows the occupant JID, or its own address if
+    /// the inviter is not an occupant.
+    fn inviter<'a>(&'a self, by: &'a Ask) -> &'a str {
+        match self.occupants.of(by.from.key) {
+            _ if self.config.shows_jids => by.from.bare.as_str(),
+            Some(occupant) => occupant.jid.as_str(),
+            None => self.jid.as_str(),
+        }
+    }
+
+    /// Forwards a decline, but only to an occupant or member, so that the room is not an open relay. The sender gets no reply
+    /// either way, because that would reveal who they are.
+    fn decline(
+        &self,
+        ask: &Ask,
+        declined: &user::Letter,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        if self.affiliations.of(&ask.from.bare) == Affiliation::Outcast {
+            return Err(refuse(StanzaCondition::Forbidden));
+        }
+        let inviter = declined.jid.bare();
+        let occupant = match declined.jid.resource() {
+            Some(nick) if inviter == self.jid => {
+                nick::key(nick).and_then(|key| self.occupants.get(&key))
+            }
+            _ => None,
+        };
+        let to = match occupant {
+            Some(occupant) => occupant.newest().handle.full.clone(),
+            None if self.knows(&inviter) => inviter.to_jid(),
+            None => return Ok(()),
+        };
+        let x = declined.to_element("decline", ask.from.bare.as_str(), None);
+        let mut answer = self.notification(to.clone(), ask.stanza.id().as_deref(), &x.into());
+        let mut parties = match occupant {
+            Some(occupant) => self.parties_by_nick(ask, occupant, to),
+            None => self.parties_by_jid(ask, to),
+        };
+        // The reply shows its sender's real JID.
+        parties.sender = Party::named(ask.from.full.clone());
+        answer.parties = Some(parties);
+        out.0.push(Effect::Post(Box::new(answer)));
+        Ok(())
+    }
+
+    fn knows(&self, account: &BareJid) -> bool {
+        let mut inside = self.occupants.iter();
+        self.affiliations.of(account) > Affiliation::None
+            || inside.any(|(_, occupant)| occupant.account == *account)
+    }
+
+    /// The notification of a new affiliation for an absent user: an invitation if the user may now join (§9.5), and otherwise
+    /// status 101.
+    pub(crate) fn tell_absent(
+        &self,
+        account: &BareJid,
+        is: Affiliation,
+        by: &Ask,
+    ) -> Option<Notification> {
+        let mut inside = self.occupants.iter();
+        let is_inside = inside.any(|(_, occupant)| occupant.account == *account);
+        if is_inside || account.localpart().is_none() || is == Affiliation::Outcast {
+            return None;
+        }
+        let is_invited = self.config.members_only
+            && is == Affiliation::Member
+            && self.affiliations.of(account) == Affiliation::None;
+        let x: Fragment = if is_invited {
+            let invite = Element::new("invite", ns::MUC_USER).with_attr("from", self.inviter(by));
+            let password = self.config.password.as_deref();
+            let password =
+                password.map(|word| Element::new("password", ns::MUC_USER).with_text(word));
+            let x = Element::new("x", ns::MUC_USER).with_child(invite);
+            x.with_children(password).into()
+        } else {
+            let item = Item {
+                affiliation: is,
+                role: Role::None,
+                jid: Some(account.as_str()),
+                nick: None,
+                actor: None,
+                reason: None,
+            };
+            user::x(Some(&item), &[101], None)
+        };
+        Some(Notification {
+            parties: Some(self.parties_by_jid(by, account.to_jid())),
+            ..self.notification(account.to_jid(), None, &x)
+        })
+    }
+}

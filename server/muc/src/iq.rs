@@ -1,0 +1,333 @@
+//! XEP-0045 §6.4 to §6.6, §17.4: IQ requests to a room, including service discovery, and those that it forwards to occupants.
+
+use std::collections::VecDeque;
+
+use eider_storage::Timestamp;
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
+use eider_xmpp::payload::disco::{Identity, Info, Item, items};
+use eider_xmpp::payload::muc::Affiliation;
+use eider_xmpp::stanza::{IqType, Stanza};
+
+use crate::room::{Ask, Effect, Effects, Room};
+use crate::{nick, refuse};
+
+/// Maximum number of unanswered requests between occupants.
+const FORWARDED_MAX: usize = 1_000;
+
+/// The error that the room returns on a client's behalf (RFC 6121 §8.5.3.2.1).
+fn unanswered() -> StanzaError {
+    refuse(StanzaCondition::ServiceUnavailable)
+}
+
+/// A request that the room has forwarded to an occupant.
+struct Request {
+    /// The id of the forwarded stanza.
+    id: u64,
+    /// The key of the session that received it.
+    asked: u64,
+    /// The original request.
+    by: Ask,
+}
+
+/// Requests that wait for an answer, the oldest first.
+#[derive(Default)]
+pub struct Passed {
+    requests: VecDeque<Request>,
+    last_id: u64,
+}
+
+impl Room {
+    pub(crate) fn iq(
+        &mut self,
+        ask: &Ask,
+        now: Timestamp,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let set = match ask.stanza.iq_type() {
+            Ok(IqType::Get) => false,
+            Ok(IqType::Set) => true,
+            _ => {
+                self.forward_response(ask, out);
+                return Ok(());
+            }
+        };
+        let payload = ask.stanza.children().next().map(|child| child.element());
+        let query = payload.ok_or_else(|| refuse(StanzaCondition::BadRequest))?;
+        if let Some(nick) = ask.stanza.to().and_then(Jid::resource) {
+            return self.forward_request(ask, &query, nick, out);
+        }
+        match (query.ns(), set) {
+            (ns::DISCO_INFO, false) => {
+                out.result(ask, Some(self.info(ask, query.attr("node"))?));
+                Ok(())
+            }
+            (ns::DISCO_ITEMS, false) => {
+                let node = query.attr("node");
+                let shown: Vec<Item> = match node {
+                    Some(ns::COMMANDS) => self.commands(ask).collect(),
+                    Some(_) => Vec::new(),
+                    None => self.inside(ask).collect(),
+                };
+                out.result(ask, Some(items(node, shown)));
+                Ok(())
+            }
+            (ns::PING, false) => {
+                out.result(ask, None);
+                Ok(())
+            }
+            (ns::MUC_ADMIN, false) => self.show_list(ask, &query, out),
+            (ns::MUC_ADMIN, true) => self.change_list(ask, &query, out),
+            (ns::MUC_OWNER, set) => self.own(ask, &query, set, now, out),
+            (ns::REGISTER, set) => self.register(ask, &query, set, out),
+            (ns::MAM, _) => self.read(ask, out),
+            (ns::COMMANDS, true) => self.command(ask, &query, out),
+            (ns::MODERATION | ns::FASTENING, true) => self.moderate(ask, &query, now, out),
+            (ns::VCARD, set) => self.card(ask, &query, set, out),
+            _ => Err(refuse(StanzaCondition::ServiceUnavailable)),
+        }
+    }
+
+    /// §6.5: lists the occupants, but only to an occupant.
+    fn inside(&self, ask: &Ask) -> impl Iterator<Item = Item> {
+        let is_inside = self.occupants.key_of(ask.from.key).is_some();
+        let all = self.occupants.iter().map(|(_, occupant)| occupant);
+        let shown = all.filter(move |one| is_inside && self.config.broadcast.has(one.role));
+        shown.map(|one| Item {
+            name: Some(one.nick().to_owned()),
+            ..Item::new(one.jid.clone())
+        })
+    }
+
+    /// Anyone who may join may read the archive. Without a public log, a stranger has to join first.
+    fn read(&self, ask: &Ask, out: &mut Effects) -> Result<(), StanzaError> {
+        if !self.is_archived() {
+            return Err(refuse(StanzaCondition::ServiceUnavailable));
+        }
+        let admitted = self.admits(ask, None);
+        let affiliation = admitted.map_err(|_| refuse(StanzaCondition::Forbidden))?;
+        let is_inside = self.occupants.key_of(ask.from.key).is_some();
+        if !self.config.public_log && !is_inside && affiliation == Affiliation::None {
+            let text = "this room has no public log; join it to read its archive";
+            return Err(refuse(StanzaCondition::Forbidden).text(text));
+        }
+        out.0
+            .push(Effect::Archive(ask.clone(), self.visible_senders(ask)));
+        Ok(())
+    }
+
+    /// §17.4: forwards a request to an occupant's client, or to its account for avatars and keys. Neither side learns a real JID.
+    fn forward_request(
+        &mut self,
+        ask: &Ask,
+        query: &Element,
+        nick: &str,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let Some(asker) = self.occupants.of(ask.from.key) else {
+            let is_disco = matches!(query.ns(), ns::DISCO_INFO | ns::DISCO_ITEMS);
+            return Err(refuse(if is_disco {
+                StanzaCondition::BadRequest
+            } else {
+                StanzaCondition::NotAcceptable
+            }));
+        };
+        let target = nick::key(nick).and_then(|key| self.occupants.get(&key));
+        let target = target.ok_or_else(|| refuse(StanzaCondition::ItemNotFound))?;
+        // XEP-0410 §3.3: the room answers a self-ping itself.
+        if query.is("ping", ns::PING) && target.account == ask.from.bare {
+            out.result(ask, None);
+            return Ok(());
+        }
+        if matches!(query.ns(), ns::VCARD | ns::PUBSUB) {
+            let (account, from) = (target.account.clone(), asker.jid.to_jid());
+            out.0.push(Effect::Account(ask.clone(), account, from));
+            return Ok(());
+        }
+        let clients = target.clients.iter().rev();
+        let connected = clients.clone().find(|client| client.handle.has_stream());
+        let client = connected.unwrap_or_else(|| target.newest());
+        self.passed.last_id += 1;
+        let id = self.passed.last_id;
+        let passed = ask.stanza.rewrite().from(asker.jid.clone());
+        let passed = passed
+            .to(client.handle.full.clone())
+            .id(&id.to_string())
+            .build();
+        out.send(&client.handle, passed);
+        if self.passed.requests.len() == FORWARDED_MAX
+            && let Some(oldest) = self.passed.requests.pop_front()
+        {
+            out.refuse(&oldest.by, &unanswered());
+        }
+        self.passed.requests.push_back(Request {
+            id,
+            asked: client.handle.key,
+            by: ask.clone(),
+        });
+        Ok(())
+    }
+
+    /// Fails the requests that were forwarded to clients that have since left.
+    pub(crate) fn answer_for_gone(&mut self, out: &mut Effects) {
+        let occupants = &self.occupants;
+        self.passed.requests.retain(|request| {
+            let is_inside = occupants.key_of(request.asked).is_some();
+            if !is_inside {
+                out.refuse(&request.by, &unanswered());
+            }
+            is_inside
+        });
+    }
+
+    /// Forwards a client's response to the requester.
+    fn forward_response(&mut self, ask: &Ask, out: &mut Effects) {
+        let id = ask.stanza.id().and_then(|id| id.parse::<u64>().ok());
+        let mut requests = self.passed.requests.iter();
+        let answers = |request: &Request| Some(request.id) == id && request.asked == ask.from.key;
+        let Some(at) = requests.position(answers) else {
+            return;
+        };
+        let Some(Request { by, .. }) = self.passed.requests.remove(at) else {
+            return;
+        };
+        let id = by.stanza.id().map(|id| id.into_owned()).unwrap_or_default();
+        let mut answer: Stanza = ask
+            .stanza
+            .rewrite()
+            .id(&id)
+            .to(by.from.full.clone())
+            .build();
+        if let Some(asked) = by.stanza.to() {
+            answer = answer.rewrite().from(asked.clone()).build();
+        }
+        out.0.push(Effect::Answer(by.from, answer));
+    }
+
+    /// §6.4, §7.12.
+    fn info(&self, ask: &Ask, node: Option<&str>) -> Result<Element, StanzaError> {
+        match node {
+            None => Ok(self.about()),
+            Some("x-roomuser-item") => {
+                let entry = self.affiliations.get(ask.from.bare.as_str());
+                let nick = entry.and_then(|entry| entry.nick.as_deref());
+                let identity = nick.map(|nick| Identity::new("conference", "text").named(nick));
+                Ok(Info {
+                    node: node.map(str::to_owned),
+                    identities: identity.into_iter().collect(),
+                    ..Info::default()
+                }
+                .to_element())
+            }
+            // §18.1.1: the room allows all namespaces.
+            Some(ns::MUC_TRAFFIC) => Err(refuse(StanzaCondition::ServiceUnavailable)),
+            Some(node) => {
+                let command = self.command_info(ask, node);
+                let command = command.ok_or_else(|| refuse(StanzaCondition::ItemNotFound))?;
+                Ok(command.to_element())
+            }
+        }
+    }
+
+    fn about(&self) -> Element {
+        let config = &self.config;
+        let named = if config.name.is_empty() {
+            self.jid.localpart().unwrap_or_default()
+        } else {
+            &config.name
+        };
+        let either = |holds, yes, no| if holds { yes } else { no };
+        let mut features = vec![
+            ns::MUC,
+            ns::MUC_STABLE_ID,
+            ns::MUC_SELF_PING,
+            ns::OCCUPANT_ID,
+            ns::STANZA_ID,
+            ns::DISCO_INFO,
+            ns::DISCO_ITEMS,
+            ns::PING,
+            ns::COMMANDS,
+            ns::HATS,
+            ns::MODERATION,
+            ns::MODERATION_0,
+            ns::RETRACTION,
+            ns::RETRACTION_TOMBSTONE,
+            ns::VCARD,
+            either(config.public, "muc_public", "muc_hidden"),
+            either(config.persistent, "muc_persistent", "muc_temporary"),
+            either(config.members_only, "muc_membersonly", "muc_open"),
+            either(config.moderated, "muc_moderated", "muc_unmoderated"),
+            either(config.shows_jids, "muc_nonanonymous", "muc_semianonymous"),
+            either(
+                config.password.is_some(),
+                "muc_passwordprotected",
+                "muc_unsecured",
+            ),
+        ];
+        if self.is_archived() {
+            features.extend([ns::MAM, ns::MAM_EXTENDED]);
+        }
+        features.extend(config.registration.then_some(ns::REGISTER));
+        features.extend(config.forwards_mentions.then_some(ns::MENTIONS));
+        Info {
+            node: None,
+            identities: vec![Identity::new("conference", "text").named(named)],
+            features: features.into_iter().map(Into::into).collect(),
+            forms: vec![self.room_info()],
+        }
+        .to_element()
+    }
+
+    /// §16.5.4. The subject is omitted, because only occupants may see it (§14.4).
+    fn room_info(&self) -> Form {
+        let config = &self.config;
+        let field = |var, value: String| Field::new(var, FieldKind::TextSingle).value(value);
+        let mut form = Form::typed(FormKind::Result, ns::MUC_ROOM_INFO)
+            .with(field(
+                "muc#roominfo_description",
+                config.description.clone(),
+            ))
+            .with(field(
+                "muc#roominfo_occupants",
+                self.occupants.len().to_string(),
+            ))
+            .with(field("muc#maxhistoryfetch", self.history_max().to_string()))
+            .with(field(
+                "muc#roominfo_slow_mode_duration",
+                config.slow_mode_seconds.to_string(),
+            ));
+        if let Some(hash) = self.hats_hash() {
+            form = form.with(field("hats#hash", hash));
+        }
+        if !config.avatars.is_empty() {
+            let hashes = Field::new("muc#roominfo_avatarhash", FieldKind::TextMulti);
+            form = form.with(hashes.values(config.avatars.clone()));
+        }
+        for (var, value) in [
+            ("muc#roominfo_lang", &config.language),
+            ("muc#roomconfig_pubsub", &config.pubsub),
+        ] {
+            if !value.is_empty() {
+                form = form.with(field(var, value.clone()));
+            }
+        }
+        // Clients read these settings here, because only owners get the configuration form.
+        for (var, is_on) in [
+            ("muc#roominfo_subjectmod", config.open_subject),
+            ("muc#roomconfig_changesubject", config.open_subject),
+            (
+                "muc#roomconfig_allowinvites",
+                config.open_invitations || !config.members_only,
+            ),
+        ] {
+            let value = if is_on { "1" } else { "0" };
+            form = form.with(Field::new(var, FieldKind::Boolean).value(value));
+        }
+        let private = Field::new("muc#roomconfig_allowpm", FieldKind::ListSingle);
+        form.with(private.value(config.private_messages.as_str()))
+            .with(field("muc#roomconfig_roomname", config.name.clone()))
+    }
+}

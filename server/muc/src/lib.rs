@@ -1,0 +1,68 @@
+//! XEP-0045: Multi-User Chat (group chats).
+//!
+//! `room` is a state machine that turns events into effects and does no I/O. Most other files here implement one part of the
+//! specification on it. `task` runs one room and carries out its effects, and `service` finds or starts a room's task.
+
+mod abandoned_rooms;
+mod absent_members;
+mod admin;
+mod affiliation;
+mod anonymity;
+mod avatar;
+mod ban_lists;
+mod blocking;
+mod bulk_retraction;
+mod catch_up;
+mod change;
+mod closing;
+mod config;
+mod contact_policies;
+mod creating;
+mod database_turns;
+mod delivery;
+mod duplicates;
+mod erasure;
+mod granted_roles;
+mod hats;
+mod history;
+pub mod importing;
+mod invite;
+mod iq;
+mod mentions;
+mod message;
+mod moderation;
+mod nick;
+mod notifications;
+mod occupant;
+mod opening;
+mod operator_commands;
+mod owner;
+mod presence;
+mod push;
+mod rate_limit;
+mod read_position;
+mod recent_occupants;
+mod rejoin;
+mod requests;
+mod role;
+mod room;
+mod routing;
+mod search;
+mod service;
+mod slow_mode;
+mod stored_occupants;
+mod storing;
+mod task;
+#[cfg(test)]
+mod tests;
+
+pub use config::RoomConfig;
+pub use creating::{settings_of_command, settings_of_group};
+pub use delivery::is_farewell;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+pub use operator_commands::change_stored;
+pub use service::{Rooms, RoomsParts, name_of};
+
+fn refuse(condition: StanzaCondition) -> StanzaError {
+    StanzaError::new(condition)
+}

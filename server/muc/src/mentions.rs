@@ -1,0 +1,122 @@
+//! XEP-0452: finds the members that a message mentions, and notifies those who are not in the room.
+
+use std::collections::BTreeSet;
+
+use eider_core::push::is_unspaced;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::{hints, mentions, references};
+use eider_xmpp::stanza::Stanza;
+
+use crate::absent_members::{AbsenceNotifier, Missed};
+use crate::nick;
+use crate::room::{Notification, Room};
+
+/// Maximum number of mentioned accounts per message. Each costs a notification.
+const MENTIONED_MAX: usize = 50;
+/// Maximum number of words and gaps in a message that are compared with nicknames.
+const PARTS_MAX: usize = 1_000;
+/// Maximum number of words and gaps in one nickname.
+const NICK_PARTS_MAX: usize = 24;
+
+/// Splits a text into words and the gaps between them. In scripts without spaces, each character counts as a word.
+fn parts(text: &str) -> impl Iterator<Item = &str> {
+    let mut rest = text;
+    std::iter::from_fn(move || {
+        let first = rest.chars().next()?;
+        let end = if is_unspaced(first) {
+            Some(first.len_utf8())
+        } else {
+            rest.find(|c: char| c.is_alphanumeric() != first.is_alphanumeric() || is_unspaced(c))
+        };
+        let (part, more) = rest.split_at(end.unwrap_or(rest.len()));
+        rest = more;
+        Some(part)
+    })
+}
+
+impl Room {
+    /// The members that a message mentions: by a reference (XEP-0372) to their real or occupant JID, or, for clients without
+    /// references, by their reserved nickname in the text.
+    pub(crate) fn mentioned(&self, message: &Stanza) -> BTreeSet<&str> {
+        let mut found = BTreeSet::new();
+        for jid in references::mentioned(message).take(MENTIONED_MAX) {
+            found.extend(self.referred(&jid));
+        }
+        if self.has_unused_nick()
+            && let Some(text) = hints::body_text(message)
+        {
+            self.named(&text, &mut found);
+        }
+        found
+    }
+
+    /// Whether any reserved nickname is not in use by its holder. Otherwise the text need not be searched.
+    fn has_unused_nick(&self) -> bool {
+        let mut nicks = self.affiliations.nicks_from("");
+        nicks.any(|(key, account)| {
+            let there = self.occupants.get(key);
+            there.is_none_or(|there| there.account.as_str() != account)
+        })
+    }
+
+    fn referred(&self, jid: &Jid) -> Option<&str> {
+        let account = match jid.resource() {
+            Some(nick) if jid.bare() == self.jid => self.affiliations.holder(&nick::key(nick)?)?,
+            _ => jid.bare_str(),
+        };
+        self.affiliations.member(account)
+    }
+
+    /// Adds the members whose reserved nickname, of one or more words, occurs in the text.
+    fn named<'a>(&'a self, text: &str, found: &mut BTreeSet<&'a str>) {
+        let keys = parts(text).take(PARTS_MAX);
+        let keys: Vec<String> = keys.map(nick::fold).collect();
+        for (at, first) in keys.iter().enumerate() {
+            if first.trim().is_empty() {
+                continue;
+            }
+            let mut words = String::new();
+            for part in keys[at..].iter().take(NICK_PARTS_MAX) {
+                words.push_str(part);
+                let key = words.trim();
+                match self.affiliations.nicks_from(key).next() {
+                    Some((nick, account)) if nick == key => {
+                        found.extend(self.affiliations.member(account));
+                    }
+                    Some((nick, _)) if nick.starts_with(key) => {}
+                    _ => break,
+                }
+                if found.len() >= MENTIONED_MAX {
+                    return;
+                }
+            }
+        }
+    }
+}
+
+/// Forwards a message to the absent members that it mentions, if the room is configured to.
+pub struct Notices;
+
+impl AbsenceNotifier for Notices {
+    fn said(&self, missed: &Missed<'_>) -> Vec<Notification> {
+        if !missed.room.config.forwards_mentions {
+            return Vec::new();
+        }
+        let accounts = missed.mentioned().into_iter();
+        let accounts: Vec<BareJid> = accounts
+            .filter_map(|account| BareJid::parse(account).ok())
+            .collect();
+        if accounts.is_empty() {
+            return Vec::new();
+        }
+        let said = missed.message.rewrite().to(missed.room().clone()).build();
+        let notice = mentions::fragment(&said, missed.at.0);
+        let recipients = accounts.iter();
+        recipients
+            .map(|account| Notification {
+                parties: missed.room.parties_of_mention(missed.message, account),
+                ..missed.room.notification(account.to_jid(), None, &notice)
+            })
+            .collect()
+    }
+}

@@ -1,0 +1,238 @@
+//! XEP-0045 §7.4, §7.5, §8.1: groupchat messages, private messages between occupants, and subject changes.
+
+use std::collections::VecDeque;
+use std::hash::BuildHasher as _;
+
+use eider_core::messages::message::Message;
+use eider_storage::Timestamp;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::muc::{Affiliation, Role, user};
+use eider_xmpp::payload::{hints, retraction, stanza_id};
+use eider_xmpp::stanza::{Child, MessageType, Stanza};
+use foldhash::fast::FixedState;
+use smallvec::SmallVec;
+
+use crate::change::{Change, Lasting};
+use crate::history::delayed;
+use crate::occupant::Occupant;
+use crate::presence::{is_the_rooms, is_unreachable};
+use crate::room::{Ask, Effect, Effects, Notification, Room};
+use crate::{nick, refuse};
+
+/// §8.1: whether a message changes the subject. One that also has a body or a thread is an ordinary message.
+pub(crate) fn is_subject(stanza: &Stanza) -> bool {
+    let has = |name| stanza.has(name, ns::CLIENT);
+    has("subject") && !has("body") && !has("thread") && !stanza.has("retract", ns::RETRACTION)
+}
+
+/// Number of private messages that are remembered.
+const RECENT_PRIVATE_MAX: usize = 256;
+
+/// Hashes of the recipient and id of recent private messages. Only these show whether an error replies to a private message.
+#[derive(Default)]
+pub(crate) struct RecentPrivate(VecDeque<u64>);
+
+impl RecentPrivate {
+    fn name(client: u64, message: &Stanza) -> u64 {
+        FixedState::default().hash_one((client, message.id()))
+    }
+
+    fn note(&mut self, client: u64, message: &Stanza) {
+        if self.0.len() == RECENT_PRIVATE_MAX {
+            self.0.pop_front();
+        }
+        self.0.push_back(RecentPrivate::name(client, message));
+    }
+
+    pub(crate) fn has(&self, client: u64, error: &Stanza) -> bool {
+        self.0.contains(&RecentPrivate::name(client, error))
+    }
+}
+
+impl Room {
+    pub(crate) fn message(
+        &mut self,
+        ask: &Ask,
+        own: Option<Box<Message>>,
+        now: Timestamp,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let stanza = &ask.stanza;
+        let nick = stanza.to().and_then(Jid::resource);
+        match (nick, stanza.message_type()) {
+            (_, MessageType::Error) => {
+                self.answered(ask, out);
+                Ok(())
+            }
+            (Some(_), MessageType::Groupchat) => Err(refuse(StanzaCondition::BadRequest)),
+            (Some(nick), _) => self.whisper(ask, own, nick, out),
+            (None, MessageType::Groupchat) => self.speak(ask, now, out),
+            (None, _) => self.request(ask, out),
+        }
+    }
+
+    /// The occupant who sent a request, or an error if the sender is not in the room.
+    pub(crate) fn speaker(&self, ask: &Ask) -> Result<&Occupant, StanzaError> {
+        let text = "you are not in the room";
+        let speaker = self.occupants.of(ask.from.key);
+        speaker.ok_or_else(|| refuse(StanzaCondition::NotAcceptable).text(text))
+    }
+
+    /// An occupant's message as the others receive it: from the nickname, and without elements that only the room may add. Owners
+    /// may keep a `<delay/>`, to import the history of a one-to-one chat (§7.9).
+    fn reflected(&self, speaker: &Occupant, stanza: &Stanza) -> Stanza {
+        let room = self.jid.as_str();
+        let is_owner = speaker.affiliation == Affiliation::Owner;
+        let is_forged = |child: &Child<'_>| {
+            is_the_rooms(child)
+                || stanza_id::is_by(child, room)
+                || retraction::is_the_rooms(child)
+                || (child.is("delay", ns::DELAY) && !is_owner)
+        };
+        let said = stanza.rewrite().from(speaker.jid.clone()).no_to();
+        said.strip(&is_forged).append(&speaker.id).build()
+    }
+
+    /// Whether messages may be added to the archive. If the host disables archives, the existing rows stay (see `Task::trim`).
+    pub(crate) fn may_keep(&self) -> bool {
+        self.bounds.archives || !self.config.archived
+    }
+
+    fn speak(&mut self, ask: &Ask, now: Timestamp, out: &mut Effects) -> Result<(), StanzaError> {
+        let speaker = self.speaker(ask)?;
+        if is_subject(&ask.stanza) {
+            return self.set_subject(ask, speaker, now, out);
+        }
+        if speaker.role < Role::Participant {
+            let text = "this room is moderated; ask a moderator for permission to speak (voice)";
+            return Err(refuse(StanzaCondition::Forbidden).text(text));
+        }
+        let said = self.reflected(speaker, &ask.stanza);
+        if let Some(retraction) = self.retraction(ask, &said, now) {
+            if said.id().is_none() {
+                return Err(
+                    refuse(StanzaCondition::BadRequest).text("a retraction must have an id")
+                );
+            }
+            out.0.push(Effect::Retract(Box::new(retraction)));
+            return Ok(());
+        }
+        self.check_slow_mode(ask, now)?;
+        if said.has("body", ns::CLIENT) {
+            self.pace.note_message(&ask.from.bare);
+        }
+        let is_kept = self.may_keep() && hints::is_kept(&said);
+        if is_kept {
+            self.end_anonymous_period(out);
+        }
+        let real = ask.from.full.clone();
+        out.0.push(Effect::Commit(said, real, is_kept));
+        Ok(())
+    }
+
+    /// An operator's message. Roles, affiliations and rate limits do not apply, but it cannot use somebody else's nickname.
+    pub(crate) fn posted(&self, ask: &Ask, out: &mut Effects) -> Result<(), StanzaError> {
+        if !self.config.is_open {
+            let text = "the room's owner has not configured it yet";
+            return Err(refuse(StanzaCondition::ItemNotFound).text(text));
+        }
+        let address = ask.stanza.to();
+        let key = address.and_then(Jid::resource).and_then(nick::key);
+        let invisible = || refuse(StanzaCondition::JidMalformed).text("the nickname is invisible");
+        let (address, key) = address.zip(key).ok_or_else(invisible)?;
+        self.check_nick(ask, &key)?;
+        let id = self.occupant_id(&ask.from.bare);
+        let said = ask.stanza.rewrite().from(address.clone()).no_to();
+        let said = said.append(&id).build();
+        let is_kept = self.may_keep() && hints::is_kept(&said);
+        if is_kept {
+            self.end_anonymous_period(out);
+        }
+        out.0
+            .push(Effect::Commit(said, ask.from.full.clone(), is_kept));
+        Ok(())
+    }
+
+    fn set_subject(
+        &self,
+        ask: &Ask,
+        speaker: &Occupant,
+        now: Timestamp,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let least = if self.config.open_subject {
+            Role::Participant
+        } else {
+            Role::Moderator
+        };
+        if speaker.role < least {
+            return Err(refuse(StanzaCondition::Forbidden));
+        }
+        let said = self.reflected(speaker, &ask.stanza);
+        let lasts = delayed(&said, &self.jid, now);
+        let settings = self.config.stored(Some(&lasts));
+        let change = Change::Set(Some(settings), Vec::new());
+        let lasting = Lasting::Subject(said, lasts, ask.clone());
+        out.0.push(Effect::Store(change, Box::new(lasting)));
+        Ok(())
+    }
+
+    /// §7.5: sends a private message to every client of another occupant.
+    fn whisper(
+        &mut self,
+        ask: &Ask,
+        own: Option<Box<Message>>,
+        nick: &str,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let speaker = self.speaker(ask)?;
+        let target = nick::key(nick).and_then(|key| self.occupants.get(&key));
+        let target = target.ok_or_else(|| refuse(StanzaCondition::ItemNotFound))?;
+        if !self.config.private_messages.has(speaker.role) {
+            return Err(refuse(StanzaCondition::Forbidden));
+        }
+        // Clients and carbons recognise a private message by this element.
+        let x = user::x(None, &[], None);
+        let said = self.reflected(speaker, &ask.stanza);
+        let said = said.rewrite().append(&x).build();
+        let mut clients: SmallVec<[_; 1]> =
+            target.clients.iter().map(|c| c.handle.clone()).collect();
+        clients.sort_by_key(|handle| !handle.has_stream());
+        for client in &clients {
+            self.recent_private.note(client.key, &ask.stanza);
+        }
+        let first = clients.remove(0);
+        let notification = Notification {
+            stanza: said,
+            to: first.full.clone(),
+            copies: clients,
+            by: Some(ask.clone()),
+            own,
+            parties: Some(self.parties_by_nick(ask, target, first.full.clone())),
+        };
+        out.0.push(Effect::Post(Box::new(notification)));
+        Ok(())
+    }
+
+    /// Handles an error from a client. A reply to a private message is forwarded to that message's sender. Any other error
+    /// removes the client from the room if it says that the client is unreachable.
+    fn answered(&mut self, ask: &Ask, out: &mut Effects) {
+        let Some(speaker) = self.occupants.of(ask.from.key) else {
+            return;
+        };
+        if !self.recent_private.has(ask.from.key, &ask.stanza) {
+            if is_unreachable(&ask.stanza) {
+                self.lost(&ask.from, out);
+            }
+            return;
+        }
+        let nick = ask.stanza.to().and_then(Jid::resource).and_then(nick::key);
+        let target = nick.and_then(|key| self.occupants.get(&key));
+        let said = self.reflected(speaker, &ask.stanza);
+        for client in target.iter().flat_map(|target| &target.clients) {
+            out.send(&client.handle, said.clone());
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! Sends a room's messages to accounts, which need not be in the room: private messages, invitations and affiliation changes. A
+//! separate task sends them in order, so that the room does not wait while they are stored.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use eider_core::messages::writer::Stored;
+use eider_core::sessions::SessionHandle;
+use eider_storage::{ArchiveFilter, Direction, PageRequest};
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::payload::privacy::Traffic;
+use eider_xmpp::payload::{hints, stanza_id};
+use eider_xmpp::stanza::{Child, Stanza, error_reply};
+use futures_util::future::join_all;
+use tokio::sync::{mpsc, oneshot};
+
+use crate::delivery;
+use crate::room::{Effect, Notification};
+use crate::service::Shared;
+use crate::task::{COMMITTING_MAX, Task};
+
+/// The part of a conversation in which a message that was just stored is looked for.
+const NEWEST: PageRequest = PageRequest {
+    direction: Direction::Backward,
+    anchor: None,
+    limit: 4,
+    bytes_max: 1 << 20,
+    count_max: 0,
+};
+
+/// Notifications that share a commit, and the job that waits for them.
+pub struct Post {
+    notifications: Vec<Notification>,
+    done: Option<oneshot::Sender<Stored>>,
+}
+
+impl Task {
+    /// Queues a notification and those that follow it in `queue`, after all earlier ones.
+    pub(crate) fn post_all(
+        &mut self,
+        first: Notification,
+        queue: &mut VecDeque<Effect>,
+        done: Option<oneshot::Sender<Stored>>,
+    ) {
+        let mut notifications = vec![first];
+        while notifications.len() < COMMITTING_MAX
+            && let Some(Effect::Post(next)) =
+                queue.pop_front_if(|next| matches!(next, Effect::Post(_)))
+        {
+            notifications.push(*next);
+        }
+        // The previous task has panicked.
+        self.notifier.take_if(|sender| sender.is_closed());
+        let sender = self.notifier.get_or_insert_with(|| {
+            let (sender, posts) = mpsc::unbounded_channel();
+            self.shared.tasks.spawn(carry(self.shared.clone(), posts));
+            sender
+        });
+        // The receiver lives as long as the room's task. Each session limits how many of its messages are queued.
+        let _ = sender.send(Post {
+            notifications,
+            done,
+        });
+    }
+}
+
+async fn carry(shared: Arc<Shared>, mut posts: mpsc::UnboundedReceiver<Post>) {
+    while let Some(Post {
+        notifications,
+        done,
+    }) = posts.recv().await
+    {
+        join_all(
+            notifications
+                .into_iter()
+                .map(|notification| post(&shared, notification)),
+        )
+        .await;
+        if let Some(done) = done {
+            let _ = done.send(Ok(0));
+        }
+    }
+}
+
+/// Delivers a message to its recipient, unless a policy or a list stops it.
+async fn deliver(shared: &Shared, notification: &Notification) -> Result<(), StanzaError> {
+    if let Some(parties) = &notification.parties
+        && !shared.is_accepted(parties, Traffic::Message).await?
+    {
+        // An error would show which anonymous occupant blocks the sender.
+        if parties.recipient.is_anonymous {
+            return Ok(());
+        }
+        return Err(StanzaError::new(StanzaCondition::ServiceUnavailable));
+    }
+    let Notification {
+        stanza, to, copies, ..
+    } = notification;
+    shared.post.send(stanza, to).await?;
+    if let Some(first) = copies.first() {
+        let copy = copy_for(shared, first, stanza).await;
+        for client in copies {
+            let _ = delivery::send(client, copy.clone());
+        }
+    }
+    Ok(())
+}
+
+/// Delivers a message, and then stores the sender's copy or sends the sender an error.
+async fn post(shared: &Shared, notification: Notification) {
+    let posted = deliver(shared, &notification).await;
+    let Err(error) = posted else {
+        let kept = notification
+            .own
+            .filter(|own| !own.rows.is_empty() || own.carbons.sent);
+        if let Some(own) = kept {
+            shared.post.keep_own(*own).await;
+        }
+        return;
+    };
+    let Some(by) = &notification.by else {
+        return;
+    };
+    let is_invitation = notification.own.is_none();
+    let is_nobody = error.condition == StanzaCondition::ServiceUnavailable;
+    // §7.8.2.
+    let error = if is_invitation && is_nobody {
+        StanzaError::new(StanzaCondition::ItemNotFound)
+    } else {
+        error
+    };
+    if let Some(reply) = error_reply(&by.stanza, &error) {
+        delivery::answer(&by.from, reply);
+    }
+}
+
+/// A private message as the recipient's further clients get it: with the stanza-id from the account's archive, by which they
+/// recognise it there. The id is looked up because another member may have stored the message.
+async fn copy_for(shared: &Shared, client: &SessionHandle, message: &Stanza) -> Stanza {
+    let by = client.bare.as_str();
+    let is_forged = |child: &Child<'_>| stanza_id::is_by(child, by);
+    let copy = message.rewrite().strip(&is_forged).build();
+    let account = client.account.filter(|_| hints::archivable(&copy));
+    let Some((account, from)) = account.zip(copy.from()) else {
+        return copy;
+    };
+    let filter = ArchiveFilter {
+        with: Some((
+            from.bare_str().to_owned(),
+            from.resource().map(str::to_owned),
+        )),
+        ..ArchiveFilter::default()
+    };
+    let found = shared
+        .storage
+        .archive_query(account, &filter, &NEWEST)
+        .await;
+    let rows = found.map(|page| page.rows).unwrap_or_default();
+    let is_same = |stored: Stanza| {
+        let theirs = stored.children().map(|child| child.bytes);
+        stored.id() == copy.id() && theirs.eq(copy.children().map(|child| child.bytes))
+    };
+    let row = rows.iter().rfind(|row| !row.flags.outgoing);
+    let Some(row) = row.filter(|row| Stanza::parse_stored(row.bytes.clone()).is_ok_and(is_same))
+    else {
+        return copy;
+    };
+    let id = shared.ids.messages.encode(account, row.pos.0);
+    copy.rewrite().append(&stanza_id::fragment(by, &id)).build()
+}

@@ -1,0 +1,392 @@
+//! XEP-0045: a room's occupants, their clients and their presence.
+//!
+//! A presence has three forms: for occupants who see real JIDs, for the others, and for its own sender. The most common form is
+//! cached for a short time, because joins tend to come in bursts.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use eider_core::sessions::SessionHandle;
+use eider_xmpp::jid::{BareJid, FullJid, Jid};
+use eider_xmpp::payload::muc::user::{self, Destroy, Item};
+use eider_xmpp::payload::muc::{Affiliation, Role};
+use eider_xmpp::stanza::{Fragment, Kind, Stanza};
+use foldhash::fast::RandomState;
+use smallvec::SmallVec;
+
+use crate::config::RoomConfig;
+use crate::read_position::DeliveryState;
+use crate::role;
+use crate::role::Rank;
+
+/// A client that has joined the room.
+#[derive(Clone)]
+pub struct Client {
+    /// Its session.
+    pub handle: Arc<SessionHandle>,
+    /// Its last presence, from the occupant JID and without the elements that the room adds. See [`Client::said`].
+    pub presence: Bytes,
+    /// Whether it is up to date with the room's broadcasts.
+    pub delivery_state: DeliveryState,
+    /// Whether it has rejoined after its home or the room's changed. Such a client has missed nothing.
+    pub is_back: bool,
+}
+
+impl Client {
+    /// Parses its last presence. Only the bytes are kept, because they need a fifth of the memory and this is rarely called.
+    pub fn said(&self) -> Stanza {
+        Stanza::parse_stored(self.presence.clone()).expect("a stanza reads again")
+    }
+}
+
+/// The details that the room adds to a presence.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Remark<'a> {
+    /// Status codes (§16.6).
+    pub codes: &'a [u16],
+    /// The nickname of the occupant who made the change.
+    pub actor: Option<&'a str>,
+    pub reason: Option<&'a str>,
+    /// The new nickname.
+    pub nick: Option<&'a str>,
+    /// Set if the room has been destroyed.
+    pub destroy: Option<&'a Destroy>,
+    /// Whether the occupant has left.
+    pub is_gone: bool,
+}
+
+/// The two forms of a broadcast stanza.
+#[derive(Debug, Clone)]
+pub struct Forms {
+    /// With the real JID.
+    pub open: Stanza,
+    /// Without the real JID.
+    pub closed: Stanza,
+}
+
+/// A nickname in the room, with all clients of one account that have joined under it (§7.2.8).
+#[derive(Clone)]
+pub struct Occupant {
+    /// The room's address with the nick.
+    pub jid: FullJid,
+    /// The real bare JID.
+    pub account: BareJid,
+    /// A copy of its affiliation in the room's list.
+    pub affiliation: Affiliation,
+    pub role: Role,
+    /// The occupant id (XEP-0421).
+    pub id: Fragment,
+    /// Oldest first. The presence of the last one is shown.
+    pub clients: SmallVec<[Client; 1]>,
+    /// The cached presence in the form that most occupants get. See [`Occupant::shown`].
+    pub usual: OnceLock<Stanza>,
+    /// Whether most of the others see its real JID.
+    pub is_known: bool,
+    /// The step at which its presence was first broadcast; 0 if it has not been yet.
+    pub since: u64,
+    /// The step at which its presence was last broadcast; 0 if it has not been yet.
+    pub changed: u64,
+}
+
+impl Occupant {
+    /// Its affiliation and role.
+    pub fn rank(&self) -> Rank {
+        Rank {
+            affiliation: self.affiliation,
+            role: self.role,
+        }
+    }
+
+    /// Whether its role was granted, or is shown in a room that hides ordinary occupants.
+    fn is_notable(&self, config: &RoomConfig) -> bool {
+        self.role != role::initial(self.affiliation, config)
+            || (hides_most(config) && config.broadcast.has(self.role))
+    }
+
+    /// The client whose presence is shown.
+    pub fn newest(&self) -> &Client {
+        self.clients.last().expect("an occupant has a client")
+    }
+
+    /// Adds the room's elements to a presence. `jid` is the real JID, if it is to be shown.
+    fn with(&self, said: &Stanza, jid: Option<&str>, codes: &[u16], remark: &Remark<'_>) -> Stanza {
+        let role = if remark.is_gone {
+            Role::None
+        } else {
+            self.role
+        };
+        let item = Item {
+            affiliation: self.affiliation,
+            role,
+            jid,
+            nick: remark.nick,
+            actor: remark.actor,
+            reason: remark.reason,
+        };
+        let x = user::x(Some(&item), codes, remark.destroy);
+        said.rewrite().append(&x).append(&self.id).build()
+    }
+
+    /// A presence as the others get it.
+    pub fn forms(&self, said: &Stanza, real: &Jid, remark: &Remark<'_>) -> Forms {
+        Forms {
+            open: self.with(said, Some(real.as_str()), remark.codes, remark),
+            closed: self.with(said, None, remark.codes, remark),
+        }
+    }
+
+    /// A presence as the occupant's own clients get it (status 110).
+    pub fn own(&self, said: &Stanza, real: &Jid, remark: &Remark<'_>) -> Stanza {
+        let mut codes: SmallVec<[u16; 8]> = SmallVec::new();
+        codes.push(110);
+        codes.extend_from_slice(remark.codes);
+        self.with(said, Some(real.as_str()), &codes, remark)
+    }
+
+    pub fn nick(&self) -> &str {
+        self.jid.resource()
+    }
+
+    /// Drops the cached presence.
+    pub fn renew(&mut self) {
+        self.usual.take();
+    }
+
+    /// Its current presence, with or without the real JID.
+    pub fn shown(&self, sees_jids: bool) -> Stanza {
+        if sees_jids == self.is_known {
+            self.usual.get_or_init(|| self.seen(sees_jids)).clone()
+        } else {
+            self.seen(sees_jids)
+        }
+    }
+
+    /// Its current presence in both forms.
+    pub fn both(&self) -> Forms {
+        Forms {
+            open: self.shown(true),
+            closed: self.shown(false),
+        }
+    }
+
+    fn seen(&self, sees_jids: bool) -> Stanza {
+        let newest = self.newest();
+        let jid = sees_jids.then_some(newest.handle.full.as_str());
+        self.with(&newest.said(), jid, &[], &Remark::default())
+    }
+
+    /// An unavailable presence that the room generates for it.
+    pub fn farewell(&self) -> Stanza {
+        let presence = Stanza::empty(Kind::Presence);
+        let gone = presence.rewrite().type_attr("unavailable");
+        gone.from(self.jid.clone()).build()
+    }
+}
+
+/// Whether the room does not broadcast the presence of users without an affiliation.
+fn hides_most(config: &RoomConfig) -> bool {
+    let usual = role::initial(Affiliation::None, config);
+    !config.broadcast.has(usual)
+}
+
+/// The result of a client leaving.
+pub enum Left {
+    /// It was the last client, so the occupant has left too.
+    Occupant(Box<Occupant>, Client),
+    /// Other clients remain under the nickname with this key.
+    Client(String),
+}
+
+/// All occupants of a room.
+#[derive(Default)]
+pub struct Occupants {
+    /// Indexed by `nick::key`.
+    by_nick: BTreeMap<String, Box<Occupant>>,
+    /// Maps each session's key to the key of its nickname.
+    by_session: HashMap<u64, String, RandomState>,
+    /// The keys of those that are [notable](Occupant::is_notable). With this index, a join need not visit every occupant.
+    notable: BTreeSet<String>,
+    version: u64,
+    /// Whether users of different domains have joined since the room was last empty.
+    is_mixed: bool,
+}
+
+impl Occupants {
+    /// A number that changes whenever an occupant joins or leaves.
+    pub fn version(&self) -> u64 {
+        self.version
+    }
+
+    /// Whether the occupants may have different domains.
+    pub fn is_mixed(&self) -> bool {
+        self.is_mixed
+    }
+
+    /// Whether an occupant may have another domain than this one.
+    pub fn may_differ_from(&self, domain: &str) -> bool {
+        let first = self.by_nick.values().next();
+        first.is_some_and(|first| self.is_mixed || first.account.domain() != domain)
+    }
+
+    /// The number of occupants.
+    pub fn len(&self) -> usize {
+        self.by_nick.len()
+    }
+
+    /// The number of clients.
+    pub fn clients_len(&self) -> usize {
+        self.by_session.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.by_nick.is_empty()
+    }
+
+    /// All occupants, ordered by the keys of their nicknames.
+    pub fn iter(&self) -> impl Iterator<Item = (&String, &Occupant)> {
+        self.by_nick.iter().map(|(key, one)| (key, &**one))
+    }
+
+    /// All who have a granted role, and possibly others, in the order of nicks.
+    pub fn notable(&self) -> impl Iterator<Item = &Occupant> {
+        self.notable.iter().filter_map(|key| self.get(key))
+    }
+
+    /// Those whose presence is broadcast, in the order of nicks.
+    pub fn shown<'a>(&'a self, config: &'a RoomConfig) -> impl Iterator<Item = &'a Occupant> {
+        let few = hides_most(config).then(|| self.notable());
+        let all = few.is_none().then(|| self.iter().map(|(_, one)| one));
+        let candidates = few.into_iter().flatten().chain(all.into_iter().flatten());
+        candidates.filter(|one| config.broadcast.has(one.role))
+    }
+
+    /// Rebuilds the index. Call it after roles, affiliations or the configuration have changed.
+    pub fn reindex(&mut self, config: &RoomConfig) {
+        let notable = self.iter().filter(|(_, one)| one.is_notable(config));
+        self.notable = notable.map(|(key, _)| key.clone()).collect();
+    }
+
+    /// All clients, each with its occupant.
+    pub fn clients(&self) -> impl Iterator<Item = (&Occupant, &Client)> {
+        let all = self.by_nick.values();
+        all.flat_map(|occupant| {
+            occupant
+                .clients
+                .iter()
+                .map(move |client| (&**occupant, client))
+        })
+    }
+
+    /// The occupant whose nickname has this key.
+    pub fn get(&self, key: &str) -> Option<&Occupant> {
+        self.by_nick.get(key).map(|one| &**one)
+    }
+
+    pub fn get_mut(&mut self, key: &str) -> Option<&mut Occupant> {
+        self.by_nick.get_mut(key).map(|one| &mut **one)
+    }
+
+    /// The key of the nickname under which a session has joined.
+    pub fn key_of(&self, session: u64) -> Option<&String> {
+        self.by_session.get(&session)
+    }
+
+    /// The occupant to which a session belongs.
+    pub fn of(&self, session: u64) -> Option<&Occupant> {
+        self.get(self.key_of(session)?)
+    }
+
+    /// Adds a client to the occupant with this key, or creates the occupant with `new`. Returns true if it was created.
+    pub fn enter(
+        &mut self,
+        key: &str,
+        client: Client,
+        config: &RoomConfig,
+        new: impl FnOnce(Client) -> Occupant,
+    ) -> bool {
+        self.by_session.insert(client.handle.key, key.to_owned());
+        if let Some(occupant) = self.by_nick.get_mut(key) {
+            let same = |other: &Client| other.handle.key == client.handle.key;
+            // A client that could not resume its lost session replaces it.
+            let is_over = |other: &Client| {
+                other.handle.full == client.handle.full
+                    && other.handle.mailbox.lost_since().is_some()
+            };
+            for over in occupant
+                .clients
+                .iter()
+                .filter(|other| is_over(other) && !same(other))
+            {
+                self.by_session.remove(&over.handle.key);
+            }
+            occupant
+                .clients
+                .retain(|other| !same(other) && !is_over(other));
+            occupant.clients.push(client);
+            occupant.renew();
+            return false;
+        }
+        self.version += 1;
+        let occupant = Box::new(new(client));
+        self.is_mixed = self.may_differ_from(occupant.account.domain());
+        if occupant.is_notable(config) {
+            self.notable.insert(key.to_owned());
+        }
+        self.by_nick.insert(key.to_owned(), occupant);
+        true
+    }
+
+    /// Replaces the session of the occupant's client with the same full JID. Returns that client's delivery state.
+    pub fn replace(&mut self, key: &str, session: &Arc<SessionHandle>) -> Option<DeliveryState> {
+        let mut clients = self.by_nick.get_mut(key)?.clients.iter_mut();
+        let client = clients.find(|client| client.handle.full == session.full)?;
+        self.by_session.remove(&client.handle.key);
+        self.by_session.insert(session.key, key.to_owned());
+        (client.handle, client.is_back) = (session.clone(), true);
+        Some(client.delivery_state)
+    }
+
+    /// Removes a client, and the occupant if it has no other.
+    pub fn leave(&mut self, session: u64) -> Option<Left> {
+        let key = self.by_session.remove(&session)?;
+        let occupant = self.by_nick.get_mut(&key)?;
+        let mut clients = occupant.clients.iter();
+        let at = clients.position(|client| client.handle.key == session)?;
+        let client = occupant.clients.remove(at);
+        if occupant.clients.is_empty() {
+            let occupant = self.by_nick.remove(&key)?;
+            self.notable.remove(&key);
+            self.version += 1;
+            return Some(Left::Occupant(occupant, client));
+        }
+        occupant.renew();
+        Some(Left::Client(key))
+    }
+
+    /// Drops all cached presences, which take a third of an occupant's memory.
+    pub fn rest(&mut self) {
+        self.by_nick.values_mut().for_each(|one| one.renew());
+    }
+
+    /// Removes an occupant with all its clients.
+    pub fn remove(&mut self, key: &str) -> Option<Occupant> {
+        let occupant = self.by_nick.remove(key)?;
+        self.notable.remove(key);
+        self.version += 1;
+        for client in &occupant.clients {
+            self.by_session.remove(&client.handle.key);
+        }
+        Some(*occupant)
+    }
+
+    /// Removes and returns all occupants.
+    pub fn take(&mut self) -> impl Iterator<Item = Occupant> {
+        self.version += 1;
+        self.by_session.clear();
+        self.notable.clear();
+        std::mem::take(&mut self.by_nick)
+            .into_values()
+            .map(|one| *one)
+    }
+}

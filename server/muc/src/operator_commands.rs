@@ -1,0 +1,118 @@
+//! Applies an operator's changes to a room's configuration and affiliations, whether or not the server is running.
+
+use eider_core::presence::RoomChange;
+use eider_storage::{RoomAffiliation, RoomSettings};
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
+use eider_xmpp::payload::muc::Affiliation;
+use eider_xmpp::stanza::Stanza;
+
+use crate::affiliation::{Affiliations, Entry, check_holder};
+use crate::change::{Change, Lasting, Ranks};
+use crate::config::RoomConfig;
+use crate::room::{Effect, Effects, Room};
+
+fn refuse(text: impl Into<String>) -> StanzaError {
+    StanzaError::new(StanzaCondition::NotAcceptable).text(text)
+}
+
+/// A field's name without its prefix, such as `muc#roomconfig_`.
+fn short(var: &str) -> &str {
+    var.rsplit(['_', '#']).next().unwrap_or(var)
+}
+
+/// Computes the configuration and the affiliations after a change. `archives` is whether the host allows archives.
+fn result(
+    config: &RoomConfig,
+    known: &Affiliations,
+    change: &RoomChange,
+    archives: bool,
+) -> Result<(RoomConfig, Vec<RoomAffiliation>), StanzaError> {
+    let mut fields = config.form("", &[], &[]).fields;
+    // Owners and admins are set through `change.affiliations`.
+    fields.retain(|field| field.kind != Some(FieldKind::JidMulti));
+    let vars: Vec<&str> = fields
+        .iter()
+        .filter_map(|field| field.var.as_deref())
+        .collect();
+    let mut form = Form::new(FormKind::Submit);
+    for (name, value) in &change.fields {
+        let var = vars.iter().find(|var| short(var) == name || *var == name);
+        let Some(var) = var else {
+            let names: Vec<&str> = vars.iter().map(|var| short(var)).collect();
+            let names = names.join(", ");
+            return Err(refuse(format!(
+                "{name} is not a room setting; the settings are {names}"
+            )));
+        };
+        let mut taken = form.fields.iter_mut();
+        match taken.find(|field| field.var.as_deref() == Some(*var)) {
+            Some(field) => field.values.push(value.clone()),
+            None => form = form.with(Field::new(*var, FieldKind::TextSingle).value(value)),
+        }
+    }
+    let was_archived = config.archived;
+    let mut config = config.submit(&form)?.config;
+    config.archived &= was_archived || archives;
+    let mut affiliations = Vec::new();
+    for (jid, affiliation) in &change.affiliations {
+        let affiliation = Affiliation::from_name(affiliation).ok_or_else(|| {
+            refuse(format!(
+                "{affiliation} is not an affiliation; use owner, admin, member, none or outcast"
+            ))
+        })?;
+        let jid = BareJid::parse(jid)
+            .map_err(|_| refuse(format!("{jid} is not a valid account address")))?;
+        check_holder(&jid, affiliation)?;
+        let old = known.get(jid.as_str());
+        let nick = old.and_then(|entry| entry.nick.clone());
+        let entry = Entry {
+            affiliation,
+            nick: nick.filter(|_| affiliation > Affiliation::None),
+            ..Entry::none_of(old)
+        };
+        affiliations.push(entry.stored(jid.as_str()));
+    }
+    if known.lose_the_last_owner(&affiliations) {
+        return Err(refuse("a room must keep at least one owner"));
+    }
+    Ok((config, affiliations))
+}
+
+/// Computes the settings and the affiliations of a stored room after a change.
+///
+/// # Errors
+/// The reason why the change is invalid.
+pub fn change_stored(
+    settings: &RoomSettings,
+    known: &[RoomAffiliation],
+    change: &RoomChange,
+    archives: bool,
+) -> Result<(RoomSettings, Vec<RoomAffiliation>), String> {
+    let text = |error: StanzaError| error.text.unwrap_or_default();
+    let before = serde_json::from_slice(&settings.config).unwrap_or_default();
+    let result = result(&before, &Affiliations::new(known), change, archives);
+    let (config, affiliations) = result.map_err(text)?;
+    let subject = Stanza::parse_stored(settings.subject.clone()).ok();
+    Ok((config.stored(subject.as_ref()), affiliations))
+}
+
+impl Room {
+    /// Applies an operator's change. An invalid one is ignored, because the command has already validated it.
+    pub(crate) fn ordered(&self, change: &RoomChange, out: &mut Effects) {
+        let archives = self.bounds.archives;
+        let result = result(&self.config, &self.affiliations, change, archives);
+        let Ok((config, affiliations)) = result else {
+            return;
+        };
+        let settings = config.stored(self.subject.as_ref());
+        let ranks = Ranks {
+            affiliations: affiliations.clone(),
+            ..Ranks::default()
+        };
+        let lasting = Lasting::Config(Box::new(config), ranks);
+        let change = Change::Set(Some(settings), affiliations);
+        out.0.push(Effect::Store(change, Box::new(lasting)));
+    }
+}

@@ -1,0 +1,127 @@
+//! XEP-0045 §10: the requests with which owners configure and destroy a room.
+
+use eider_core::account::changes::ROOM_HELD_MICROS;
+use eider_storage::{RoomGone, Timestamp};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::payload::data_forms::Form;
+use eider_xmpp::payload::data_validate;
+use eider_xmpp::payload::muc::Affiliation;
+use eider_xmpp::payload::muc::owner::{self, Request};
+use eider_xmpp::payload::muc::user::Destroy;
+
+use crate::change::{Change, Lasting, Ranks};
+use crate::room::{Ask, Effect, Effects, Room};
+use crate::{refuse, slow_mode};
+
+impl Room {
+    /// Handles a `muc#owner` get or set.
+    pub(crate) fn own(
+        &mut self,
+        ask: &Ask,
+        query: &Element,
+        set: bool,
+        now: Timestamp,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        if self.affiliations.of(&ask.from.bare) != Affiliation::Owner {
+            return Err(refuse(StanzaCondition::Forbidden));
+        }
+        if !set {
+            out.result(ask, Some(self.form()));
+            return Ok(());
+        }
+        let request = Request::parse(query);
+        let request =
+            request.map_err(|error| refuse(StanzaCondition::BadRequest).text(error.to_string()))?;
+        match request {
+            Request::Submit(form) => self.configure(ask, &form, out),
+            Request::Destroy(destroy) => {
+                let gone = RoomGone {
+                    until: Timestamp(now.0.saturating_add(ROOM_HELD_MICROS)),
+                    address: destroy.jid.clone(),
+                    reason: destroy.reason.clone(),
+                    owner: Some(ask.from.bare.as_str().to_owned()),
+                };
+                self.destroy(Some(ask), Some(gone), destroy, out);
+                Ok(())
+            }
+            // §10.1.3: cancelling the initial configuration destroys the room.
+            Request::Cancel if !self.config.is_open => {
+                self.destroy(Some(ask), None, Destroy::default(), out);
+                Ok(())
+            }
+            Request::Cancel => {
+                out.result(ask, None);
+                Ok(())
+            }
+        }
+    }
+
+    /// §10.9. The name of a temporary room is not reserved: it would be free after the last occupant anyway.
+    pub(crate) fn destroy(
+        &self,
+        by: Option<&Ask>,
+        gone: Option<RoomGone>,
+        destroy: Destroy,
+        out: &mut Effects,
+    ) {
+        let gone = gone.filter(|_| self.config.lasts());
+        let end = Lasting::Destroyed {
+            destroy: Some(destroy),
+            by: by.cloned(),
+        };
+        out.0
+            .push(Effect::Store(Change::Destroy(gone), Box::new(end)));
+    }
+
+    fn form(&self) -> Element {
+        let jids = |affiliation| -> Vec<&str> {
+            let list = self.affiliations.list(affiliation);
+            list.map(|(jid, _)| jid).collect()
+        };
+        let (admins, owners) = (jids(Affiliation::Admin), jids(Affiliation::Owner));
+        let form = self.config.form(self.jid.as_str(), &admins, &owners);
+        data_validate::integer(&owner::form(&form), slow_mode::FIELD, 0)
+    }
+
+    /// §10.1.2, §10.2: applies a configuration form. An empty form accepts the current settings.
+    fn configure(&self, ask: &Ask, form: &Form, out: &mut Effects) -> Result<(), StanzaError> {
+        let mut submitted = self.config.submit(form)?;
+        // The archive cannot be enabled if the host forbids archives.
+        submitted.config.archived &= self.config.archived || self.bounds.archives;
+        let mut affiliations = Vec::new();
+        if let Some(owners) = &submitted.owners {
+            // §10.2: a removed owner becomes an admin, unless the form also lists the admins.
+            let below = match submitted.admins {
+                None => Affiliation::Admin,
+                Some(_) => Affiliation::Member,
+            };
+            let owner = (Affiliation::Owner, below);
+            self.listed(owner, owners, &mut affiliations);
+        }
+        if let Some(admins) = &submitted.admins {
+            let admin = (Affiliation::Admin, Affiliation::Member);
+            self.listed(admin, admins, &mut affiliations);
+        }
+        if self.affiliations.lose_the_last_owner(&affiliations) {
+            return Err(
+                refuse(StanzaCondition::Conflict).text("a room must keep at least one owner")
+            );
+        }
+        if submitted.config == self.config && affiliations.is_empty() {
+            out.result(ask, None);
+            return Ok(());
+        }
+        let settings = submitted.config.stored(self.subject.as_ref());
+        let ranks = Ranks {
+            affiliations: affiliations.clone(),
+            by: Some(ask.clone()),
+            ..Ranks::default()
+        };
+        let lasting = Lasting::Config(Box::new(submitted.config), ranks);
+        let change = Change::Set(Some(settings), affiliations);
+        out.0.push(Effect::Store(change, Box::new(lasting)));
+        Ok(())
+    }
+}

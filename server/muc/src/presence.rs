@@ -1,0 +1,451 @@
+//! XEP-0045 §7.1, §7.2, §7.6, §7.7, §7.14: joining, leaving, nickname changes and presence updates.
+
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use eider_core::sessions::SessionHandle;
+use eider_storage::{RoomOccupant, Timestamp};
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::{FullJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::muc::user::{self, Item};
+use eider_xmpp::payload::muc::{Affiliation, Join, Role};
+use eider_xmpp::stanza::{Child, Kind, PresenceType, Stanza};
+use smallvec::SmallVec;
+
+use crate::change::{Change, Lasting, Ranks};
+use crate::config::RoomConfig;
+use crate::history::no_subject;
+use crate::occupant::{Client, Left, Occupant, Remark};
+use crate::read_position::DeliveryState;
+use crate::room::{Ask, Effect, Effects, Room};
+use crate::{nick, role};
+
+/// A room that is still locked after this time is unlocked with its default configuration.
+const CONFIGURATION_SECONDS: u64 = 10 * 60;
+
+/// Whether an element must be stripped from a client's stanza: only the room may add it (§17.3, rule 6) or read it.
+pub(crate) fn is_the_rooms(child: &Child<'_>) -> bool {
+    matches!(
+        (child.ns.as_ref(), child.name),
+        (ns::MUC | ns::MUC_USER, "x") | (ns::OCCUPANT_ID, "occupant-id") | (ns::HATS, "hats")
+    )
+}
+
+fn malformed(text: &'static str) -> StanzaError {
+    StanzaError::new(StanzaCondition::JidMalformed).text(text)
+}
+
+impl Room {
+    pub(crate) fn presence(
+        &mut self,
+        ask: &Ask,
+        now: Timestamp,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let stanza = &ask.stanza;
+        let is_inside = self.occupants.key_of(ask.from.key).is_some();
+        match stanza.presence_type() {
+            Ok(PresenceType::Available) => {
+                let nick = stanza.to().and_then(Jid::resource);
+                let nick = nick.ok_or_else(|| malformed("the nickname is missing"))?;
+                let key = nick::key(nick)
+                    .ok_or_else(|| malformed("the nickname has no visible characters"))?;
+                match stanza.child("x", ns::MUC) {
+                    Some(x) => self.enter(ask, &Join::parse(&x), (nick, key), now, out),
+                    None if is_inside => self.present(ask, (nick, key), out),
+                    None => {
+                        out.send(&ask.from, not_inside(stanza.to()));
+                        Ok(())
+                    }
+                }
+            }
+            Ok(PresenceType::Unavailable) => {
+                let said = self.said(stanza);
+                self.leave(&ask.from, Some(&said), &[], out);
+                Ok(())
+            }
+            Ok(PresenceType::Error) if is_unreachable(stanza) => {
+                self.lost(&ask.from, out);
+                Ok(())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// A client's presence without its `to` and without the elements that are reserved for the room.
+    fn said(&self, stanza: &Stanza) -> Stanza {
+        stanza.rewrite().no_to().strip(&is_the_rooms).build()
+    }
+
+    /// §7.2: handles a join. A client that has already joined gets the room's state again (§17.3, rule 3).
+    fn enter(
+        &mut self,
+        ask: &Ask,
+        join: &Join,
+        (wanted, mut key): (&str, String),
+        now: Timestamp,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let affiliation = self.admits(ask, join.password.as_deref())?;
+        let mut nick = wanted.to_owned();
+        let only = self.enforced_nick(ask);
+        let may_change = self.config.nick_changes || only.is_some();
+        if let Some((own, own_key)) = only.filter(|(own, _)| own != wanted) {
+            (nick, key) = (own, own_key);
+        }
+        let before = self.occupants.of(ask.from.key).cloned();
+        // Some clients mark every presence as a join, so only a new nickname is checked.
+        let is_new_nick = self.occupants.key_of(ask.from.key) != Some(&key);
+        if is_new_nick && before.is_some() && !may_change {
+            return Err(nick_is_fixed());
+        }
+        if is_new_nick {
+            self.check_nick(ask, &key)?;
+        }
+        if before.is_none() && self.occupants.get(&key).is_none() {
+            self.check_capacity(affiliation)?;
+        }
+        let role = before.as_ref().map(|before| before.role);
+        let role = role.or_else(|| self.take_granted(&ask.from.bare));
+        let before = before.filter(|_| is_new_nick);
+        let left = before.and_then(|before| self.rename(ask, &before, &nick, out));
+        let was = self.occupants.get(&key).map(|there| there.shown(true));
+        self.place(ask, &nick, &key, role);
+        let Some(occupant) = self.occupants.get(&key) else {
+            return Ok(());
+        };
+        let is_renamed = occupant.nick() != wanted;
+        self.show_room(occupant, ask, now, join, is_renamed, out);
+        let is_news = was.is_none_or(|was| was != occupant.shown(true));
+        if is_news {
+            let remark = Remark::default();
+            self.tell_own(occupant, Some(ask.from.key), &remark, out);
+            if self.config.broadcast.has(occupant.role) {
+                out.tell(occupant.both(), occupant);
+            }
+        }
+        self.show_requests(occupant, out);
+        self.tell_left(left, out);
+        self.is_new = false;
+        Ok(())
+    }
+
+    /// Adds a client to the room. `role` applies only if it becomes a new occupant.
+    pub(crate) fn place(&mut self, ask: &Ask, nick: &str, key: &str, role: Option<Role>) {
+        let (account, config) = (ask.from.bare.clone(), &self.config);
+        let Ok(jid) = self.jid.with_resource(nick) else {
+            return;
+        };
+        let affiliation = self.affiliations.of(&account);
+        let role = role.unwrap_or_else(|| role::initial(affiliation, config));
+        let (id, is_known) = (self.occupant_id(&account), config.shows_jids);
+        let said = self.with_hats(&self.said(&ask.stanza), &account);
+        // All clients of an occupant share one occupant JID.
+        let there = self.occupants.get(key).map(|there| there.jid.clone());
+        let from: FullJid = there.unwrap_or_else(|| jid.clone());
+        let client = Client {
+            handle: ask.from.clone(),
+            // Copied, because a rewritten stanza keeps spare capacity for the stripped elements.
+            presence: Bytes::copy_from_slice(said.rewrite().from(from).build().as_bytes()),
+            delivery_state: DeliveryState::Live,
+            is_back: false,
+        };
+        self.occupants
+            .enter(key, client, config, |client| Occupant {
+                jid,
+                account,
+                affiliation,
+                role,
+                id,
+                usual: OnceLock::new(),
+                is_known,
+                clients: SmallVec::from_iter([client]),
+                since: 0,
+                changed: 0,
+            });
+    }
+
+    /// §7.1: sends a joining client the others' presence, its own presence, the history and the subject.
+    fn show_room(
+        &self,
+        occupant: &Occupant,
+        ask: &Ask,
+        now: Timestamp,
+        join: &Join,
+        is_renamed: bool,
+        out: &mut Effects,
+    ) {
+        let to = &ask.from;
+        let sees_jids = self.sees_jids(occupant.role);
+        for other in self.occupants.shown(&self.config) {
+            if other.jid != occupant.jid {
+                out.0.push(Effect::Show(to.clone(), other.shown(sees_jids)));
+            }
+        }
+        let mut codes: SmallVec<[u16; 4]> = SmallVec::new();
+        for (holds, code) in [
+            (self.config.shows_jids, 100),
+            (
+                self.bounds.archives && self.config.is_publicly_logged(),
+                170,
+            ),
+            (self.is_new, 201),
+            (is_renamed, 210),
+        ] {
+            codes.extend(holds.then_some(code));
+        }
+        let remark = Remark {
+            codes: &codes,
+            ..Remark::default()
+        };
+        let said = occupant.newest().said();
+        let own = occupant.own(&said, &to.full, &remark);
+        out.0.push(Effect::Answer(to.clone(), own));
+        let said = self.history.wanted(&join.history, now).into_iter();
+        out.0
+            .extend(said.map(|stanza| Effect::Show(to.clone(), stanza)));
+        // Sent even if the client blocks its author, because clients wait for the subject.
+        let subject = self.subject.clone();
+        let subject = subject.unwrap_or_else(|| no_subject(&self.jid));
+        out.0.push(Effect::Answer(to.clone(), subject));
+    }
+
+    /// §7.10: the account's reserved nickname and its key, if the room enforces reserved nicknames.
+    fn enforced_nick(&self, ask: &Ask) -> Option<(String, String)> {
+        let entry = self.affiliations.get(ask.from.bare.as_str());
+        let entry = entry.filter(|entry| self.config.reserved_nicks && !entry.pending);
+        let nick = entry?.nick.clone()?;
+        let key = nick::key(&nick)?;
+        Some((nick, key))
+    }
+
+    /// §7.2.8: refuses a nickname that another account uses or has reserved.
+    pub(crate) fn check_nick(&self, ask: &Ask, key: &str) -> Result<(), StanzaError> {
+        let account = ask.from.bare.as_str();
+        let holder = self.affiliations.holder(key);
+        let there = self.occupants.get(key).map(|there| there.account.as_str());
+        if holder
+            .into_iter()
+            .chain(there)
+            .all(|other| other == account)
+        {
+            return Ok(());
+        }
+        let text = "another user has this nickname or a similar one; choose a different one";
+        Err(StanzaError::new(StanzaCondition::Conflict).text(text))
+    }
+
+    /// §7.6, §7.7: handles an occupant's presence update or nickname change.
+    fn present(
+        &mut self,
+        ask: &Ask,
+        (nick, key): (&str, String),
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let Some(before) = self.occupants.of(ask.from.key).cloned() else {
+            return Ok(());
+        };
+        let delivery_state = self.delivery_state(ask.from.key).unwrap_or_default();
+        let (mut role, mut codes, mut left) = (None, &[][..], None);
+        let is_shared = before.clients.len() > 1;
+        if before.nick() != nick && is_shared && self.occupants.key_of(ask.from.key) == Some(&key) {
+            // Other clients share the look-alike nickname, so it keeps its spelling.
+            codes = &[210];
+        } else if before.nick() != nick {
+            if !self.config.nick_changes || self.enforced_nick(ask).is_some() {
+                return Err(nick_is_fixed());
+            }
+            self.check_nick(ask, &key)?;
+            role = Some(before.role);
+            left = self.rename(ask, &before, nick, out);
+        }
+        self.place(ask, nick, &key, role);
+        self.set_delivery_state(ask.from.key, delivery_state);
+        if let Some(occupant) = self.occupants.get(&key) {
+            let remark = Remark {
+                codes,
+                ..Remark::default()
+            };
+            self.tell_own(occupant, None, &remark, out);
+            if self.config.broadcast.has(occupant.role) {
+                out.tell(occupant.both(), occupant);
+            }
+        }
+        self.tell_left(left, out);
+        Ok(())
+    }
+
+    /// Takes a client out of its old nickname. If it was the last, the change is broadcast (status 303). Otherwise returns the
+    /// old nickname's key.
+    fn rename(
+        &mut self,
+        ask: &Ask,
+        before: &Occupant,
+        nick: &str,
+        out: &mut Effects,
+    ) -> Option<String> {
+        let remark = Remark {
+            codes: &[303],
+            nick: Some(nick),
+            ..Remark::default()
+        };
+        let farewell = before.farewell();
+        out.send(&ask.from, before.own(&farewell, &ask.from.full, &remark));
+        match self.occupants.leave(ask.from.key) {
+            Some(Left::Occupant(gone, _)) if self.config.broadcast.has(gone.role) => {
+                let forms = before.forms(&farewell, &ask.from.full, &remark);
+                out.tell(forms, before);
+                None
+            }
+            Some(Left::Client(key)) => Some(key),
+            _ => None,
+        }
+    }
+
+    /// Broadcasts the presence of an occupant after one of its clients has changed nickname. That client needs it too, because it
+    /// was told that the old nickname had left.
+    fn tell_left(&self, key: Option<String>, out: &mut Effects) {
+        let occupant = key.and_then(|key| Some((self.occupants.get(&key)?.role, key)));
+        if let Some((role, key)) = occupant {
+            self.tell_changed(&key, role, None, out);
+        }
+    }
+
+    /// §7.14: removes a client, and the occupant if it has no other. `said` is the client's unavailable presence.
+    pub(crate) fn leave(
+        &mut self,
+        handle: &Arc<SessionHandle>,
+        said: Option<&Stanza>,
+        codes: &[u16],
+        out: &mut Effects,
+    ) {
+        let Some(left) = self.occupants.leave(handle.key) else {
+            // §17.3, rule 5.
+            return;
+        };
+        let remark = Remark {
+            codes,
+            is_gone: true,
+            ..Remark::default()
+        };
+        let goodbye = |occupant: &Occupant| match said {
+            Some(said) => said.rewrite().from(occupant.jid.clone()).build(),
+            None => occupant.farewell(),
+        };
+        match left {
+            Left::Occupant(mut occupant, client) => {
+                let goodbye = goodbye(&occupant);
+                out.send(handle, occupant.own(&goodbye, &handle.full, &remark));
+                occupant.clients.push(client);
+                self.tell_gone(&occupant, &goodbye, &remark, out);
+            }
+            Left::Client(key) => {
+                if let Some(occupant) = self.occupants.get(&key) {
+                    let own = occupant.own(&goodbye(occupant), &handle.full, &remark);
+                    out.send(handle, own);
+                    self.tell_changed(&key, occupant.role, None, out);
+                }
+            }
+        }
+        self.end_if_deserted(out);
+    }
+
+    /// §11.1: removes a client that is unreachable or has missed a stanza (status 333).
+    pub(crate) fn lost(&mut self, handle: &Arc<SessionHandle>, out: &mut Effects) {
+        self.leave(handle, None, &[333], out);
+    }
+
+    /// Broadcasts the departure of a stored occupant who was not readmitted.
+    pub(crate) fn tell_missing(&self, who: &RoomOccupant, out: &mut Effects) {
+        let is_hidden =
+            Role::from_name(&who.role).is_some_and(|was| !self.config.broadcast.has(was));
+        let (Ok(from), Ok(real)) = (self.jid.with_resource(&who.nick), FullJid::parse(&who.jid))
+        else {
+            return;
+        };
+        if !is_hidden {
+            let item = Item {
+                affiliation: self.affiliations.of(&real.bare()),
+                ..NOT_AN_OCCUPANT
+            };
+            let x = user::x(Some(&item), &[], None);
+            let id = self.occupant_id(&real.bare());
+            let gone = Stanza::empty(Kind::Presence);
+            let gone = gone
+                .rewrite()
+                .type_attr("unavailable")
+                .from(from)
+                .append(&x);
+            // If the occupant left before the room was unloaded, only its occupant JID is known.
+            let is_known = real.bare() != self.jid;
+            let gone = if is_known { gone.append(&id) } else { gone };
+            out.tell_all(gone.build());
+        }
+    }
+
+    /// Periodic work: unlocks a room that was never configured, and destroys an empty temporary one.
+    pub(crate) fn tick(&mut self, now: Timestamp, out: &mut Effects) {
+        let is_late = self.created_at <= now.minus_seconds(CONFIGURATION_SECONDS);
+        if !self.config.is_open && is_late && !self.occupants.is_empty() {
+            let config = RoomConfig {
+                is_open: true,
+                ..self.config.clone()
+            };
+            let settings = config.stored(self.subject.as_ref());
+            let lasting = Lasting::Config(Box::new(config), Ranks::default());
+            let change = Change::Set(Some(settings), Vec::new());
+            out.0.push(Effect::Store(change, Box::new(lasting)));
+        }
+        self.end_if_deserted(out);
+    }
+}
+
+/// Whether an error means that the client is unreachable: the conditions of §18.1.2, and `service-unavailable`, which servers
+/// return for an offline resource (RFC 6121 §8.5.3.2.1).
+pub(crate) fn is_unreachable(stanza: &Stanza) -> bool {
+    let error = stanza.child("error", ns::CLIENT);
+    let condition = error.map(|error| StanzaError::from_element(&error).condition);
+    matches!(
+        condition,
+        Some(
+            StanzaCondition::Gone
+                | StanzaCondition::ItemNotFound
+                | StanzaCondition::RecipientUnavailable
+                | StanzaCondition::Redirect
+                | StanzaCondition::RemoteServerNotFound
+                | StanzaCondition::RemoteServerTimeout
+                | StanzaCondition::ServiceUnavailable
+        )
+    )
+}
+
+fn nick_is_fixed() -> StanzaError {
+    let text = "you cannot change your nickname in this room";
+    StanzaError::new(StanzaCondition::NotAcceptable).text(text)
+}
+
+/// The item for a user who is not in the room.
+pub(crate) const NOT_AN_OCCUPANT: Item<'static> = Item {
+    affiliation: Affiliation::None,
+    role: Role::None,
+    jid: None,
+    nick: None,
+    actor: None,
+    reason: None,
+};
+
+/// §7.2.18: the presence that tells a client that it is not in the room under this address.
+pub(crate) fn not_inside(address: Option<&Jid>) -> Stanza {
+    let item = Item {
+        reason: Some("You are not in the room."),
+        ..NOT_AN_OCCUPANT
+    };
+    let x = user::x(Some(&item), &[110, 307, 333], None);
+    let gone = Stanza::empty(Kind::Presence);
+    let gone = gone.rewrite().type_attr("unavailable").append(&x);
+    match address {
+        Some(from) => gone.from(from.clone()).build(),
+        None => gone.build(),
+    }
+}

@@ -1,0 +1,170 @@
+//! Selects the devices of a room's members and occupants that want to be woken for a message (XEP-0357). The account's home
+//! decides which of them have no live stream.
+//!
+//! A room keeps a list of its accounts with push, so that a message costs nothing for the others.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_config::Feature;
+use eider_core::push::{InRoom, Mentions, Push, Wake, is_retraction, visible};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::stanza::Stanza;
+use futures_util::{StreamExt, stream};
+use tokio::time::{Instant, timeout_at};
+
+use crate::nick;
+use crate::room::Room;
+use crate::service::Shared;
+use crate::task::{Known, Task};
+
+/// How long a message waits for accounts that are not cached. The rest are then loaded and woken in the background.
+const LOAD_TIMEOUT: Duration = Duration::from_secs(3);
+/// After such a timeout, no message waits for this long. Otherwise a stalled database would delay each queued message in turn.
+const TIMEOUT_PAUSE: Duration = Duration::from_secs(10);
+const LOADS_AT_ONCE: usize = 4;
+
+/// A room's members and occupants that may have push.
+#[derive(Default)]
+pub(crate) struct Wakeable {
+    /// Each with its current or reserved nickname.
+    accounts: Vec<(BareJid, Option<String>)>,
+    /// The [`versions`] for which the list is valid. A change of affiliations resets the whole list.
+    built_for: Option<(u64, u64)>,
+    /// When a message last waited for the whole [`LOAD_TIMEOUT`].
+    timed_out_at: Option<Instant>,
+}
+
+fn versions(shared: &Shared, room: &Room) -> Option<(u64, u64)> {
+    let occupants = room.occupants.version();
+    Some((shared.facts.registered.version(), occupants))
+}
+
+impl Task {
+    /// The devices that want to be notified of a message.
+    pub(crate) async fn wakes(&mut self, message: &Stanza) -> Vec<Wake> {
+        let shared = &*self.shared;
+        let (Known::Room(room), Some(push)) = (&mut self.known, shared.post.delivery.push()) else {
+            return Vec::new();
+        };
+        let is_current = room.wakeable.built_for == versions(shared, room);
+        if (is_current && room.wakeable.accounts.is_empty())
+            || (visible(message).is_none() && !is_retraction(message))
+        {
+            return Vec::new();
+        }
+        // Boxed, so that the task of every room stays small.
+        Box::pin(prepare(shared, room)).await;
+        select(shared, push, room, message)
+    }
+}
+
+/// Brings the room's list up to date, and loads its accounts into the cache.
+async fn prepare(shared: &Shared, room: &mut Room) {
+    let (facts, deadline) = (&*shared.facts, Instant::now() + LOAD_TIMEOUT);
+    let timed_out_at = room.wakeable.timed_out_at;
+    let may_wait = timed_out_at.is_none_or(|at| at.elapsed() >= TIMEOUT_PAUSE);
+    if room.wakeable.built_for != versions(shared, room) {
+        if may_wait {
+            let _ = timeout_at(deadline, facts.registered.complete()).await;
+        }
+        room.wakeable = list(shared, room);
+    }
+    if !may_wait {
+        return;
+    }
+    let mut uncached = Vec::new();
+    for (account, _) in &room.wakeable.accounts {
+        if facts.cached(account.as_str()).is_none() {
+            uncached.push(account.clone());
+        }
+    }
+    let load = |account: BareJid| async move {
+        let _ = facts.load(&account).await;
+    };
+    let loading = stream::iter(uncached).for_each_concurrent(LOADS_AT_ONCE, load);
+    let _ = timeout_at(deadline, loading).await;
+    room.wakeable.timed_out_at = (Instant::now() >= deadline).then(Instant::now);
+    room.wakeable.accounts.retain(|(account, _)| {
+        let cached = facts.cached(account.as_str());
+        cached.is_none_or(|known| known.is_some_and(|known| known.push.is_some()))
+    });
+}
+
+fn list(shared: &Shared, room: &Room) -> Wakeable {
+    // Read first, so that a concurrent registration makes the list outdated.
+    let built_for = versions(shared, room);
+    let may_have_push = |account: &str| shared.facts.registered.may_contain(account);
+    let mut nicks = BTreeMap::new();
+    for account in room.affiliations.members() {
+        if may_have_push(account) {
+            let entry = room.affiliations.get(account);
+            nicks.insert(account, entry.and_then(|entry| entry.nick.as_deref()));
+        }
+    }
+    for (_, occupant) in room.occupants.iter() {
+        if may_have_push(occupant.account.as_str()) {
+            nicks.insert(occupant.account.as_str(), Some(occupant.nick()));
+        }
+    }
+    let config = shared.config.borrow().clone();
+    let local = nicks.into_iter().filter_map(|(account, nick)| {
+        let account = BareJid::parse(account).ok()?;
+        let is_local = config.host(account.domain()).is_some();
+        is_local.then_some((account, nick.map(str::to_owned)))
+    });
+    let accounts = local.collect();
+    Wakeable {
+        accounts,
+        built_for,
+        timed_out_at: room.wakeable.timed_out_at,
+    }
+}
+
+/// Returns the devices of cached accounts. Other accounts are loaded and woken in the background.
+fn select(shared: &Shared, push: &Arc<Push>, room: &Room, message: &Stanza) -> Vec<Wake> {
+    if room.wakeable.accounts.is_empty() {
+        return Vec::new();
+    }
+    let (config, at) = (
+        shared.config.borrow().clone(),
+        eider_base::clock::timestamp(),
+    );
+    let (mentioned, mentions) = (room.mentioned(message), Mentions::of(message));
+    let speaker = message.from().and_then(Jid::resource).and_then(nick::key);
+    let speaker = speaker.and_then(|key| room.occupants.get(&key));
+    // A message that is sent through the API has no occupant, but it has the occupant id of its sender's account.
+    let id = message.find("occupant-id", ns::OCCUPANT_ID);
+    let is_sender = |account: &BareJid| match (speaker, &id) {
+        (Some(speaker), _) => speaker.account == *account,
+        (None, Some(id)) => room.occupant_id(account).as_str().as_bytes() == id.bytes,
+        (None, None) => false,
+    };
+    let (mut wakes, mut uncached) = (Vec::new(), Vec::new());
+    for (account, nick) in &room.wakeable.accounts {
+        let host = config.host(account.domain());
+        if !host.is_some_and(|host| host.has(Feature::Push))
+            || is_sender(account)
+            || shared.banned(account, room.jid.domain()).is_some()
+        {
+            continue;
+        }
+        let place = InRoom {
+            is_private: room.config.members_only,
+            nick: nick.clone(),
+            is_mentioned: mentioned.contains(account.as_str()),
+            mentions: mentions.clone(),
+        };
+        match shared.facts.cached(account.as_str()) {
+            Some(Some(known)) => wakes.extend(shared.wake(room, &known, message, place, at)),
+            Some(None) => {}
+            None => uncached.push((account.clone(), place)),
+        }
+    }
+    if !uncached.is_empty() {
+        push.wake_after_loading(uncached, message.clone(), at);
+    }
+    wakes
+}

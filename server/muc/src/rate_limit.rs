@@ -1,0 +1,111 @@
+//! Limits how often an account can make a room notify others, apart from ordinary messages: joins, nickname changes, subject
+//! changes, invitations, registrations and retractions.
+
+use std::collections::HashSet;
+
+use eider_core::spam::strangers::PerMinute;
+use eider_storage::Timestamp;
+use eider_xmpp::error::{ErrorType, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::stanza::{IqType, Kind, MessageType, PresenceType};
+
+use crate::message::is_subject;
+use crate::nick;
+use crate::room::{Ask, Room};
+
+/// Counts each account's changes in the current minute.
+#[derive(Debug, Default)]
+pub struct Pace {
+    changes: PerMinute<BareJid>,
+    /// Accounts that have sent a message since they last joined. Their next join is free, so that a bot which joins for each
+    /// message can send as many as one that stays.
+    spoke: HashSet<BareJid>,
+}
+
+impl Pace {
+    /// Notes that the room has accepted a message from this account.
+    pub fn note_message(&mut self, account: &BareJid) {
+        if !self.spoke.contains(account) {
+            self.spoke.insert(account.clone());
+        }
+    }
+
+    /// Forgets who has sent messages, which keeps that set small.
+    pub fn forget_messages(&mut self) {
+        self.spoke = HashSet::new();
+    }
+
+    /// Adds `changes` to the account's count.
+    ///
+    /// # Errors
+    /// The count exceeds `max`.
+    pub fn count(
+        &mut self,
+        account: &BareJid,
+        changes: u32,
+        max: u32,
+        now: Timestamp,
+    ) -> Result<(), StanzaError> {
+        if self.changes.count(account.clone(), changes, max, now) {
+            return Ok(());
+        }
+        Err(StanzaError::over("rooms.changes_per_minute")
+            .kind(ErrorType::Wait)
+            .text(format!(
+                "too many joins or other changes (at most {max} per minute); try again later"
+            )))
+    }
+}
+
+impl Room {
+    /// The number of rate-limited changes that a stanza requests.
+    pub(crate) fn changes(&mut self, ask: &Ask) -> u32 {
+        let stanza = &ask.stanza;
+        match stanza.kind() {
+            Kind::Presence if stanza.presence_type() == Ok(PresenceType::Available) => {
+                let nick = stanza.to().and_then(Jid::resource).and_then(nick::key);
+                let current = self.occupants.key_of(ask.from.key);
+                if current.is_none() && self.pace.spoke.remove(&ask.from.bare) {
+                    return 0;
+                }
+                u32::from(current != nick.as_ref() || stanza.has("x", ns::MUC))
+            }
+            Kind::Message if stanza.message_type() == MessageType::Groupchat => {
+                u32::from(is_subject(stanza) || stanza.has("retract", ns::RETRACTION))
+            }
+            Kind::Message => {
+                let x = stanza.child("x", ns::MUC_USER);
+                let invitations = x.map_or(0, |x| {
+                    x.children().filter(|part| part.name() == "invite").count()
+                });
+                u32::try_from(invitations).unwrap_or(u32::MAX)
+            }
+            Kind::Iq => {
+                let registers =
+                    stanza.has("query", ns::REGISTER) && stanza.iq_type() == Ok(IqType::Set);
+                let moderates =
+                    stanza.has("moderate", ns::MODERATION) || stanza.has("apply-to", ns::FASTENING);
+                u32::from(registers || moderates)
+            }
+            Kind::Presence => 0,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_account_has_its_own_number_each_minute() {
+        let mut pace = Pace::default();
+        let [anna, bert] = ["anna@x", "bert@x"].map(|jid| BareJid::parse(jid).expect("a JID"));
+        let mut takes = |account, changes, seconds: i64| {
+            let now = Timestamp(seconds * 1_000_000);
+            pace.count(account, changes, 3, now).is_ok()
+        };
+        assert!(takes(&anna, 2, 0) && takes(&anna, 1, 59) && !takes(&anna, 1, 59));
+        assert!(takes(&bert, 3, 59) && takes(&anna, 3, 60) && !takes(&anna, 1, 61));
+    }
+}

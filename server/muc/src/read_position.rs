@@ -1,0 +1,299 @@
+//! Tracks what each client in a room has received, so that neither a client with a full mailbox nor an inactive one (XEP-0352)
+//! misses anything. Missed messages are read from the room's archive. Missed joins and leaves are replayed from the occupant list
+//! and from notes in memory. `catch_up.rs` sends them.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use bytes::Bytes;
+use eider_storage::{Position, RoomOccupant};
+use eider_xmpp::jid::{FullJid, Jid};
+use eider_xmpp::payload::muc::{Role, user};
+use eider_xmpp::stanza::{Kind, Stanza};
+
+use crate::delivery::is_farewell;
+use crate::message::is_subject;
+use crate::nick;
+use crate::occupant::{Forms, Occupant, Remark};
+use crate::room::{Frame, Room};
+
+/// Maximum number of notes. A client that needs older ones is removed and must join again.
+const NOTES_MAX: usize = 2_000;
+/// Maximum number of entries in [`Notes::presences`]. For a client that has missed more, all occupants are visited.
+pub(crate) const PRESENCES_MAX: usize = 128;
+
+/// The point up to which a client has received everything.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct ReadPosition {
+    /// The archive position of the last message.
+    pub position: i64,
+    /// The number of the last broadcast. Each broadcast is one step, whether or not it is archived.
+    pub step: u64,
+}
+
+/// Whether a client gets broadcasts as they happen.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum DeliveryState {
+    /// The client is up to date.
+    #[default]
+    Live,
+    /// The client is inactive. It gets the joins and leaves since this step before the next message, or when it becomes active.
+    Inactive(u64),
+    /// The client's mailbox was full, and it catches up from this position.
+    Behind(ReadPosition),
+}
+
+/// A broadcast that is not archived: a departure, a subject change, or a message from the room itself.
+struct Note {
+    step: u64,
+    /// For a departure, the step at which the occupant had joined; otherwise 0.
+    since: u64,
+    forms: Forms,
+    /// Whether all occupants saw real JIDs at that time.
+    showed_jids: bool,
+}
+
+/// The recent broadcasts that are not archived, kept for clients that catch up.
+#[derive(Default)]
+pub struct Notes {
+    now: ReadPosition,
+    /// The step of the newest note that was dropped.
+    forgotten: u64,
+    kept: VecDeque<Note>,
+    /// The latest available presences, each with its step and its occupant's key. Every inactive client of a large room may need
+    /// the same few.
+    presences: VecDeque<(u64, String)>,
+    /// The step of the newest presence that is not among them.
+    presences_forgotten: u64,
+    /// The steps at the last two marks.
+    marks: [u64; 2],
+}
+
+impl Notes {
+    /// Empty notes for a room whose archive ends at `position`.
+    pub fn from(position: i64) -> Notes {
+        Notes {
+            now: ReadPosition { position, step: 0 },
+            ..Notes::default()
+        }
+    }
+
+    /// Records the current step. Called periodically.
+    pub fn mark(&mut self) {
+        self.marks = [self.marks[1], self.now.step];
+    }
+
+    /// A step that is old enough for everything sent before it to have arrived.
+    pub fn lately(&self) -> u64 {
+        self.marks[0].max(self.forgotten)
+    }
+
+    fn keep_presence(&mut self, step: u64, key: String) {
+        if self.presences.len() == PRESENCES_MAX
+            && let Some((oldest, _)) = self.presences.pop_front()
+        {
+            self.presences_forgotten = oldest;
+        }
+        self.presences.push_back((step, key));
+    }
+
+    fn keep(&mut self, note: Note) {
+        if self.kept.len() == NOTES_MAX
+            && let Some(oldest) = self.kept.pop_front()
+        {
+            self.forgotten = oldest.step;
+        }
+        self.kept.push_back(note);
+    }
+}
+
+impl Room {
+    /// The position of a client that is up to date.
+    pub fn now(&self) -> ReadPosition {
+        self.notes.now
+    }
+
+    /// Marks an occupant who was readmitted on loading as changed, so that clients that were behind get its presence.
+    pub fn mark_changed(&mut self, key: &str) {
+        self.notes.now.step += 1;
+        let step = self.notes.now.step;
+        if let Some(occupant) = self.occupants.get_mut(key) {
+            (occupant.since, occupant.changed) = (step, step);
+            self.notes.keep_presence(step, key.to_owned());
+        }
+    }
+
+    /// Adds notes with the subject and the room's anonymity, for clients that were behind when the room was loaded.
+    pub fn note_room_state(&mut self) {
+        let code = if self.config.shows_jids { 172 } else { 173 };
+        let message = Stanza::empty(Kind::Message);
+        let message = message.rewrite().type_attr("groupchat");
+        let x = user::x(None, &[104, code], None);
+        let said = message.from(self.jid.clone()).append(&x).build();
+        for stanza in self.subject.clone().into_iter().chain([said]) {
+            self.notes.now.step += 1;
+            self.notes.keep(Note {
+                step: self.notes.now.step,
+                since: 0,
+                forms: Forms {
+                    open: stanza.clone(),
+                    closed: stanza,
+                },
+                showed_jids: false,
+            });
+        }
+    }
+
+    /// Records a frame that is about to be broadcast. Returns the position before it.
+    pub fn note(&mut self, frame: &Frame) -> ReadPosition {
+        let before = self.notes.now;
+        self.notes.now.step += 1;
+        let step = self.notes.now.step;
+        if frame.position > 0 {
+            self.notes.now.position = frame.position;
+            return before;
+        }
+        let stanza = &frame.forms.open;
+        let speaker = stanza.from().and_then(Jid::resource);
+        if stanza.kind() == Kind::Presence && !is_farewell(stanza) {
+            let key = speaker.and_then(nick::key).unwrap_or_default();
+            if let Some(occupant) = self.occupants.get_mut(&key) {
+                if occupant.since == 0 {
+                    occupant.since = step;
+                }
+                occupant.changed = step;
+                self.notes.keep_presence(step, key);
+            }
+        } else if stanza.kind() == Kind::Presence || speaker.is_none() || is_subject(stanza) {
+            self.notes.keep(Note {
+                step,
+                since: frame.since,
+                forms: frame.forms.clone(),
+                showed_jids: self.config.shows_jids,
+            });
+        }
+        before
+    }
+
+    /// Everything except occupants' messages that a client has missed after step `since`, ordered by step. Returns `None` if the
+    /// client is not in the room, or if the notes that it needs were dropped.
+    pub fn news(&self, session: u64, since: u64) -> Option<Vec<(u64, Stanza)>> {
+        let own = self.occupants.of(session)?;
+        if since < self.notes.forgotten {
+            return None;
+        }
+        let sees_jids = self.sees_jids(own.role);
+        let saw_jids = |note: &Note| note.showed_jids || own.role == Role::Moderator;
+        let notes = self.notes.kept.iter();
+        // Departures of occupants that the client never saw are skipped. After a rejoin, it is unknown whom it saw.
+        let is_back = (own.clients.iter()).any(|one| one.handle.key == session && one.is_back);
+        let saw = |note: &Note| {
+            if !is_back {
+                return note.since <= since;
+            }
+            // The others may have been told that this client had left, but the client itself must not be.
+            let stanza = &note.forms.open;
+            !(is_farewell(stanza) && stanza.from() == Some(&own.jid.to_jid()))
+        };
+        let notes = notes.filter(|note| note.step > since && saw(note));
+        let mut changed = self.changed_since(since);
+        changed.retain(|one| one.jid != own.jid);
+        changed.extend((own.changed > since).then_some(own));
+        let mut news: Vec<(u64, Stanza)> = notes
+            .map(|note| (note.step, note.forms.of(saw_jids(note)).clone()))
+            .collect();
+        news.extend(changed.into_iter().filter_map(|one| {
+            if one.jid == own.jid {
+                Some((one.changed, self.own_presence(session)?))
+            } else {
+                Some((one.changed, one.shown(sees_jids)))
+            }
+        }));
+        news.sort_by_key(|(step, _)| *step);
+        Some(news)
+    }
+
+    /// The shown occupants whose presence was last broadcast after step `since`.
+    fn changed_since(&self, since: u64) -> Vec<&Occupant> {
+        if since < self.notes.presences_forgotten {
+            let shown = self.occupants.shown(&self.config);
+            return shown.filter(|one| one.changed > since).collect();
+        }
+        let newest_first = self.notes.presences.iter().rev();
+        newest_first
+            .take_while(|(step, _)| *step > since)
+            .filter_map(|(step, key)| self.occupants.get(key).filter(|one| one.changed == *step))
+            .filter(|one| self.config.broadcast.has(one.role))
+            .collect()
+    }
+
+    /// A client's current self-presence (status 110).
+    pub fn own_presence(&self, session: u64) -> Option<Stanza> {
+        let own = self.occupants.of(session)?;
+        let client = own.clients.iter().find(|one| one.handle.key == session)?;
+        let said = own.newest().said();
+        Some(own.own(&said, &client.handle.full, &Remark::default()))
+    }
+
+    /// A client's delivery state, or `None` if it is not in the room.
+    pub fn delivery_state(&self, session: u64) -> Option<DeliveryState> {
+        let occupant = self.occupants.of(session)?;
+        let mut clients = occupant.clients.iter();
+        let client = clients.find(|one| one.handle.key == session)?;
+        Some(client.delivery_state)
+    }
+
+    /// The archive position up to which a client has been sent all messages.
+    pub fn position_of(&self, session: u64) -> i64 {
+        match self.delivery_state(session) {
+            Some(DeliveryState::Behind(heard)) => heard.position,
+            _ => self.notes.now.position,
+        }
+    }
+
+    /// Sets a client's delivery state.
+    pub fn set_delivery_state(&mut self, session: u64, delivery_state: DeliveryState) {
+        let key = self.occupants.key_of(session).cloned();
+        let occupant = key.and_then(|key| self.occupants.get_mut(&key));
+        let mut clients = occupant.into_iter().flat_map(|one| &mut one.clients);
+        if let Some(client) = clients.find(|one| one.handle.key == session) {
+            client.delivery_state = delivery_state;
+        }
+    }
+
+    /// The occupants whose departure some client has not received yet. Each is listed under its address in the room, for which no
+    /// session will be found, so that loading the room announces the departure again.
+    pub fn unsent_departures(&self) -> impl Iterator<Item = RoomOccupant> {
+        let clients = self.occupants.clients();
+        let heard = clients.map(|(_, client)| {
+            let step = match client.delivery_state {
+                DeliveryState::Live => u64::MAX,
+                DeliveryState::Inactive(step)
+                | DeliveryState::Behind(ReadPosition { step, .. }) => step,
+            };
+            // The last stanzas sent to a session that has left its home may not have arrived.
+            match client.handle.mailbox.lost_since() {
+                Some(_) => step.min(self.notes.lately()),
+                None => step,
+            }
+        });
+        let since = heard.min().unwrap_or(u64::MAX);
+        let notes = self.notes.kept.iter().filter(|note| note.step > since);
+        let gone = notes.filter(|note| is_farewell(&note.forms.open));
+        let gone = gone.filter_map(|note| note.forms.open.from()?.to_full());
+        let gone: BTreeSet<FullJid> = gone.collect();
+        gone.into_iter().map(|address| departed(&address))
+    }
+}
+
+/// A stored occupant of whom only the address in the room is known. Loading the room reports it as gone.
+pub(crate) fn departed(address: &FullJid) -> RoomOccupant {
+    RoomOccupant {
+        jid: address.as_str().to_owned(),
+        nick: address.resource().to_owned(),
+        // No role, so that `presencebroadcast` cannot hide the departure of somebody whose presence was broadcast.
+        role: String::new(),
+        presence: Bytes::new(),
+        heard: Position::default(),
+        live: true,
+    }
+}

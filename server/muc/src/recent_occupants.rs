@@ -1,0 +1,140 @@
+//! Prevents ghost occupants after a failover.
+//!
+//! A room stores its occupants with a delay, so after a crash the next home may not know everybody whom clients were shown. The
+//! home therefore sends its successor the address of each occupant who joins or leaves. If the home fails, the successor reports
+//! those that were not stored as gone. Any that are still there are readmitted by `rejoin.rs`.
+
+use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
+use std::time::Duration;
+
+use eider_base::metrics::Metrics;
+use eider_base::slots::Run;
+use eider_core::peers::{Heir, messages};
+use eider_storage::RoomOccupant;
+use eider_xmpp::jid::{BareJid, FullJid, Jid};
+use eider_xmpp::stanza::Kind;
+use tokio::time::Instant;
+
+use crate::delivery::is_farewell;
+use crate::read_position::departed;
+use crate::room::Frame;
+use crate::service::Rooms;
+use crate::task::Task;
+
+/// Addresses are kept at least this long: longer than storing the occupants and a takeover together.
+const RETENTION: Duration = Duration::from_secs(60);
+/// Addresses of one room; the oldest is dropped first. Reporting them all must fit into the room's notes.
+const PER_ROOM_MAX: usize = 1_000;
+/// Addresses of all rooms; further ones are dropped.
+const TOTAL_MAX: usize = 200_000;
+
+/// Occupants who recently came or went in rooms of other homes, with the run that reported each.
+#[derive(Default)]
+pub(crate) struct Recent {
+    rooms: HashMap<BareJid, VecDeque<(FullJid, Run, Instant)>>,
+    total: usize,
+    swept_at: Option<Instant>,
+}
+
+impl Recent {
+    fn add(&mut self, address: FullJid, run: Run, now: Instant) {
+        if self.swept_at.is_none_or(|at| at + RETENTION <= now) {
+            self.swept_at = Some(now);
+            self.rooms.retain(|_, entries| {
+                entries.retain(|(_, _, at)| *at + RETENTION > now);
+                !entries.is_empty()
+            });
+            self.total = self.rooms.values().map(VecDeque::len).sum();
+        }
+        if self.total >= TOTAL_MAX {
+            return;
+        }
+        let entries = self.rooms.entry(address.bare()).or_default();
+        if entries.len() == PER_ROOM_MAX {
+            entries.pop_front();
+        } else {
+            self.total += 1;
+        }
+        entries.push_back((address, run, now));
+    }
+
+    /// Forgets a room, and returns the addresses that dead runs reported. A live run has stored the room before giving it away.
+    fn take(&mut self, room: &BareJid, is_dead: impl Fn(Run) -> bool) -> BTreeSet<FullJid> {
+        let entries = self.rooms.remove(room).unwrap_or_default();
+        self.total -= entries.len();
+        let of_dead = entries.into_iter().filter(|(_, run, _)| is_dead(*run));
+        of_dead.map(|(address, _, _)| address).collect()
+    }
+
+    /// Reports its size.
+    pub fn measure(&self, metrics: &Metrics) {
+        metrics.cache("recent_occupants", self.total as u64, TOTAL_MAX as u64);
+    }
+}
+
+impl Rooms {
+    /// Records that the member `run` has announced a join or leave at this address, in case this member takes over the room.
+    pub fn occupant_changed(&self, run: Run, address: &Jid) {
+        if let Some(address) = address.to_full() {
+            self.0.recent.lock().add(address, run, Instant::now());
+        }
+    }
+}
+
+impl Task {
+    /// Tells the heir if this frame announces that an occupant has come or gone.
+    pub(crate) fn inform_successor(&self, frame: &Frame) {
+        let (peers, stanza) = (&self.shared.sessions.peers, &frame.forms.open);
+        let is_arrival = stanza.kind() == Kind::Presence && frame.since == 0;
+        if (is_arrival || is_farewell(stanza))
+            && let Heir::Prompt(heir) | Heir::Slow(heir) = peers.heir(peers.slot(self.jid.as_str()))
+            && let Some(address) = stanza.from().cloned()
+        {
+            peers.tell_run(heir, &messages::OccupantChanged { address });
+        }
+    }
+
+    /// Occupants that a dead home of this room announced and that are not among the stored ones.
+    pub(crate) fn take_unstored(&self, stored: &[RoomOccupant]) -> Vec<RoomOccupant> {
+        let peers = &self.shared.sessions.peers;
+        let is_dead = |run: Run| peers.mailboxes(run).is_none();
+        let addresses = self.shared.recent.lock().take(&self.jid, is_dead);
+        let nicks: HashSet<&str> = stored.iter().map(|one| one.nick.as_str()).collect();
+        let unstored = addresses
+            .iter()
+            .filter(|one| !nicks.contains(one.resource()));
+        unstored.map(departed).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn address(nick: &str) -> FullJid {
+        FullJid::parse(&format!("room@x/{nick}")).expect("a full JID")
+    }
+
+    #[test]
+    fn only_recent_addresses_from_dead_runs_are_returned() {
+        let (mut recent, start) = (Recent::default(), Instant::now());
+        recent.add(address("old"), 1, start);
+        recent.add(address("new"), 1, start + RETENTION);
+        recent.add(address("stored"), 2, start + RETENTION);
+        let taken = recent.take(&address("any").bare(), |run| run == 1);
+        assert_eq!(taken, BTreeSet::from([address("new")]));
+        assert_eq!(recent.total, 0);
+    }
+
+    #[test]
+    fn a_room_keeps_its_newest_addresses() {
+        let (mut recent, now) = (Recent::default(), Instant::now());
+        for number in 0..=PER_ROOM_MAX {
+            recent.add(address(&number.to_string()), 1, now);
+        }
+        let taken = recent.take(&address("any").bare(), |_| true);
+        assert_eq!(taken.len(), PER_ROOM_MAX);
+        assert!(!taken.contains(&address("0")));
+        assert_eq!(recent.total, 0);
+    }
+}

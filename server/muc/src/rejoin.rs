@@ -1,0 +1,299 @@
+//! Keeps occupants in their rooms when a slot moves or a member fails.
+//!
+//! In a cluster, a room and each of its occupants have their own homes, and any of these can change. Each session then reports
+//! its occupant address and the last message that it received (`core/src/sessions/joined_rooms.rs`), and the room continues from there.
+//! The other occupants notice nothing. An occupant whose session does not report back in time is removed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::slots::Slots;
+use eider_base::tasks;
+use eider_core::sessions::SessionHandle;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::stanza::{Kind, Stanza};
+use futures_util::future::join_all;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, sleep};
+
+use crate::nick;
+use crate::presence::not_inside;
+use crate::read_position::{DeliveryState, ReadPosition};
+use crate::room::{Ask, Effect, Effects, Event, Room};
+use crate::service::{Rooms, Shared};
+use crate::stored_occupants::Visitors;
+use crate::task::{Job, Known, Task, What};
+
+/// How long an occupant stays in the room after its session's home has failed.
+const GRACE_PERIOD: Duration = Duration::from_secs(15);
+/// Timers for the grace period are combined within this interval, which extends the period by up to twice as much.
+const TIMER_SLACK: Duration = Duration::from_secs(1);
+/// For this long after a room is loaded on a new home, a session that it does not know can rejoin. The report may be delayed.
+const REJOIN_WINDOW: Duration = Duration::from_secs(120);
+/// A room with this many reports is loaded without waiting for its turn.
+const REPORTS_MAX: usize = 1_024;
+
+impl Room {
+    /// Readmits a session that reports this occupant address and archive position. With `may_be_unknown`, the report is accepted
+    /// even if the room has no record of the occupant.
+    fn come_back(
+        &mut self,
+        session: &Arc<SessionHandle>,
+        (address, position): (&Jid, i64),
+        may_be_unknown: bool,
+    ) -> Effects {
+        let mut out = Effects::default();
+        if self.occupants.key_of(session.key).is_some() {
+            return out;
+        }
+        let nick = address.resource().unwrap_or_default();
+        let key = nick::key(nick).unwrap_or_default();
+        self.policies_checked = None;
+        let was = self.occupants.replace(&key, session);
+        if was.is_none()
+            && !(may_be_unknown && self.admit_unknown(session, address, &key, &mut out))
+        {
+            out.send(session, not_inside(Some(address)));
+            return out;
+        }
+        let now = self.now();
+        let step = match was {
+            Some(
+                DeliveryState::Inactive(step) | DeliveryState::Behind(ReadPosition { step, .. }),
+            ) => step,
+            Some(DeliveryState::Live) | None => now.step,
+        };
+        // Stanzas that were in transit to the previous home are sent again. Duplicates of them are harmless.
+        let step = step.min(self.notes.lately());
+        if position < now.position || (step < now.step && session.is_awake()) {
+            let heard = ReadPosition { position, step };
+            self.set_delivery_state(session.key, DeliveryState::Behind(heard));
+            out.0.push(Effect::Read(session.clone(), heard));
+        } else if step < now.step {
+            self.set_delivery_state(session.key, DeliveryState::Inactive(step));
+        } else {
+            self.set_delivery_state(session.key, DeliveryState::Live);
+        }
+        out
+    }
+
+    /// Admits a session of which the room has no record: it joined just before the room's home failed, or its grace period has
+    /// expired. Returns false if its nickname is taken or it may no longer join.
+    fn admit_unknown(
+        &mut self,
+        session: &Arc<SessionHandle>,
+        address: &Jid,
+        key: &str,
+        out: &mut Effects,
+    ) -> bool {
+        let password = self.config.password.clone();
+        let is_taken = (self.occupants.get(key)).is_some_and(|one| one.account != session.bare);
+        if is_taken || self.may_enter(&session.bare, password.as_deref()).is_err() {
+            return false;
+        }
+        let presence = Stanza::empty(Kind::Presence);
+        let ask = Ask {
+            from: session.clone(),
+            stanza: presence.addressed(&session.full, address),
+        };
+        let role = self.take_granted(&session.bare);
+        self.place(&ask, address.resource().unwrap_or_default(), key, role);
+        self.occupants.replace(key, session);
+        if let Some(role) = self.occupants.get(key).map(|one| one.role) {
+            self.tell_changed(key, role, None, out);
+        }
+        true
+    }
+}
+
+impl Task {
+    /// Whether a job is a session's report to a room that is not loaded. After a failover, thousands of rooms get one at once.
+    pub(crate) fn is_loaded_in_turn(&self, job: &Job) -> bool {
+        matches!((&job.what, &self.known), (What::Back(..), Known::Unread(_)))
+            && self.committing.is_empty()
+    }
+
+    /// Collects reports until it is this room's turn at the database, or until any other job arrives. Then loads the room, and
+    /// handles them all.
+    pub(crate) async fn load_in_turn(&mut self, report: Job) {
+        let (mut jobs, mut next_turn) = (vec![report], Box::pin(self.shared.turns.loading.turn()));
+        let mut turn = None;
+        while jobs.len() < REPORTS_MAX && jobs.last().is_some_and(|job| self.is_loaded_in_turn(job))
+        {
+            let job = tokio::select! {
+                biased;
+                granted = &mut next_turn => {
+                    turn = granted;
+                    None
+                }
+                job = self.jobs.recv() => job,
+                () = self.shared.closing.cancelled() => None,
+            };
+            match job {
+                Some(job) if !matches!(job.what, What::Close) => jobs.push(job),
+                close => {
+                    self.held = close;
+                    break;
+                }
+            }
+        }
+        drop(next_turn);
+        let loaded = self.load(None).await;
+        drop(turn);
+        match loaded {
+            Ok(news) => self.carry_all(news, &mut None).await,
+            Err(error) => return self.refuse_waiting(jobs, &error).await,
+        }
+        for job in jobs {
+            self.work(job).await;
+        }
+    }
+
+    /// Handles a session's report that it is in the room. The report is ignored if a newer home has already sent one.
+    pub(crate) fn come_back(
+        &mut self,
+        session: &Arc<SessionHandle>,
+        address: &Jid,
+        position: i64,
+    ) -> Effects {
+        if self.is_outdated(session, address) {
+            return Effects::default();
+        }
+        self.schedule_store();
+        // After the window, an unknown session is one that was removed from the room while it had no home.
+        let may_be_unknown = self.loaded_at.elapsed() < REJOIN_WINDOW
+            && self
+                .shared
+                .banned(&session.bare, self.jid.domain())
+                .is_none();
+        let Some(room) = self.room() else {
+            let mut out = Effects::default();
+            out.send(session, not_inside(Some(address)));
+            return out;
+        };
+        room.come_back(session, (address, position), may_be_unknown)
+    }
+
+    /// Whether a newer home has already reported for this client. A report from an older home can arrive after that.
+    fn is_outdated(&self, session: &SessionHandle, address: &Jid) -> bool {
+        let Known::Room(room) = &self.known else {
+            return false;
+        };
+        let epoch = |session: &SessionHandle| self.shared.sessions.epoch(session);
+        let key = address.resource().and_then(nick::key).unwrap_or_default();
+        let clients = room
+            .occupants()
+            .get(&key)
+            .into_iter()
+            .flat_map(|one| &one.clients);
+        let clients = clients.map(|one| &one.handle);
+        let mut same = clients.filter(|one| one.full == session.full);
+        same.any(|one| !one.ended().is_cancelled() && epoch(one) > epoch(session))
+    }
+
+    /// Whether a session has rejoined after its home or the room's changed. Such a client has missed no messages.
+    pub(crate) fn is_back(&self, session: &SessionHandle) -> bool {
+        let Known::Room(room) = &self.known else {
+            return false;
+        };
+        let mut clients = room
+            .occupants()
+            .of(session.key)
+            .into_iter()
+            .flat_map(|one| &one.clients);
+        clients.any(|client| client.handle.key == session.key && client.is_back)
+    }
+
+    /// Removes the occupants whose grace period has expired.
+    pub(crate) fn give_up_absent(&mut self) -> Effects {
+        let Some(room) = self.room() else {
+            return Effects::default();
+        };
+        let handles = room.occupants().clients().map(|(_, one)| &one.handle);
+        let is_absent = |handle: &&Arc<SessionHandle>| {
+            let since = handle.mailbox.lost_since();
+            since.is_some_and(|since| since.elapsed() >= GRACE_PERIOD)
+        };
+        let absent: Vec<_> = handles.filter(is_absent).cloned().collect();
+        let left = absent.into_iter().map(|one| self.apply(Event::Lost(one)).0);
+        Effects(left.flatten().collect())
+    }
+
+    /// Starts a timer that checks for absent occupants after the grace period.
+    pub(crate) fn await_absent(&mut self) {
+        // One timer serves all occupants that are lost at about the same time.
+        if self
+            .awaits_absent
+            .is_none_or(|since| since.elapsed() >= TIMER_SLACK)
+        {
+            self.awaits_absent = Some(Instant::now());
+            self.shared.await_absent(vec![self.jid.clone()]);
+        }
+    }
+}
+
+impl Shared {
+    fn await_absent(self: &Arc<Self>, rooms: Vec<BareJid>) {
+        let shared = self.clone();
+        tasks::spawn(async move {
+            let time = sleep(GRACE_PERIOD + TIMER_SLACK * 2);
+            shared.closing.run_until_cancelled(time).await;
+            for room in rooms {
+                let what = What::Absent;
+                shared.tell(&room, Job { what, done: None }).await;
+            }
+        });
+    }
+}
+
+impl Rooms {
+    /// Passes a session's report that it is in a room to that room. Returns once the report is queued.
+    pub async fn come_back(&self, session: Arc<SessionHandle>, address: Jid, position: i64) {
+        let room = address.bare();
+        let what = What::Back(session, address, position);
+        self.0.tell(&room, Job { what, done: None }).await;
+    }
+
+    /// Starts the grace period in all loaded rooms after other members have failed, whose sessions may be occupants.
+    pub fn await_absent(&self) {
+        self.0.await_absent(self.0.loaded(|_| true));
+    }
+
+    /// Tells a room that a stanza for this federated user was lost, so that it removes the user.
+    pub async fn has_missed(&self, room: &BareJid, visitor: Jid) {
+        let what = What::Missed(Visitors::One(visitor));
+        self.0.tell(room, Job { what, done: None }).await;
+    }
+
+    /// Tells all loaded rooms that the home of these slots has failed, and with it the stanzas queued for their remote domains.
+    pub fn visitors_have_missed(&self, slots: Slots) {
+        let (shared, slots) = (self.0.clone(), Arc::new(slots));
+        tasks::spawn(async move {
+            for room in shared.loaded(|_| true) {
+                let what = What::Missed(Visitors::In(slots.clone()));
+                shared.tell(&room, Job { what, done: None }).await;
+            }
+        });
+    }
+
+    /// Stops the tasks of the rooms in these slots, which must be closed already. Each stores its occupants for the next home.
+    pub async fn close_slots(&self, slots: &Slots) {
+        let peers = &self.0.sessions.peers;
+        let queues = self
+            .0
+            .take_queues(|room| slots.contains(&peers.slot(room.as_str())));
+        join_all(queues.into_iter().map(close)).await;
+    }
+}
+
+/// Asks a room's task to stop, and waits until it has.
+async fn close(queue: mpsc::Sender<Job>) {
+    let (done, closed) = oneshot::channel();
+    let job = Job {
+        what: What::Close,
+        done: Some(done),
+    };
+    if queue.send(job).await.is_ok() {
+        let _ = closed.await;
+    }
+}

@@ -1,0 +1,289 @@
+//! XEP-0045 §7.10, §7.13, §8.6, §9.9: requests for membership and for voice, and their approval by admins and moderators.
+
+use std::sync::Arc;
+
+use eider_core::sessions::SessionHandle;
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
+use eider_xmpp::payload::muc::{Affiliation, Role};
+use eider_xmpp::stanza::Fragment;
+
+use crate::affiliation::Entry;
+use crate::change::{Change, Lasting, NewRole, Ranks};
+use crate::occupant::Occupant;
+use crate::room::{Ask, Effect, Effects, Room};
+use crate::{nick, refuse};
+
+const NICK: &str = "muc#register_roomnick";
+const ALLOW_MEMBER: &str = "muc#register_allow";
+const ALLOW_VOICE: &str = "muc#request_allow";
+const ROOM_NICK: &str = "muc#roomnick";
+const REAL_JID: &str = "muc#jid";
+const ROLE: &str = "muc#role";
+
+fn registration(kind: FormKind) -> Form {
+    Form::typed(kind, ns::MUC_REGISTER)
+}
+
+impl Room {
+    /// §7.10: `jabber:iq:register` to the room.
+    pub(crate) fn register(
+        &self,
+        ask: &Ask,
+        query: &Element,
+        set: bool,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let account = &ask.from.bare;
+        let affiliation = self.affiliations.of(account);
+        // A server or gateway that registered itself would make members of all its users.
+        if affiliation == Affiliation::Outcast || account.localpart().is_none() {
+            return Err(refuse(StanzaCondition::Forbidden));
+        }
+        let entry = self.affiliations.get(account.as_str());
+        let is_known = affiliation > Affiliation::None;
+        if !self.config.registration && !is_known {
+            return Err(refuse(StanzaCondition::NotAllowed));
+        }
+        if !set {
+            let nick = entry.and_then(|entry| entry.nick.as_deref());
+            out.result(ask, Some(form_for(is_known, nick)));
+            return Ok(());
+        }
+        if query.has("remove", ns::REGISTER) {
+            if affiliation > Affiliation::Member {
+                let text =
+                    "admins and owners cannot unregister; ask an owner to change your affiliation";
+                return Err(refuse(StanzaCondition::NotAllowed).text(text));
+            }
+            self.store_entry(ask, account.as_str(), &Entry::none_of(entry), out);
+            return Ok(());
+        }
+        let form = query.child("x", ns::DATA_FORMS);
+        let form = form.and_then(|form| Form::parse(form).ok());
+        let form = form.filter(|form| form.kind == FormKind::Submit);
+        let nick = form.as_ref().and_then(|form| form.value(NICK));
+        let nick = nick
+            .ok_or_else(|| refuse(StanzaCondition::BadRequest).text("the nickname is missing"))?;
+        let key = nick::key(nick).ok_or_else(|| refuse(StanzaCondition::NotAcceptable))?;
+        let holder = self.affiliations.holder(&key);
+        if holder.is_some_and(|holder| holder != account.as_str()) {
+            return Err(refuse(StanzaCondition::Conflict));
+        }
+        // A user who could not join needs an admin's approval, because members receive the messages that mention them.
+        let is_inside = self.occupants.of(ask.from.key).is_some();
+        let lacks_password = self.config.password.is_some() && !is_inside;
+        let entry = Entry {
+            affiliation: affiliation.max(Affiliation::Member),
+            pending: !is_known && (self.config.members_only || lacks_password),
+            nick: Some(nick.to_owned()),
+            ..Entry::none_of(entry)
+        };
+        self.store_entry(ask, account.as_str(), &entry, out);
+        Ok(())
+    }
+
+    fn store_entry(&self, ask: &Ask, jid: &str, entry: &Entry, out: &mut Effects) {
+        let new = entry.stored(jid);
+        let mut ranks = Ranks {
+            affiliations: vec![new.clone()],
+            by: Some(ask.clone()),
+            ..Ranks::default()
+        };
+        if entry.pending {
+            let admins = self.occupants.clients();
+            let admins = admins.filter(|(who, _)| who.affiliation >= Affiliation::Admin);
+            for (_, client) in admins {
+                let notification = self.membership_request(jid, entry, &client.handle);
+                ranks.then.push(notification);
+            }
+        }
+        let lasting = Box::new(Lasting::Ranks(ranks));
+        out.0
+            .push(Effect::Store(Change::Set(None, vec![new]), lasting));
+    }
+
+    /// §9.9: sends an admin the form for approving a membership request.
+    fn membership_request(&self, jid: &str, entry: &Entry, to: &Arc<SessionHandle>) -> Effect {
+        let field = |var, kind, label, value: &str| Field::new(var, kind).label(label).value(value);
+        let nick = entry.nick.as_deref().unwrap_or_default();
+        let form = registration(FormKind::Form)
+            .title("Membership request")
+            .with(field(REAL_JID, FieldKind::JidSingle, "Account", jid))
+            .with(field(
+                NICK,
+                FieldKind::TextSingle,
+                "Requested nickname",
+                nick,
+            ))
+            .with(field(
+                ALLOW_MEMBER,
+                FieldKind::Boolean,
+                "Approve this membership request?",
+                "0",
+            ));
+        self.form_to(&form, to)
+    }
+
+    fn form_to(&self, form: &Form, to: &Arc<SessionHandle>) -> Effect {
+        let form = Fragment::new(&form.to_element());
+        let notification = self.notification(to.full.clone(), None, &form);
+        Effect::Send(to.clone(), notification.stanza)
+    }
+
+    /// Sends the pending membership requests to an admin who joins.
+    pub(crate) fn show_requests(&self, occupant: &Occupant, out: &mut Effects) {
+        if occupant.affiliation < Affiliation::Admin {
+            return;
+        }
+        for (jid, entry) in self.affiliations.pending() {
+            let handle = &occupant.newest().handle;
+            out.0.push(self.membership_request(jid, entry, handle));
+        }
+    }
+
+    /// Handles a form that was submitted to the room in a message.
+    pub(crate) fn submitted(
+        &mut self,
+        ask: &Ask,
+        form: &Form,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        if form.kind == FormKind::Cancel {
+            return Ok(());
+        }
+        match form.form_type() {
+            Some(ns::MUC_REQUEST) if form.field(ALLOW_VOICE).is_some() => {
+                self.decide_on_voice(ask, form, out)
+            }
+            Some(ns::MUC_REQUEST) => self.ask_for_voice(ask, form, out),
+            Some(ns::MUC_REGISTER) => self.decide_on_member(ask, form, out),
+            _ => Err(refuse(StanzaCondition::BadRequest)),
+        }
+    }
+
+    /// §7.13, §8.6: sends every moderator the form for approving a voice request.
+    fn ask_for_voice(&self, ask: &Ask, form: &Form, out: &mut Effects) -> Result<(), StanzaError> {
+        let asker = self.speaker(ask)?;
+        if form.value(ROLE) != Some(Role::Participant.as_str()) {
+            return Err(refuse(StanzaCondition::BadRequest));
+        }
+        if asker.role >= Role::Participant {
+            return Ok(());
+        }
+        let field = |var, kind, label, value: &str| Field::new(var, kind).label(label).value(value);
+        let (role, jid) = (Role::Participant.as_str(), ask.from.full.as_str());
+        let form = Form::typed(FormKind::Form, ns::MUC_REQUEST)
+            .title("Request for permission to speak")
+            .with(field(ROLE, FieldKind::ListSingle, "Requested role", role))
+            .with(field(REAL_JID, FieldKind::JidSingle, "User ID", jid))
+            .with(field(
+                ROOM_NICK,
+                FieldKind::TextSingle,
+                "Nickname",
+                asker.nick(),
+            ))
+            .with(field(
+                ALLOW_VOICE,
+                FieldKind::Boolean,
+                "Allow this user to speak?",
+                "0",
+            ));
+        let moderators = self.occupants.clients();
+        for (_, client) in moderators.filter(|(who, _)| who.role == Role::Moderator) {
+            out.0.push(self.form_to(&form, &client.handle));
+        }
+        Ok(())
+    }
+
+    fn decide_on_voice(
+        &mut self,
+        ask: &Ask,
+        form: &Form,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        if self.speaker(ask)?.role != Role::Moderator {
+            return Err(refuse(StanzaCondition::Forbidden));
+        }
+        let key = form.value(ROOM_NICK).and_then(nick::key);
+        let target = key.as_ref().and_then(|key| self.occupants.get(key));
+        let target = target.ok_or_else(|| refuse(StanzaCondition::ItemNotFound))?;
+        // Somebody else may have decided by now.
+        let is_waiting = target.role == Role::Visitor;
+        if let (Some(key), Some(true), true) = (key, form.boolean(ALLOW_VOICE), is_waiting) {
+            let ranks = Ranks {
+                roles: vec![NewRole {
+                    key,
+                    role: Role::Participant,
+                    reason: None,
+                }],
+                by: Some(ask.clone()),
+                ..Ranks::default()
+            };
+            self.rank(ranks, 321, out);
+        }
+        Ok(())
+    }
+
+    /// §9.9: approves or discards a membership request.
+    fn decide_on_member(
+        &self,
+        ask: &Ask,
+        form: &Form,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        if self.affiliations.of(&ask.from.bare) < Affiliation::Admin {
+            return Err(refuse(StanzaCondition::Forbidden));
+        }
+        let key = form.value(NICK).and_then(nick::key);
+        let jid = form.value(REAL_JID);
+        let jid = jid.or_else(|| key.and_then(|key| self.affiliations.holder(&key)));
+        let found = jid.and_then(|jid| Some((jid, self.affiliations.get(jid)?)));
+        let (jid, waiting) = found
+            .filter(|(_, entry)| entry.pending)
+            .ok_or_else(|| refuse(StanzaCondition::ItemNotFound))?;
+        let entry = match form.boolean(ALLOW_MEMBER) {
+            Some(true) => Entry {
+                affiliation: Affiliation::Member,
+                pending: false,
+                ..waiting.clone()
+            },
+            _ => Entry::none_of(Some(waiting)),
+        };
+        let new = entry.stored(jid);
+        let account = BareJid::parse(jid).ok();
+        let notification =
+            account.and_then(|account| self.tell_absent(&account, entry.affiliation, ask));
+        let then = notification.map(|notification| Effect::Post(Box::new(notification)));
+        let ranks = Ranks {
+            affiliations: vec![new.clone()],
+            by: Some(ask.clone()),
+            then: then.into_iter().collect(),
+            ..Ranks::default()
+        };
+        let lasting = Box::new(Lasting::Ranks(ranks));
+        out.0
+            .push(Effect::Store(Change::Set(None, vec![new]), lasting));
+        Ok(())
+    }
+}
+
+/// The registration form, or the existing registration.
+fn form_for(is_registered: bool, nick: Option<&str>) -> Element {
+    let part = |name: &'static str| Element::new(name, ns::REGISTER);
+    let query = part("query");
+    if is_registered {
+        let nick = nick.map(|nick| part("username").with_text(nick));
+        return query.with_child(part("registered")).with_children(nick);
+    }
+    let nick = Field::new(NICK, FieldKind::TextSingle).label("Requested nickname");
+    let form = registration(FormKind::Form)
+        .title("Membership")
+        .with(nick.required());
+    let instructions =
+        part("instructions").with_text("Choose the nickname that you want to use in this room.");
+    query.with_child(instructions).with_child(form.to_element())
+}

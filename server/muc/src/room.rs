@@ -1,0 +1,532 @@
+//! XEP-0045: a room as a state machine. [`Room::apply`] takes an event and returns effects. It never waits and does no I/O.
+//!
+//! A persistent change takes two steps: it is stored first, and then applied and announced. Likewise, a message is committed to
+//! the room's archive before it is reflected to the occupants.
+
+use std::sync::Arc;
+
+use aws_lc_rs::hmac;
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use eider_core::ban_lists::Hashes;
+use eider_core::messages::message::Message;
+use eider_core::messages::stanza_ids::{StanzaIds, imported_id};
+use eider_core::presence::RoomOrder;
+use eider_core::sessions::SessionHandle;
+use eider_storage::{AccountId, ArchivedRow, Position, RoomAffiliation, RoomRecord, Timestamp};
+use eider_xep::archive::Senders;
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::muc::user::Destroy;
+use eider_xmpp::payload::muc::{Affiliation, Role};
+use eider_xmpp::payload::{hints, occupant_id, stanza_id};
+use eider_xmpp::stanza::{Fragment, Kind, Stanza, error_reply, iq_result};
+use smallvec::SmallVec;
+
+use crate::affiliation::Affiliations;
+use crate::blocking::Parties;
+use crate::change::{Change, Lasting};
+use crate::config::RoomConfig;
+use crate::contact_policies::PolicyCheck;
+use crate::granted_roles::Granted;
+use crate::history::{History, delayed};
+use crate::iq::Passed;
+use crate::message::RecentPrivate;
+use crate::moderation::Retraction;
+use crate::occupant::{Client, Forms, Occupant, Occupants};
+use crate::push::Wakeable;
+use crate::rate_limit::Pace;
+use crate::read_position::{Notes, ReadPosition};
+
+/// A stanza from a client to the room or to one of its occupants. Both `from` and `to` are set.
+#[derive(Clone)]
+pub struct Ask {
+    /// The sender's session.
+    pub from: Arc<SessionHandle>,
+    /// The stanza.
+    pub stanza: Stanza,
+}
+
+/// An input to the room's state machine.
+pub enum Event {
+    /// A client sent a stanza. A private message comes with the copy for the sender's own archive and carbons.
+    Received(Ask, Option<Box<Message>>),
+    /// A persistent change has been stored and can be applied.
+    Stored(Box<Lasting>),
+    /// A message has been committed at this archive position, or at 0 if it is not archived.
+    Committed(Stanza, i64),
+    /// A client has missed something that can no longer be sent to it, so it must be removed.
+    Lost(Arc<SessionHandle>),
+    /// An account was removed, or the host with this domain was erased.
+    AccountGone(BareJid),
+    /// These addresses were added to the named ban list, and are now banned from all rooms of the host.
+    Banned(Arc<Hashes>, Arc<str>),
+    /// An operator destroys or changes the room.
+    Ordered(RoomOrder),
+    /// An operator sends a message under the nickname that it is addressed to, without joining.
+    Posted(Ask),
+    /// The host's group chat service was disabled.
+    SwitchedOff,
+    /// A periodic timer expired.
+    Tick,
+}
+
+/// A stanza to broadcast to all occupants.
+pub struct Frame {
+    /// The stanza with and without real JIDs.
+    pub forms: Forms,
+    /// Its archive position, or 0 if it is not archived.
+    pub position: i64,
+    /// For a presence, the step at which its occupant was first announced ([`Occupant::since`]); otherwise 0.
+    pub since: u64,
+    /// The keys of the sessions that do not get it.
+    pub but: SmallVec<[u64; 2]>,
+}
+
+/// A message for an account, which need not be in the room.
+pub struct Notification {
+    /// The message, from the room or an occupant.
+    pub stanza: Stanza,
+    /// The recipient.
+    pub to: Jid,
+    /// Additional clients that get a copy if the delivery succeeds.
+    pub copies: SmallVec<[Arc<SessionHandle>; 1]>,
+    /// The request that gets an error reply if the delivery fails.
+    pub by: Option<Ask>,
+    /// The copy for the sender's own archive and carbons, used if the delivery succeeds.
+    pub own: Option<Box<Message>>,
+    /// The people whose policies and lists apply, unless the message comes from the room alone.
+    pub parties: Option<Parties>,
+}
+
+/// An action that the room's task carries out. Effects are carried out in order.
+pub enum Effect {
+    /// Sends a reply to a client. A full mailbox does not refuse it.
+    Answer(Arc<SessionHandle>, Stanza),
+    /// Sends others' presence or history to a joining client, unless it blocks the sender. A full mailbox does not refuse it.
+    Show(Arc<SessionHandle>, Stanza),
+    /// Sends a stanza to one client.
+    Send(Arc<SessionHandle>, Stanza),
+    /// Broadcasts to all occupants.
+    Tell(Frame),
+    /// Sends a client what it has missed since this position.
+    Read(Arc<SessionHandle>, ReadPosition),
+    /// Commits a message from this real JID. If the flag is false, the message is only ordered and not archived.
+    Commit(Stanza, Jid, bool),
+    /// Stores a change, which then returns to the room as [`Event::Stored`].
+    Store(Change, Box<Lasting>),
+    /// Sends a message to an account.
+    Post(Box<Notification>),
+    /// Answers a request from an occupant's account instead of from its client.
+    Account(Ask, BareJid, Jid),
+    /// Answers from the archive, with the real JIDs that the requester may see.
+    Archive(Ask, Senders),
+    /// Answers with the room's vCard.
+    Card(Ask),
+    /// Retracts a message.
+    Retract(Box<Retraction>),
+    /// Notifies absent members about a message, given with its archive position and time.
+    Report(Stanza, i64, Timestamp),
+}
+
+/// The effects of one event, in order.
+#[derive(Default)]
+pub struct Effects(pub Vec<Effect>);
+
+impl Effects {
+    /// Answers an IQ with a result.
+    pub fn result(&mut self, ask: &Ask, payload: Option<Element>) {
+        let result = iq_result(&ask.stanza, payload);
+        self.0.push(Effect::Answer(ask.from.clone(), result));
+    }
+
+    /// Answers a stanza of any kind with an error.
+    pub fn refuse(&mut self, ask: &Ask, error: &StanzaError) {
+        let Some(mut reply) = error_reply(&ask.stanza, error) else {
+            return;
+        };
+        if reply.kind() == Kind::Presence {
+            // §7.2.5: clients recognise a failed join by this element.
+            let x = Fragment::new(&Element::new("x", ns::MUC));
+            reply = reply.rewrite().append(&x).build();
+        }
+        self.0.push(Effect::Answer(ask.from.clone(), reply));
+    }
+
+    /// Sends a stanza to one client.
+    pub fn send(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
+        self.0.push(Effect::Send(to.clone(), stanza));
+    }
+
+    /// Broadcasts a presence to everyone except the clients of the occupant `but`.
+    pub fn tell(&mut self, forms: Forms, but: &Occupant) {
+        let own = but.clients.iter().map(|client| client.handle.key);
+        self.0.push(Effect::Tell(Frame {
+            forms,
+            position: 0,
+            since: but.since,
+            but: own.collect(),
+        }));
+    }
+
+    /// Broadcasts a stanza that is not archived.
+    pub fn tell_all(&mut self, stanza: Stanza) {
+        self.reflect(stanza, 0);
+    }
+
+    /// Broadcasts a message that is stored at this archive position.
+    pub fn reflect(&mut self, stanza: Stanza, position: i64) {
+        self.0.push(Effect::Tell(Frame {
+            forms: Forms {
+                open: stanza.clone(),
+                closed: stanza,
+            },
+            position,
+            since: 0,
+            but: SmallVec::new(),
+        }));
+    }
+}
+
+/// The host's limits, which a room's owner cannot exceed.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Bounds {
+    /// Maximum number of occupants, counted by nickname.
+    pub occupants: u32,
+    /// Maximum number of history messages sent on joining.
+    pub history: u32,
+    /// Whether the host allows archives.
+    pub archives: bool,
+    /// Maximum number of changes (such as joins and invitations) per account and minute.
+    pub changes: u32,
+}
+
+/// The keys from which a room derives ids.
+pub struct Ids {
+    /// Encodes archive positions as stanza-ids.
+    pub messages: Arc<StanzaIds>,
+    /// The HMAC key for occupant ids.
+    pub occupants: hmac::Key,
+}
+
+/// The element with an account's occupant id; see [`Room::occupant_id`].
+pub(crate) fn occupant_id(
+    key: &hmac::Key,
+    room: AccountId,
+    anonymity_changes: u32,
+    account: &BareJid,
+) -> Fragment {
+    let mut of = room.0.to_be_bytes().to_vec();
+    of.extend_from_slice(account.as_str().as_bytes());
+    if anonymity_changes > 0 {
+        // No bare JID contains a slash.
+        of.push(b'/');
+        of.extend_from_slice(&anonymity_changes.to_be_bytes());
+    }
+    let tag = hmac::sign(key, &of);
+    occupant_id::fragment(&URL_SAFE_NO_PAD.encode(&tag.as_ref()[..16]))
+}
+
+/// §7.2.9: admins and owners can join a full room until it exceeds its limit by this many.
+const BEYOND_FULL: usize = 50;
+
+/// How long rendered presences and other short-lived state are cached.
+const CACHE_SECONDS: u64 = 30;
+
+/// The in-memory state of one room: its configuration, affiliations, occupants and history.
+pub struct Room {
+    pub(crate) id: AccountId,
+    pub(crate) jid: BareJid,
+    pub(crate) config: RoomConfig,
+    pub(crate) affiliations: Affiliations,
+    pub(crate) occupants: Occupants,
+    pub(crate) wakeable: Wakeable,
+    pub(crate) granted: Granted,
+    pub(crate) history: History,
+    pub(crate) notes: Notes,
+    /// The message that set the subject, with its delay.
+    pub(crate) subject: Option<Stanza>,
+    pub(crate) created_at: Timestamp,
+    /// Nobody has joined since the room was created, so the next join gets status 201.
+    pub(crate) is_new: bool,
+    /// The room has been destroyed.
+    pub(crate) is_over: bool,
+    pub(crate) passed: Passed,
+    pub(crate) recent_private: RecentPrivate,
+    /// When the cached presences were last dropped.
+    caches_dropped_at: Timestamp,
+    /// `None` if the occupants' contact policies must be checked before the next stanza.
+    pub(crate) policies_checked: Option<PolicyCheck>,
+    pub(crate) pace: Pace,
+    pub(crate) bounds: Bounds,
+    pub(crate) ids: Arc<Ids>,
+}
+
+impl Room {
+    /// Builds a room without occupants from its stored record. `last` is the newest position in its archive.
+    pub fn new(
+        jid: BareJid,
+        record: &RoomRecord,
+        affiliations: &[RoomAffiliation],
+        last: Position,
+        bounds: Bounds,
+        ids: Arc<Ids>,
+    ) -> Room {
+        let settings = &record.settings;
+        let config = serde_json::from_slice(&settings.config).unwrap_or_else(|error| {
+            tracing::error!(room = %jid, %error, "invalid stored room configuration; using the defaults");
+            RoomConfig::default()
+        });
+        let subject = Stanza::parse_stored(settings.subject.clone()).ok();
+        Room {
+            id: record.id,
+            jid,
+            config,
+            affiliations: Affiliations::new(affiliations),
+            occupants: Occupants::default(),
+            wakeable: Wakeable::default(),
+            granted: Granted::default(),
+            history: History::default(),
+            notes: Notes::from(last.0),
+            subject,
+            created_at: record.created_at,
+            is_new: false,
+            is_over: false,
+            passed: Passed::default(),
+            recent_private: RecentPrivate::default(),
+            caches_dropped_at: Timestamp::default(),
+            policies_checked: None,
+            pace: Pace::default(),
+            bounds,
+            ids,
+        }
+    }
+
+    /// Applies an event, and returns the effects to carry out.
+    pub fn apply(&mut self, event: Event, now: Timestamp) -> Effects {
+        let mut out = Effects::default();
+        let clients = self.occupants.clients_len();
+        match event {
+            Event::Received(ask, own) => {
+                let (account, changes) = (&ask.from.bare, self.changes(&ask));
+                let max = self.bounds.changes;
+                let may = match changes {
+                    0 => Ok(()),
+                    changes => self.pace.count(account, changes, max, now),
+                };
+                let done = may.and_then(|()| match ask.stanza.kind() {
+                    Kind::Presence => self.presence(&ask, now, &mut out),
+                    _ if self.is_locked(&ask) => {
+                        Err(StanzaError::new(StanzaCondition::ItemNotFound))
+                    }
+                    Kind::Message => self.message(&ask, own, now, &mut out),
+                    Kind::Iq => self.iq(&ask, now, &mut out),
+                });
+                if let Err(error) = done {
+                    out.refuse(&ask, &error.by(self.jid.to_jid()));
+                }
+            }
+            Event::Stored(lasting) => self.stored(*lasting, &mut out),
+            Event::Committed(stanza, position) => self.committed(&stanza, position, now, &mut out),
+            Event::Lost(handle) => self.lost(&handle, &mut out),
+            Event::AccountGone(account) => self.account_gone(&account, &mut out),
+            Event::Banned(hashes, list) => self.remove_banned(&hashes, &list, &mut out),
+            Event::Ordered(RoomOrder::Set(change)) => self.ordered(&change, &mut out),
+            Event::Ordered(RoomOrder::End(gone)) => {
+                let destroy = Destroy {
+                    jid: gone.address.clone(),
+                    password: None,
+                    reason: gone.reason.clone(),
+                };
+                self.destroy(None, Some(gone), destroy, &mut out);
+            }
+            Event::Posted(ask) => {
+                if let Err(error) = self.posted(&ask, &mut out) {
+                    out.refuse(&ask, &error);
+                }
+            }
+            Event::SwitchedOff => self.switched_off(&mut out),
+            Event::Tick => self.tick(now, &mut out),
+        }
+        if self.occupants.clients_len() < clients {
+            self.answer_for_gone(&mut out);
+        }
+        if self.caches_dropped_at <= now.minus_seconds(CACHE_SECONDS) {
+            self.caches_dropped_at = now;
+            self.granted.forget_if_over(now);
+            self.occupants.rest();
+            self.pace.forget_messages();
+            self.notes.mark();
+        }
+        out
+    }
+
+    /// §7.4: adds the stanza-id to a committed message and reflects it to all occupants.
+    fn committed(&mut self, stanza: &Stanza, position: i64, now: Timestamp, out: &mut Effects) {
+        let mut stanza = stanza.clone();
+        if position > 0 {
+            let id = self.ids.messages.encode(self.id, position);
+            let id = stanza_id::fragment(self.jid.as_str(), &id);
+            stanza = stanza.rewrite().append(&id).build();
+        }
+        let is_kept = hints::is_kept(&stanza);
+        if is_kept {
+            let max = self.history_max();
+            self.history.push(&stanza, &self.jid, now, max);
+        }
+        out.reflect(stanza.clone(), position);
+        if is_kept {
+            out.0.push(Effect::Report(stanza, position, now));
+        }
+    }
+
+    /// Whether the archive can be queried: the owner has enabled it, and the host allows it.
+    pub(crate) fn is_archived(&self) -> bool {
+        self.config.archived && self.bounds.archives
+    }
+
+    /// Maximum number of history messages sent on joining.
+    pub fn history_max(&self) -> usize {
+        let max = self.config.history_max.unwrap_or(u32::MAX);
+        max.min(self.bounds.history) as usize
+    }
+
+    /// Prepares an archived message for late delivery, with its stanza-id and delay. Returns `None` if it cannot be parsed.
+    pub fn for_late_delivery(&self, row: &ArchivedRow) -> Option<Stanza> {
+        let mut stanza = Stanza::parse_stored(row.bytes.clone()).ok()?;
+        if imported_id(&stanza, self.jid.as_str()).is_none() {
+            let id = self.ids.messages.encode(self.id, row.pos.0);
+            let id = stanza_id::fragment(self.jid.as_str(), &id);
+            stanza = stanza.rewrite().append(&id).build();
+        }
+        Some(delayed(&stanza, &self.jid, row.at))
+    }
+
+    /// Restores an archived message to the history.
+    pub fn remember(&mut self, row: &ArchivedRow) {
+        let max = self.history_max();
+        if let Some(stanza) = self.for_late_delivery(row) {
+            self.history.push(&stanza, &self.jid, row.at, max);
+        }
+    }
+
+    /// XEP-0421 §4.1: the occupant id, which is stable for an account across visits and differs between rooms.
+    ///
+    /// It changes when the room starts or stops showing real JIDs. An id that was shown beside a JID would otherwise identify the
+    /// sender of anonymous messages.
+    pub(crate) fn occupant_id(&self, account: &BareJid) -> Fragment {
+        occupant_id(
+            &self.ids.occupants,
+            self.id,
+            self.config.anonymity_changes,
+            account,
+        )
+    }
+
+    /// Checks that an account may join, regardless of its nickname, and returns its affiliation.
+    ///
+    /// # Errors
+    /// The error to reply with (§7.2.17).
+    pub fn may_enter(
+        &self,
+        account: &BareJid,
+        password: Option<&str>,
+    ) -> Result<Affiliation, StanzaError> {
+        let affiliation = self.affiliations.of(account);
+        let refuse = |condition| Err(StanzaError::new(condition));
+        if !self.config.is_open && affiliation != Affiliation::Owner {
+            return refuse(StanzaCondition::ItemNotFound);
+        }
+        if affiliation == Affiliation::Outcast {
+            return refuse(StanzaCondition::Forbidden);
+        }
+        if self.config.members_only && affiliation < Affiliation::Member {
+            return refuse(StanzaCondition::RegistrationRequired);
+        }
+        if self.config.password.is_some() && self.config.password.as_deref() != password {
+            return refuse(StanzaCondition::NotAuthorized);
+        }
+        Ok(affiliation)
+    }
+
+    /// §17.2, rule 3: until a room is configured, it does not exist for anyone but its owners.
+    fn is_locked(&self, ask: &Ask) -> bool {
+        !self.config.is_open && self.affiliations.of(&ask.from.bare) != Affiliation::Owner
+    }
+
+    /// Like [`Room::may_enter`], for the sender of a request. An occupant need not give the password again.
+    pub(crate) fn admits(
+        &self,
+        ask: &Ask,
+        password: Option<&str>,
+    ) -> Result<Affiliation, StanzaError> {
+        let is_inside = self.occupants.key_of(ask.from.key).is_some();
+        let said = self.config.password.as_deref().filter(|_| is_inside);
+        self.may_enter(&ask.from.bare, said.or(password))
+    }
+
+    /// §7.2.9: checks that the room has space for one more occupant.
+    pub(crate) fn check_capacity(&self, affiliation: Affiliation) -> Result<(), StanzaError> {
+        let max = self.config.occupants_max.unwrap_or(u32::MAX);
+        let mut max = max.min(self.bounds.occupants) as usize;
+        if affiliation >= Affiliation::Admin {
+            max += BEYOND_FULL;
+        }
+        if self.occupants.len() < max {
+            return Ok(());
+        }
+        let full = StanzaError::new(StanzaCondition::ServiceUnavailable).kind(ErrorType::Wait);
+        Err(full.limit("room_occupants").text("the room is full"))
+    }
+
+    /// Whether an occupant of this role sees real JIDs.
+    pub(crate) fn sees_jids(&self, role: Role) -> bool {
+        self.config.shows_jids || role == Role::Moderator
+    }
+
+    /// §10.1.3, §7.14: destroys an empty room if it is temporary, or if its creator left without configuring it.
+    pub(crate) fn end_if_deserted(&mut self, out: &mut Effects) {
+        if self.occupants.is_empty() && !self.config.lasts() && !self.is_over {
+            let end = Box::new(Lasting::Destroyed {
+                destroy: None,
+                by: None,
+            });
+            out.0.push(Effect::Store(Change::Destroy(None), end));
+        }
+    }
+
+    /// Whether the room can be unloaded until it is needed again.
+    pub fn is_idle(&self) -> bool {
+        self.occupants.is_empty()
+    }
+
+    /// Whether the room has been destroyed.
+    pub fn is_over(&self) -> bool {
+        self.is_over
+    }
+
+    /// The current occupants.
+    pub fn occupants(&self) -> &Occupants {
+        &self.occupants
+    }
+
+    /// The clients that get a frame, each with the form that it may see.
+    pub fn audience<'a>(
+        &'a self,
+        frame: &'a Frame,
+    ) -> impl Iterator<Item = (&'a Client, &'a Stanza)> {
+        let clients = self.occupants.clients();
+        let clients = clients.filter(|(_, client)| !frame.but.contains(&client.handle.key));
+        clients.map(|(occupant, client)| {
+            let form = frame.forms.of(self.sees_jids(occupant.role));
+            (client, form)
+        })
+    }
+
+    /// The room's id in the database.
+    pub fn id(&self) -> AccountId {
+        self.id
+    }
+}

@@ -1,0 +1,178 @@
+//! Routes presence and operator commands to a room. If the room's home is another member, they are sent there as peer messages.
+
+use std::sync::{Arc, Weak};
+
+use eider_base::errors::unconfirmed;
+use eider_core::messages::writer::Stored;
+use eider_core::peers::payload::Order;
+use eider_core::peers::{handled, messages};
+use eider_core::presence::{RoomOrder, RoomPresence};
+use eider_core::sessions::SessionHandle;
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::stanza::{Stanza, error_reply};
+use futures_util::future::BoxFuture;
+use tokio::sync::oneshot;
+
+use crate::delivery;
+use crate::room::{Ask, Event};
+use crate::service::{Rooms, Shared};
+use crate::task::{Job, What};
+
+impl Rooms {
+    /// Queues a presence for a room whose home is this member. The receiver completes when the room has handled it.
+    pub async fn presence_locally(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: Stanza,
+    ) -> oneshot::Receiver<Stored> {
+        let (done, answer) = oneshot::channel();
+        self.ask(from, stanza, Some(done)).await;
+        answer
+    }
+
+    /// Tells a room on this member that a client is active again (XEP-0352), so that it sends the presence that it held back.
+    /// Does nothing if the client is a remote session that has become inactive again.
+    pub async fn awake_locally(&self, client: &Arc<SessionHandle>, room: &BareJid) {
+        if client.is_awake() || client.mailbox.home().is_none() {
+            let what = What::Awake(client.clone());
+            self.0.tell(room, Job { what, done: None }).await;
+        }
+    }
+
+    /// Tells the rooms that are loaded on this member that an account was removed.
+    pub async fn account_gone_locally(&self, account: &BareJid) {
+        for room in self.0.loaded(|_| true) {
+            let what = What::Event(Event::AccountGone(account.clone()));
+            self.0.tell(&room, Job { what, done: None }).await;
+        }
+    }
+
+    /// Has a room on this member store and broadcast an operator's message, which is addressed to the nickname that it is to
+    /// come from. If the room refuses it, `from` gets the error.
+    ///
+    /// # Errors
+    /// If the room is not on this member, or the message is not known to be stored.
+    pub async fn post(&self, from: &Arc<SessionHandle>, stanza: Stanza) -> Result<(), StanzaError> {
+        let later = |text: &str| {
+            let error = StanzaError::new(StanzaCondition::ResourceConstraint);
+            error.kind(ErrorType::Wait).text(text)
+        };
+        let room = stanza.to().map(Jid::bare);
+        let room = room.ok_or_else(|| StanzaError::new(StanzaCondition::BadRequest))?;
+        let peers = &self.0.sessions.peers;
+        let stay = peers.stay(peers.slot(room.as_str()));
+        let stay = stay.ok_or_else(|| later("the room is moving to another member"))?;
+        let (done, answer) = oneshot::channel();
+        let from = from.clone();
+        let job = Job {
+            what: What::Event(Event::Posted(Ask { from, stanza })),
+            done: Some(done),
+        };
+        self.0.tell(&room, job).await;
+        drop(stay);
+        match answer.await {
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(_)) => Err(later("the message could not be stored")),
+            Err(_) => Err(unconfirmed()),
+        }
+    }
+
+    /// Runs an operator's command on a room whose home is this member, and waits until it is done.
+    pub async fn obey(&self, room: &BareJid, order: RoomOrder) {
+        let (done, answer) = oneshot::channel();
+        let job = Job {
+            what: What::Event(Event::Ordered(order)),
+            done: Some(done),
+        };
+        self.0.tell(room, job).await;
+        let _ = answer.await;
+    }
+}
+
+impl RoomPresence for Weak<Shared> {
+    fn presence<'a>(&'a self, from: &'a Arc<SessionHandle>, stanza: Stanza) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let (Some(rooms), Some(to)) = (self.upgrade().map(Rooms), stanza.to()) else {
+                return;
+            };
+            let (sessions, enters) = (&rooms.0.sessions, stanza.has("x", ns::MUC));
+            match sessions.peers.enter(to) {
+                Ok(stay) => {
+                    let answer = rooms.presence_locally(from, stanza).await;
+                    drop(stay);
+                    if enters {
+                        let _ = answer.await;
+                    }
+                }
+                Err(slot) => {
+                    let parcel = messages::SessionStanza {
+                        who: sessions.who(from),
+                        stanza,
+                    };
+                    let answer = sessions.peers.ask(slot, &parcel);
+                    if !enters {
+                        handled([answer]).await;
+                    } else if answer.get().await.is_none()
+                        && let Some(error) = error_reply(&parcel.stanza, &unconfirmed())
+                    {
+                        delivery::answer(from, error);
+                    }
+                }
+            }
+            if enters {
+                // A join produces many stanzas. The session must take them before it can join again, which limits its mailbox.
+                from.mailbox.taken().await;
+            }
+        })
+    }
+
+    fn awake<'a>(&'a self, client: &'a Arc<SessionHandle>, room: &'a BareJid) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let Some(rooms) = self.upgrade().map(Rooms) else {
+                return;
+            };
+            let sessions = &rooms.0.sessions;
+            match sessions.peers.remote_slot(&room.to_jid()) {
+                Some(slot) => {
+                    let awake = messages::Awake {
+                        who: sessions.who(client),
+                        room: room.clone(),
+                    };
+                    sessions.peers.send(slot, &awake, drop);
+                }
+                None => rooms.awake_locally(client, room).await,
+            }
+        })
+    }
+
+    fn account_gone<'a>(&'a self, account: &'a BareJid) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            if let Some(rooms) = self.upgrade().map(Rooms) {
+                rooms.account_gone_locally(account).await;
+                let gone = messages::AccountGone {
+                    account: account.clone(),
+                };
+                rooms.0.sessions.peers.ask_all(&gone).await;
+            }
+        })
+    }
+
+    fn order<'a>(&'a self, room: &'a BareJid, order: RoomOrder) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let Some(rooms) = self.upgrade().map(Rooms) else {
+                return;
+            };
+            let peers = &rooms.0.sessions.peers;
+            let Some(slot) = peers.remote_slot(&room.to_jid()) else {
+                return rooms.obey(room, order).await;
+            };
+            let order = messages::RoomOrder {
+                room: room.clone(),
+                order: order.into(),
+            };
+            peers.ask(slot, &order).get().await;
+        })
+    }
+}

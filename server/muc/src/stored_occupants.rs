@@ -1,0 +1,196 @@
+//! Stores the occupants that can outlive the room's home, together with granted roles. On a single server these are the federated
+//! users (called visitors here); in a cluster, all occupants. A federated client does not notice a crash of this server, so the
+//! room must tell it when it is no longer an occupant.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use eider_base::slots::Slots;
+use eider_base::tasks;
+use eider_core::sessions::SessionHandle;
+use eider_xmpp::jid::Jid;
+use eider_xmpp::stanza::{Kind, Stanza};
+use tokio::time::sleep;
+
+use crate::closing::Inside;
+use crate::database_turns::Turn;
+use crate::delivery;
+use crate::read_position::DeliveryState;
+use crate::room::{Effects, Event};
+use crate::task::{Job, Known, Task, What};
+
+/// Joins and leaves within this time are stored in one commit.
+const STORE_DELAY: Duration = Duration::from_secs(2);
+/// Additional delay per client, because the room waits while the whole list is written.
+const STORE_DELAY_PER_CLIENT: Duration = Duration::from_millis(4);
+/// The longest delay before the room asks for its turn. It must stay below the minute for which the successor remembers joins and
+/// leaves (`recent_occupants.rs`).
+const STORE_DELAY_MAX: Duration = Duration::from_secs(30);
+
+/// When the occupant list is stored next.
+pub(crate) enum Storing {
+    /// The stored list is up to date.
+    Done,
+    /// After a delay, when it is this room's turn.
+    Later(Pin<Box<dyn Future<Output = Turn> + Send + Sync>>),
+    /// Before the next job.
+    Now,
+}
+
+impl Storing {
+    /// Waits until the list must be stored. Dropping this future keeps the room's place in the queue.
+    pub(crate) async fn due(&mut self) -> Turn {
+        match self {
+            Storing::Done => std::future::pending().await,
+            Storing::Later(turn) => turn.await,
+            Storing::Now => None,
+        }
+    }
+
+    pub(crate) fn is_done(&self) -> bool {
+        matches!(self, Storing::Done)
+    }
+}
+
+/// A selection of federated users or users of components.
+pub enum Visitors {
+    /// The user with this JID.
+    One(Jid),
+    /// All whose domains have these slots.
+    In(Arc<Slots>),
+}
+
+impl Task {
+    /// Whether a client belongs to a remote server or a component.
+    pub(crate) fn is_visitor(&self, client: &SessionHandle) -> bool {
+        client.account.is_none() && self.shared.remote_domains.has(&client.full)
+    }
+
+    /// Whether a client may outlive this home.
+    pub(crate) fn is_noted(&self, client: &SessionHandle) -> bool {
+        self.shared.sessions.peers.is_member() || self.is_visitor(client)
+    }
+
+    /// Records in a session its occupant address and the archive position that it has been sent.
+    pub(crate) fn seat(&self, client: &SessionHandle, address: &Jid, position: i64) {
+        self.shared.sessions.seat(client, address, position);
+    }
+
+    /// Schedules a write of the occupant list.
+    pub(crate) fn schedule_store(&mut self) {
+        if !self.storing.is_done() {
+            return;
+        }
+        let clients = self
+            .room()
+            .map_or(0, |room| room.occupants().clients_len() as u32);
+        let delay = sleep(STORE_DELAY_MAX.min(STORE_DELAY + STORE_DELAY_PER_CLIENT * clients));
+        let turn = self.shared.turns.storing.turn();
+        self.storing = Storing::Later(Box::pin(async move {
+            delay.await;
+            turn.await
+        }));
+    }
+
+    /// Schedules a write if the granted roles have changed. `at_once` is for explicit changes, as opposed to joins and leaves.
+    pub(crate) fn roles_changed(&mut self, at_once: bool) {
+        if !matches!(&self.known, Known::Room(room) if room.granted() != self.stored_roles) {
+            return;
+        }
+        if at_once {
+            self.storing = Storing::Now;
+        } else {
+            self.schedule_store();
+        }
+    }
+
+    /// Stores the occupant list. Federated users are stored without presence, so that loading the room removes them: after a
+    /// crash, it is unknown what they have received.
+    pub(crate) async fn store_occupants(&mut self) {
+        self.storing = Storing::Done;
+        let Known::Room(room) = &self.known else {
+            return;
+        };
+        let clients = room.occupants().clients().map(|(_, client)| &client.handle);
+        let mut noted = Vec::new();
+        for (mut who, client) in Inside::clients(room, room.now()).zip(clients) {
+            if self.is_visitor(client) {
+                who.presence = Bytes::new();
+            }
+            noted.extend(self.is_noted(client).then_some(who));
+        }
+        self.stored_roles = room.granted();
+        noted.extend_from_slice(&self.stored_roles);
+        let storage = &self.shared.storage;
+        if let Err(error) = storage.room_occupants_set(room.id(), &noted).await {
+            tracing::warn!(room = %self.jid, %error, "cannot store a room's occupants; will retry");
+            self.schedule_store();
+        }
+    }
+
+    /// Sends a reply. A local session always accepts it, but the queue for a remote server may be full.
+    pub(crate) fn answer(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
+        if stanza.kind() == Kind::Presence && self.is_noted(to) {
+            self.schedule_store();
+        }
+        if !delivery::answer(to, stanza) {
+            self.lose(to);
+        }
+    }
+
+    /// Sends a stanza to one client.
+    pub(crate) fn send(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
+        if stanza.kind() == Kind::Presence && self.is_noted(to) {
+            self.schedule_store();
+        }
+        if let Err(refused) = delivery::send(to, stanza) {
+            self.missed(to, refused);
+        }
+    }
+
+    /// Removes these federated users from the room, because stanzas for them may have been lost.
+    pub(crate) fn lose_visitors(&mut self, meant: &Visitors) -> Effects {
+        let peers = self.shared.sessions.peers.clone();
+        let is_meant = |client: &Jid| match meant {
+            Visitors::One(jid) => client == jid,
+            Visitors::In(slots) => slots.contains(&peers.slot_of_domain(client.domain())),
+        };
+        let clients = self
+            .room()
+            .into_iter()
+            .flat_map(|room| room.occupants().clients());
+        let meant = clients.filter(|(_, one)| is_meant(&one.handle.full));
+        for client in meant.map(|(_, one)| one.handle.clone()).collect::<Vec<_>>() {
+            self.lose(&client);
+        }
+        Effects::default()
+    }
+
+    /// Removes a federated user who has missed a stanza that cannot be resent, once its queue has space for the notice.
+    pub(crate) fn lose(&mut self, client: &Arc<SessionHandle>) {
+        let is_visitor = self.is_visitor(client);
+        let Some(room) = self.room().filter(|_| is_visitor) else {
+            return;
+        };
+        if !matches!(
+            room.delivery_state(client.key),
+            Some(DeliveryState::Live | DeliveryState::Inactive(_))
+        ) {
+            return;
+        }
+        // This stops further broadcasts to it, and prevents a second removal.
+        room.set_delivery_state(client.key, DeliveryState::Behind(room.now()));
+        let (shared, jid, client) = (self.shared.clone(), self.jid.clone(), client.clone());
+        tasks::spawn(async move {
+            let room = shared
+                .closing
+                .run_until_cancelled(client.mailbox.half_empty());
+            if room.await.is_some() {
+                let what = What::Event(Event::Lost(client));
+                shared.tell(&jid, Job { what, done: None }).await;
+            }
+        });
+    }
+}

@@ -1,0 +1,140 @@
+//! The database writes of a room's task: committing messages, storing persistent changes, and deleting messages that a room
+//! without an archive no longer needs for its history.
+
+use eider_base::errors::storage_error;
+use eider_base::fault;
+use eider_base::fault::Point;
+use eider_core::messages::message::{Message, Row};
+use eider_core::messages::writer::{SERVICE_WEIGHT, Stored};
+use eider_storage::Keep;
+use eider_xmpp::error::StanzaError;
+use eider_xmpp::jid::Jid;
+use eider_xmpp::payload::hints;
+use eider_xmpp::stanza::Stanza;
+use tokio::sync::oneshot;
+
+use crate::change::{Change, Lasting};
+use crate::moderation::Burial;
+use crate::room::{Effects, Event, Room};
+use crate::task::{Committing, Known, Task};
+
+/// Rows deleted in one step.
+const TRIM_ROWS: u32 = 500;
+
+impl Task {
+    /// Submits a message, with the tombstones of what it retracts, to the archive writer. The writer commits the messages of all
+    /// rooms and accounts in batches.
+    pub(crate) async fn commit(
+        &mut self,
+        stanza: Stanza,
+        from: Jid,
+        is_kept: bool,
+        mut burial: Burial,
+        done: Option<oneshot::Sender<Stored>>,
+    ) {
+        let wakes = if is_kept {
+            self.wakes(&stanza).await
+        } else {
+            Vec::new()
+        };
+        let Known::Room(room) = &self.known else {
+            return;
+        };
+        let row = Row {
+            owner: room.id(),
+            outgoing: false,
+            archived: true,
+            debt: false,
+        };
+        let full_text = self.shared.config.borrow().archive.full_text && is_kept;
+        let hooks = &self.shared.sessions.hooks;
+        let message = Message {
+            wakes,
+            events: hooks.room_message(&self.jid, &from, &stanza, is_kept),
+            rows: is_kept.then_some(row).into_iter().collect(),
+            text: full_text.then(|| hints::readable_text(&stanza)).flatten(),
+            tombstones: std::mem::take(&mut burial.tombstones),
+            ..Message::new(stanza.clone(), from, self.jid.to_jid())
+        };
+        let answer = self.shared.post.writer.submit(message, SERVICE_WEIGHT);
+        self.committing.push_back(Committing {
+            answer,
+            stanza,
+            burial,
+            done,
+        });
+    }
+
+    /// Sends a message that is not stored and has no earlier one to wait for.
+    pub(crate) fn pass(&mut self, stanza: Stanza, from: &Jid) -> Effects {
+        let hooks = &self.shared.sessions.hooks;
+        hooks.delivered(&hooks.room_message(&self.jid, from, &stanza, false), false);
+        self.apply(Event::Committed(stanza, 0))
+    }
+
+    /// Checks a user's change against state that the room does not have.
+    async fn check_change(&self, room: &Room, lasting: &Lasting) -> Result<(), StanzaError> {
+        if let Lasting::Ranks(ranks) | Lasting::Config(_, ranks) = lasting {
+            self.shared.check_new_members(room, ranks).await?;
+        }
+        Ok(())
+    }
+
+    /// Stores a change and then applies it. If the outcome of the write is unknown, the room is reloaded.
+    pub(crate) async fn store(&mut self, change: &Change, lasting: Box<Lasting>) -> Effects {
+        let Known::Room(room) = &self.known else {
+            return Effects::default();
+        };
+        if let Some(by) = lasting.by()
+            && let Err(error) = Box::pin(self.check_change(room, &lasting)).await
+        {
+            let mut out = Effects::default();
+            out.refuse(by, &error);
+            return out;
+        }
+        let (id, storage) = (room.id(), &self.shared.storage);
+        let stored = match change {
+            Change::Set(settings, affiliations) => {
+                let settings = settings.as_ref();
+                storage.room_change(id, settings, affiliations).await
+            }
+            Change::Card(card, settings) => {
+                self.shared.set_card(id, card.as_deref(), settings).await
+            }
+            Change::Destroy(gone) => storage.room_destroy(id, gone.as_ref()).await.map(drop),
+        };
+        let Err(error) = stored else {
+            fault::reached(Point::RoomChanged);
+            return self.apply(Event::Stored(lasting));
+        };
+        if matches!(error, eider_storage::Error::Unknown(_)) {
+            self.doubt(change);
+        }
+        let mut out = Effects::default();
+        if let Some(by) = lasting.by() {
+            out.refuse(by, &storage_error(&error));
+        }
+        out
+    }
+
+    /// Deletes the rows of a room without an archive that its history does not need, once over `after` messages were added.
+    pub(crate) async fn trim(&mut self, after: u32) {
+        let Known::Room(room) = &self.known else {
+            return;
+        };
+        if room.config.archived || self.since_trim <= after {
+            return;
+        }
+        let keep = Keep {
+            not_before: None,
+            rows_max: Some(room.history.rows().max(room.history_max() as u64)),
+        };
+        let storage = &self.shared.storage;
+        let mut more = true;
+        while more {
+            let step = storage.archive_retain(room.id(), keep, TRIM_ROWS).await;
+            more = step.is_ok_and(|step| step.more);
+        }
+        self.since_trim = 0;
+    }
+}

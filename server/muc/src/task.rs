@@ -1,0 +1,598 @@
+//! The task of one room. It loads the room, passes events to it, and carries out the resulting effects, including all I/O.
+//!
+//! Several messages can wait for their commit at once. Every other event waits until they have been sent, so that all occupants
+//! see the same order.
+
+use std::collections::{HashMap, VecDeque};
+use std::panic::AssertUnwindSafe;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
+use std::time::Duration;
+
+use eider_base::clock;
+use eider_base::errors::{storage_error, unconfirmed};
+use eider_config::ConfigWatch;
+use eider_core::messages::message::Message;
+use eider_core::messages::writer::Stored;
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::resumable::Lineage;
+use eider_storage::{RoomGone, RoomOccupant};
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::stanza::{Kind, MessageType, Stanza};
+use futures_util::FutureExt;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::Instant;
+
+use crate::bulk_retraction::Order;
+use crate::catch_up::MissedPage;
+use crate::closing::Inside;
+use crate::database_turns::Turn;
+use crate::delivery;
+use crate::duplicates::{Earlier, SenderKey, sender_key};
+use crate::moderation::Burial;
+use crate::notifications::Post;
+use crate::read_position::ReadPosition;
+use crate::room::{Ask, Effect, Effects, Event, Frame, Room};
+use crate::service::Shared;
+use crate::stored_occupants::{Storing, Visitors};
+
+/// Maximum number of messages that wait for their commit at once.
+pub(crate) const COMMITTING_MAX: usize = 256;
+/// After this long without a job, an empty room is unloaded and an occupied one gets an [`Event::Tick`].
+const IDLE_INTERVAL: Duration = Duration::from_secs(30);
+/// Time between attempts to load a room that has occupants.
+const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
+/// How long after the last message a client may still resend one. The archive must keep it that long to detect the duplicate.
+const RESEND_WINDOW: Duration = Duration::from_secs(5 * 60);
+/// A room without an archive deletes the rows that its history no longer needs after this many messages.
+const TRIM_AFTER: u32 = 100;
+
+/// The kinds of job that a room's task receives.
+pub enum What {
+    /// An event for the room's state machine.
+    Event(Event),
+    /// A message that may be a duplicate, with the sessions that its sender could not resume.
+    MaybeResent(Ask, Option<Box<Message>>, Lineage),
+    /// A client is active again (XEP-0352), and gets the presence that was held back.
+    Awake(Arc<SessionHandle>),
+    /// A page of messages that a client has missed, read from the archive.
+    Read(Arc<SessionHandle>, MissedPage),
+    /// A session reports its occupant address and the last archive position that it received (see `rejoin.rs`).
+    Back(Arc<SessionHandle>, Jid, i64),
+    /// The grace period of occupants whose home has failed may have expired.
+    Absent,
+    /// Stanzas for these federated users may have been lost.
+    Missed(Visitors),
+    /// An administrator retracts one sender's messages.
+    RetractPage(Box<Order>),
+    /// An import has changed the stored room.
+    Reload,
+    /// The room's slot moves to another member, so the task must stop.
+    Close,
+}
+
+/// An entry in a room's job queue.
+pub struct Job {
+    /// The work to do.
+    pub what: What,
+    /// Notified when the job has been handled.
+    pub done: Option<oneshot::Sender<Stored>>,
+}
+
+/// A message that waits for the archive writer's commit.
+pub(crate) struct Committing {
+    pub(crate) answer: oneshot::Receiver<Stored>,
+    pub(crate) stanza: Stanza,
+    pub(crate) burial: Burial,
+    pub(crate) done: Option<oneshot::Sender<Stored>>,
+}
+
+/// The task's knowledge of the room at its address.
+pub(crate) enum Known {
+    /// The room is not loaded. If its state in memory was discarded, this holds the occupants to readmit.
+    Unread(Option<Inside>),
+    /// The room does not exist. If it was destroyed, its name may still be reserved.
+    Nothing(Option<RoomGone>),
+    /// The room is loaded.
+    Room(Box<Room>),
+}
+
+enum Next {
+    Job(Job),
+    Committed(Result<Stored, oneshot::error::RecvError>),
+    Visitors(Turn),
+    Pause,
+    Close,
+}
+
+/// What the task does after a step.
+enum Step {
+    On,
+    Unload,
+    /// Stores the occupants and exits, then notifies the requester.
+    Close(Option<oneshot::Sender<Stored>>),
+}
+
+/// Owns one room's state and handles its jobs in order.
+pub struct Task {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) jid: BareJid,
+    pub(crate) jobs: mpsc::Receiver<Job>,
+    pub(crate) known: Known,
+    pub(crate) committing: VecDeque<Committing>,
+    /// A job that must wait until all pending messages have been committed and sent.
+    pub(crate) held: Option<Job>,
+    /// Tracks whether the current configuration has been applied.
+    config: ConfigWatch,
+    /// Wakes the task when the configuration changes.
+    reloads: ConfigWatch,
+    pub(crate) since_trim: u32,
+    /// When the last message was stored.
+    said_at: Instant,
+    /// The queue for messages to accounts, created on first use.
+    pub(crate) notifier: Option<mpsc::UnboundedSender<Post>>,
+    /// The host's group chat service has been disabled.
+    is_off: bool,
+    /// During a broadcast, the position before it. After a panic, the occupants continue from there.
+    pub(crate) telling: Option<ReadPosition>,
+    /// Recent messages of clients that may resend them, for duplicate detection.
+    pub(crate) earlier: HashMap<SenderKey, Vec<Earlier>>,
+    /// When the occupant list must be stored next.
+    pub(crate) storing: Storing,
+    /// The granted roles that were last stored with the occupant list.
+    pub(crate) stored_roles: Vec<RoomOccupant>,
+    /// The occupants' sessions, kept from when the room's state is discarded until it is reloaded.
+    pub(crate) given_up: HashMap<Jid, Arc<SessionHandle>>,
+    /// When the last timer for absent occupants was started.
+    pub(crate) awaits_absent: Option<Instant>,
+    /// When the room was loaded.
+    pub(crate) loaded_at: Instant,
+    /// The number of occupants that searches show.
+    pub(crate) listed_occupants: Arc<AtomicU32>,
+}
+
+impl Task {
+    /// Creates the task of the room at `jid`. The first job loads the room.
+    pub fn new(shared: Arc<Shared>, jid: BareJid, jobs: mpsc::Receiver<Job>) -> Task {
+        Task {
+            config: shared.config.clone(),
+            reloads: shared.config.clone(),
+            shared,
+            jid,
+            jobs,
+            known: Known::Unread(None),
+            committing: VecDeque::new(),
+            held: None,
+            since_trim: 0,
+            said_at: Instant::now(),
+            notifier: None,
+            is_off: false,
+            telling: None,
+            earlier: HashMap::new(),
+            storing: Storing::Done,
+            stored_roles: Vec::new(),
+            given_up: HashMap::new(),
+            awaits_absent: None,
+            loaded_at: Instant::now(),
+            listed_occupants: Arc::default(),
+        }
+    }
+
+    /// Runs until the room is idle or the server stops. After a panic, the room's state in memory is discarded and the room is
+    /// reloaded with its occupants.
+    pub async fn run(mut self) {
+        loop {
+            match AssertUnwindSafe(self.step()).catch_unwind().await {
+                Ok(Step::On) => {}
+                Ok(Step::Unload) => return,
+                Ok(Step::Close(done)) => {
+                    self.close().await;
+                    return drop(done);
+                }
+                Err(_) => {
+                    tracing::error!(room = %self.jid, "a room's task panicked; reloading the room");
+                    self.shared.metrics.panics.inc();
+                    self.give_up();
+                }
+            }
+        }
+    }
+
+    async fn step(&mut self) -> Step {
+        match self.next().await {
+            Next::Job(Job {
+                what: What::Close,
+                done,
+            }) => return Step::Close(done),
+            Next::Job(job) if self.is_loaded_in_turn(&job) => {
+                Box::pin(self.load_in_turn(job)).await
+            }
+            Next::Job(job) if self.committing.is_empty() || self.overlaps(&job.what) => {
+                self.work(job).await;
+            }
+            Next::Job(job) => self.held = Some(job),
+            Next::Committed(answer) => self.committed(answer).await,
+            Next::Visitors(_turn) => self.store_occupants().await,
+            Next::Pause if self.pause().await => return Step::Unload,
+            Next::Pause => {}
+            Next::Close => return Step::Close(None),
+        }
+        Step::On
+    }
+
+    /// Whether a job may be handled while messages wait for their commit. This is true of groupchat messages, except subject
+    /// changes and retractions. A possible duplicate must wait until its sender's earlier messages have been read, because the
+    /// original may be among the pending ones. A page for a client that is behind never waits: see [`Task::tell_read`].
+    fn overlaps(&self, what: &What) -> bool {
+        let ask = match what {
+            What::Event(Event::Received(ask, _)) => ask,
+            What::MaybeResent(ask, _, failed)
+                if self.earlier.contains_key(&sender_key(ask, failed)) =>
+            {
+                ask
+            }
+            What::Read(..) => return true,
+            _ => return false,
+        };
+        ask.stanza.kind() == Kind::Message
+            && ask.stanza.message_type() == MessageType::Groupchat
+            && ask.stanza.has("body", ns::CLIENT)
+            && !ask.stanza.has("retract", ns::RETRACTION)
+    }
+
+    /// The room, if it is loaded.
+    pub(crate) fn room(&mut self) -> Option<&mut Room> {
+        match &mut self.known {
+            Known::Room(room) => Some(room),
+            Known::Unread(_) | Known::Nothing(_) => None,
+        }
+    }
+
+    async fn next(&mut self) -> Next {
+        if self.committing.is_empty()
+            && let Some(job) = self.held.take()
+        {
+            return Next::Job(job);
+        }
+        let may_take = self.held.is_none() && self.committing.len() < COMMITTING_MAX;
+        let is_waiting = !self.committing.is_empty();
+        let pause = match self.known {
+            Known::Unread(Some(_)) => RELOAD_INTERVAL,
+            _ => IDLE_INTERVAL,
+        };
+        let first = self.committing.front_mut();
+        let committed = async move {
+            match first {
+                Some(first) => Pin::new(&mut first.answer).await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            biased;
+            turn = self.storing.due() => Next::Visitors(turn),
+            answer = committed => Next::Committed(answer),
+            job = self.jobs.recv(), if may_take => job.map_or(Next::Close, Next::Job),
+            () = self.shared.closing.cancelled(), if !is_waiting => Next::Close,
+            () = tokio::time::sleep(pause), if !is_waiting => Next::Pause,
+            Ok(()) = self.reloads.changed(), if !is_waiting => Next::Pause,
+        }
+    }
+
+    pub(crate) async fn committed(&mut self, answer: Result<Stored, oneshot::error::RecvError>) {
+        let Some(next) = self.committing.pop_front() else {
+            return;
+        };
+        self.settle(&next, matches!(answer, Ok(Ok(_))));
+        let Committing { stanza, done, .. } = next;
+        match answer {
+            Ok(Ok(position)) => {
+                let what = What::Event(Event::Committed(stanza, position));
+                self.work(Job { what, done }).await;
+                self.since_trim += 1;
+                self.said_at = Instant::now();
+                self.trim(TRIM_AFTER).await;
+            }
+            // The message was refused, or the writer stopped without storing it.
+            other => {
+                if let (Some(done), Ok(refused)) = (done, other) {
+                    let _ = done.send(refused);
+                }
+            }
+        }
+    }
+
+    pub(crate) async fn work(&mut self, Job { what, done }: Job) {
+        if matches!(self.known, Known::Unread(_)) {
+            let leaver = match &what {
+                What::Event(Event::Received(ask, _)) if delivery::is_farewell(&ask.stanza) => {
+                    Some(ask.from.key)
+                }
+                _ => None,
+            };
+            match self.load(leaver).await {
+                Ok(news) => self.carry_all(news, &mut None).await,
+                Err(error) => return self.refuse_waiting(vec![Job { what, done }], &error).await,
+            }
+        }
+        let news = self.reconfigure();
+        self.carry_all(news, &mut None).await;
+        let is_talk = self.overlaps(&what) || matches!(what, What::Event(Event::Committed(..)));
+        if let Some(refusal) = self.refuse_banned(&what) {
+            return self.carry_out(refusal, done).await;
+        }
+        let event = match what {
+            What::Event(event) => event,
+            What::MaybeResent(ask, own, failed) => match self.find_original(&ask, &failed).await {
+                Ok(None) => Event::Received(ask, own),
+                known => {
+                    let out = self.repeat(&ask, known).await;
+                    return self.carry_out(out, done).await;
+                }
+            },
+            What::RetractPage(order) => {
+                Box::pin(self.retract_page(*order)).await;
+                return self.carry_out(Effects::default(), done).await;
+            }
+            What::Reload => return self.give_up(),
+            of_clients => {
+                let out = self.tell_client(of_clients).await;
+                return self.carry_out(out, done).await;
+            }
+        };
+        if let Some(refusal) = self.screen(&event).await {
+            return self.carry_out(refusal, done).await;
+        }
+        let client = match &event {
+            Event::Received(ask, _) if ask.stanza.kind() == Kind::Presence => {
+                if ask.stanza.has("x", ns::MUC) {
+                    delivery::note_blocks(&self.shared.facts, &ask.from).await;
+                }
+                Some(ask.from.clone())
+            }
+            _ => None,
+        };
+        let out = match &self.known {
+            // The event was already queued when the service was disabled.
+            _ if self.is_off => refused(&event),
+            Known::Room(_) => self.apply(event),
+            Known::Nothing(_) | Known::Unread(_) => self.without_room(event).await,
+        };
+        // Update a remote session's record before the effects too. A client that sees its join confirmed can then rejoin,
+        // whichever home fails.
+        if let Some(client) = client.as_ref().filter(|one| one.mailbox.home().is_some()) {
+            self.update_seat(client);
+        }
+        self.carry_out(out, done).await;
+        if !is_talk {
+            self.roles_changed(client.is_none());
+        }
+        // An unavailable presence from an earlier leave may have erased what the session has recorded since.
+        if let Some(client) = client {
+            self.update_seat(&client);
+        }
+    }
+
+    fn update_seat(&self, client: &SessionHandle) {
+        if let Known::Room(room) = &self.known
+            && let Some(occupant) = room.occupants().of(client.key)
+        {
+            self.seat(client, &occupant.jid.to_jid(), room.position_of(client.key));
+        }
+    }
+
+    /// Refuses these and all queued jobs after the room failed to load, so that each does not wait for its own failed attempt.
+    pub(crate) async fn refuse_waiting(
+        &mut self,
+        mut jobs: Vec<Job>,
+        error: &eider_storage::Error,
+    ) {
+        let error = storage_error(error);
+        for _ in 0..self.jobs.len() {
+            jobs.extend(self.jobs.try_recv().ok());
+        }
+        self.held = (jobs.pop_if(|last| matches!(last.what, What::Close))).or(self.held.take());
+        for Job { what, done } in jobs {
+            let mut out = Effects::default();
+            match what {
+                What::Event(Event::Received(ask, _)) if delivery::is_farewell(&ask.stanza) => {
+                    self.note_departure(&ask.from);
+                }
+                What::Event(Event::Lost(client)) => self.note_departure(&client),
+                What::Event(Event::Received(ask, _) | Event::Posted(ask)) => {
+                    out.refuse(&ask, &error)
+                }
+                // Its first transmission may be in the archive.
+                What::MaybeResent(ask, ..) => out.refuse(&ask, &unconfirmed()),
+                // The client may have missed something that no other job would make the room send, so this is retried.
+                what @ (What::Awake(_) | What::Back(..) | What::Missed(_)) => self.later(what),
+                What::Event(_)
+                | What::Read(..)
+                | What::Absent
+                | What::RetractPage(_)
+                | What::Reload
+                | What::Close => {}
+            }
+            self.carry_out(out, done).await;
+        }
+    }
+
+    /// Applies the limits of a reloaded configuration. If the service is now disabled, the effects remove all occupants.
+    fn reconfigure(&mut self) -> Effects {
+        if !self.config.has_changed().unwrap_or(false) {
+            return Effects::default();
+        }
+        self.config.mark_unchanged();
+        let service = self.jid.domain();
+        let bounds = self.shared.bounds(service);
+        self.is_off = !self.shared.with_host(service, |_| true);
+        match &mut self.known {
+            Known::Room(room) if !self.is_off => room.bounds = bounds,
+            Known::Room(_) => return self.apply(Event::SwitchedOff),
+            Known::Unread(_) | Known::Nothing(_) => {}
+        }
+        Effects::default()
+    }
+
+    pub(crate) fn apply(&mut self, event: Event) -> Effects {
+        match self.room() {
+            Some(room) => room.apply(event, clock::timestamp()),
+            None => Effects::default(),
+        }
+    }
+
+    async fn carry_out(&mut self, out: Effects, mut done: Option<oneshot::Sender<Stored>>) {
+        self.carry_all(out, &mut done).await;
+        // A room's absence is not cached, because an operator's command can create it.
+        if matches!(self.known, Known::Nothing(_)) {
+            self.known = Known::Unread(None);
+        }
+        if let Some(done) = done {
+            let _ = done.send(Ok(0));
+        }
+    }
+
+    /// Carries out effects, and those that they produce. An effect that completes later takes `done` and notifies it then.
+    pub(crate) async fn carry_all(
+        &mut self,
+        out: Effects,
+        done: &mut Option<oneshot::Sender<Stored>>,
+    ) {
+        let mut queue = VecDeque::from(out.0);
+        self.list_occupants();
+        while let Some(effect) = queue.pop_front() {
+            let more = self.carry(effect, &mut queue, done).await;
+            self.list_occupants();
+            queue.extend(more.0);
+        }
+        if matches!(&self.known, Known::Room(room) if room.is_over()) {
+            self.known = Known::Unread(None);
+        }
+    }
+
+    /// Carries out one effect, and any that follow it in `queue` and can be batched with it. Returns the resulting effects.
+    async fn carry(
+        &mut self,
+        effect: Effect,
+        queue: &mut VecDeque<Effect>,
+        done: &mut Option<oneshot::Sender<Stored>>,
+    ) -> Effects {
+        match effect {
+            Effect::Answer(to, stanza) => self.answer(&to, stanza),
+            Effect::Show(to, stanza) => {
+                if delivery::is_shown(&to, &stanza, &self.shared.facts).await {
+                    self.answer(&to, stanza);
+                }
+            }
+            Effect::Send(to, stanza) if stanza.kind() == Kind::Iq => {
+                if let Some(event) = delivery::request(&to, stanza) {
+                    return self.apply(event);
+                }
+            }
+            // An update of a client's own presence is no reason to wake an inactive phone.
+            Effect::Send(to, stanza)
+                if stanza.kind() == Kind::Presence
+                    && !delivery::is_farewell(&stanza)
+                    && !to.is_awake() =>
+            {
+                self.defer_own_presence(&to);
+            }
+            Effect::Send(to, stanza) => self.send(&to, stanza),
+            Effect::Tell(frame) => return self.tell(&frame).await,
+            Effect::Read(to, heard) => self.read_on(to, heard, Duration::ZERO),
+            Effect::Commit(stanza, from, false) if self.committing.is_empty() => {
+                return self.pass(stanza, &from);
+            }
+            Effect::Commit(stanza, from, is_kept) => {
+                self.commit(stanza, from, is_kept, Burial::default(), done.take())
+                    .await;
+            }
+            Effect::Store(change, lasting) => return self.store(&change, lasting).await,
+            Effect::Post(notification) => self.post_all(*notification, queue, done.take()),
+            Effect::Account(ask, account, from) => {
+                let shared = self.shared.clone();
+                let work = async move { shared.ask_account(&ask, account, from).await };
+                spawn_job(work, done.take());
+            }
+            Effect::Archive(ask, senders) => {
+                if let Known::Room(room) = &self.known {
+                    let (shared, id) = (self.shared.clone(), room.id());
+                    let work = async move { shared.read_archive(&ask, id, senders).await };
+                    spawn_job(work, done.take());
+                }
+            }
+            Effect::Card(ask) => {
+                if let Known::Room(room) = &self.known {
+                    let (shared, id) = (self.shared.clone(), room.id());
+                    spawn_job(async move { shared.show_card(&ask, id).await }, done.take());
+                }
+            }
+            Effect::Retract(retraction) => return self.retract(*retraction, done).await,
+            Effect::Report(said, position, at) => return self.report(&said, position, at).await,
+        }
+        Effects::default()
+    }
+
+    /// Broadcasts a frame to all occupants.
+    async fn tell(&mut self, frame: &Frame) -> Effects {
+        self.inform_successor(frame);
+        let Known::Room(room) = &mut self.known else {
+            return Effects::default();
+        };
+        let before = room.note(frame);
+        self.telling = Some(before);
+        let late = delivery::tell(room, frame, &self.shared.facts, &self.shared.metrics).await;
+        let mut out = Effects::default();
+        for late in late {
+            out.0.extend(self.tell_late(late, frame, before).await.0);
+        }
+        self.telling = None;
+        out
+    }
+
+    /// Does the periodic work of a quiet room. Returns true if the room was unregistered and the task must exit.
+    async fn pause(&mut self) -> bool {
+        if !matches!(self.known, Known::Unread(None)) {
+            let what = What::Event(Event::Tick);
+            self.work(Job { what, done: None }).await;
+        }
+        if self.said_at.elapsed() >= RESEND_WINDOW {
+            self.earlier.clear();
+            self.trim(0).await;
+        }
+        let is_idle = match &self.known {
+            Known::Room(room) => {
+                let is_trimmed = room.config.archived || self.since_trim == 0;
+                room.is_idle() && is_trimmed && self.storing.is_done()
+            }
+            Known::Unread(inside) => inside.is_none(),
+            Known::Nothing(_) => true,
+        };
+        is_idle && self.shared.forget(&self.jid, &self.jobs)
+    }
+}
+
+/// Runs slow work in its own task, so that the room does not wait for it.
+fn spawn_job(
+    work: impl Future<Output = ()> + Send + 'static,
+    done: Option<oneshot::Sender<Stored>>,
+) {
+    tokio::spawn(async move {
+        work.await;
+        if let Some(done) = done {
+            let _ = done.send(Ok(0));
+        }
+    });
+}
+
+/// The error reply for an event that arrives after the service was disabled.
+fn refused(event: &Event) -> Effects {
+    let mut out = Effects::default();
+    if let Event::Received(ask, _) | Event::Posted(ask) = event {
+        let error = StanzaError::new(StanzaCondition::RemoteServerNotFound);
+        out.refuse(ask, &error);
+    }
+    out
+}

@@ -1,0 +1,199 @@
+//! A test bench for the room state machine, which records every stanza that the room sends to its clients.
+
+mod around;
+mod away;
+mod events;
+mod large;
+mod tables;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use aws_lc_rs::hmac;
+use eider_base::sealed_ids::{KEY_LEN_BYTES, SealedIds};
+use eider_core::messages::stanza_ids::StanzaIds;
+use eider_core::sessions::SessionHandle;
+use eider_storage::{AccountId, Position, RoomAffiliation, RoomRecord, Timestamp};
+use eider_xmpp::jid::{BareJid, FullJid};
+use eider_xmpp::payload::muc::{Affiliation, Role};
+use eider_xmpp::stanza::Stanza;
+
+use crate::affiliation::Entry;
+use crate::config::RoomConfig;
+use crate::nick;
+use crate::room::{Ask, Bounds, Effect, Effects, Event, Ids, Room};
+
+const ROOM: &str = "coven@conference.x";
+const BOUNDS: Bounds = Bounds {
+    occupants: 100,
+    history: 20,
+    archives: true,
+    changes: 1_000,
+};
+
+/// What somebody was told, and whether it had asked for it.
+struct Told {
+    to: String,
+    stanza: Stanza,
+    is_answer: bool,
+}
+
+struct Bench {
+    room: Room,
+    position: i64,
+    now: i64,
+}
+
+fn client(jid: &str) -> Arc<SessionHandle> {
+    let full: FullJid = jid.parse().expect("a full JID");
+    let since = SystemTime::UNIX_EPOCH;
+    Arc::new(SessionHandle::new(
+        full,
+        Some(AccountId(1)),
+        None,
+        since,
+        1_000,
+    ))
+}
+
+fn parse(xml: &str, from: &SessionHandle) -> Stanza {
+    let stanza = Stanza::parse_stored(xml.to_owned().into()).expect("test input");
+    stanza.rewrite().from(from.full.clone()).build()
+}
+
+impl Bench {
+    fn new(config: RoomConfig, affiliations: &[(&str, Affiliation)]) -> Bench {
+        let affiliations: Vec<RoomAffiliation> = affiliations
+            .iter()
+            .map(|(jid, affiliation)| {
+                let entry = Entry {
+                    affiliation: *affiliation,
+                    ..Entry::default()
+                };
+                entry.stored(jid)
+            })
+            .collect();
+        let config = RoomConfig {
+            is_open: true,
+            persistent: true,
+            ..config
+        };
+        let record = RoomRecord {
+            id: AccountId(1 << 40),
+            name: "coven".into(),
+            settings: config.stored(None),
+            created_at: Timestamp(0),
+        };
+        let ids = Ids {
+            messages: Arc::new(StanzaIds::new(SealedIds::new(&[1; KEY_LEN_BYTES]))),
+            occupants: hmac::Key::new(hmac::HMAC_SHA256, &[2; 32]),
+        };
+        let jid = BareJid::parse(ROOM).expect("a JID");
+        Bench {
+            room: Room::new(
+                jid,
+                &record,
+                &affiliations,
+                Position(0),
+                BOUNDS,
+                Arc::new(ids),
+            ),
+            position: 0,
+            now: 0,
+        }
+    }
+
+    /// Puts a client inside, with a role that it may have been given.
+    fn place(&mut self, from: &Arc<SessionHandle>, name: &str, role: Role) {
+        let stanza = parse("<presence/>", from);
+        let key = nick::key(name).expect("a nick");
+        let ask = Ask {
+            from: from.clone(),
+            stanza,
+        };
+        self.room.place(&ask, name, &key, Some(role));
+    }
+
+    /// A client sends a stanza; who is told what.
+    fn ask(&mut self, from: &Arc<SessionHandle>, xml: &str) -> Vec<Told> {
+        let ask = Ask {
+            from: from.clone(),
+            stanza: parse(xml, from),
+        };
+        self.apply(Event::Received(ask, None))
+    }
+
+    fn apply(&mut self, event: Event) -> Vec<Told> {
+        self.now += 1_000_000;
+        let now = Timestamp(self.now);
+        let Effects(effects) = self.room.apply(event, now);
+        let mut queue = VecDeque::from(effects);
+        let mut told = Vec::new();
+        while let Some(effect) = queue.pop_front() {
+            let mut tell = |to: &str, stanza: Stanza, is_answer| {
+                let to = to.to_owned();
+                told.push(Told {
+                    to,
+                    stanza,
+                    is_answer,
+                });
+            };
+            match effect {
+                Effect::Answer(to, stanza) | Effect::Show(to, stanza) => {
+                    tell(to.full.as_str(), stanza, true);
+                }
+                Effect::Send(to, stanza) => tell(to.full.as_str(), stanza, false),
+                Effect::Post(notification) => {
+                    tell(notification.to.as_str(), notification.stanza, false)
+                }
+                Effect::Tell(frame) => {
+                    self.room.note(&frame);
+                    for (to, stanza) in self.room.audience(&frame) {
+                        tell(to.handle.full.as_str(), stanza.clone(), false);
+                    }
+                }
+                Effect::Commit(stanza, _, is_kept) => {
+                    self.position += i64::from(is_kept);
+                    let position = if is_kept { self.position } else { 0 };
+                    queue.extend(self.room.apply(Event::Committed(stanza, position), now).0);
+                }
+                Effect::Store(_, lasting) => {
+                    queue.extend(self.room.apply(Event::Stored(lasting), now).0);
+                }
+                Effect::Account(..)
+                | Effect::Archive(..)
+                | Effect::Card(..)
+                | Effect::Read(..)
+                | Effect::Report(..)
+                | Effect::Retract(..) => {}
+            }
+        }
+        told
+    }
+
+    /// What a client gets for an iq: `result`, or the condition of the error.
+    fn iq(&mut self, from: &Arc<SessionHandle>, kind: &str, payload: &str) -> String {
+        let told = self.ask(
+            from,
+            &format!("<iq type='{kind}' id='q' to='{ROOM}'>{payload}</iq>"),
+        );
+        outcome(&told, from)
+    }
+}
+
+/// What the first answer to a client says: its type, or the condition of the error.
+fn outcome(told: &[Told], to: &SessionHandle) -> String {
+    let mut answers = told.iter().filter(|told| told.to == to.full.as_str());
+    let Some(answer) = answers.find(|told| told.is_answer) else {
+        return "nothing".to_owned();
+    };
+    let error = answer.stanza.child("error", eider_xmpp::ns::CLIENT);
+    match error {
+        Some(error) => {
+            let error = eider_xmpp::error::StanzaError::from_element(&error);
+            error.condition.as_str().to_owned()
+        }
+        None => answer.stanza.type_attr().unwrap_or_default().into_owned(),
+    }
+}

@@ -1,0 +1,299 @@
+//! Tests a room together with real mailboxes and a database: full mailboxes, catching up, and loading after a crash.
+
+use bytes::Bytes;
+use eider_base::metrics::Metrics;
+use eider_config::Config;
+use eider_core::account::cache::AccountCache;
+use eider_core::messages::delivery::LocalDelivery;
+use eider_core::messages::federation::RemoteDomains;
+use eider_core::messages::writer::Writer;
+use eider_core::roster::Rosters;
+use eider_core::sessions::Sessions;
+use eider_core::sessions::mailbox::Queued;
+use eider_storage::{
+    Commit, Keep, MessageKind, NewMessage, OwnerRow, RoomOccupant, RoomsListed, RowFlags, Storage,
+};
+use tokio::sync::watch;
+
+use super::*;
+use crate::{Rooms, RoomsParts, abandoned_rooms, delivery};
+
+const SERVICE: &str = "conference.localhost";
+
+/// What waits for a client, in its order.
+fn waiting(client: &SessionHandle) -> Vec<String> {
+    let stanzas = client.mailbox.take_stanzas().into_iter();
+    let stanzas = stanzas.filter_map(Queued::into_stanza);
+    let text = |stanza: Stanza| String::from_utf8_lossy(stanza.as_bytes()).into_owned();
+    stanzas.map(|delivery| text(delivery.stanza)).collect()
+}
+
+fn said(xml: &str) -> Stanza {
+    Stanza::parse_stored(xml.to_owned().into()).expect("test input")
+}
+
+#[test]
+fn a_full_client_hears_in_its_place_that_it_is_outside() {
+    let anna = client("anna@x/1");
+    let address = format!("{ROOM}/anna").parse().expect("a JID");
+    anna.add_directed(address, 9);
+    let message = said(&format!(
+        "<message from='{ROOM}/bert'><body>hi</body></message>"
+    ));
+    while delivery::send(&anna, message.clone()).is_ok() {}
+    let request = format!("<iq type='get' id='1' from='{ROOM}/bert' to='anna@x/1'><x/></iq>");
+    let Some(Event::Received(refused, None)) = delivery::request(&anna, said(&request)) else {
+        panic!("nobody answers the request");
+    };
+    assert!(refused.stanza.is_error());
+
+    let error = format!("<presence type='error' from='{ROOM}/anna'/>");
+    delivery::answer(&anna, said(&error));
+    assert!(
+        anna.has_directed(ROOM),
+        "who is refused something stays inside"
+    );
+    let outside = format!("<presence type='unavailable' from='{ROOM}/anna'/>");
+    assert!(delivery::send(&anna, said(&outside)).is_ok());
+    assert!(!anna.has_directed(ROOM));
+    assert_eq!(waiting(&anna).last(), Some(&outside));
+}
+
+fn rooms_over(config: Config, storage: &Arc<dyn Storage>, sessions: &Arc<Sessions>) -> Rooms {
+    let config = watch::channel(Arc::new(config)).1;
+    let ids = Arc::new(StanzaIds::new(SealedIds::new(&[1; KEY_LEN_BYTES])));
+    let (facts, metrics) = (
+        AccountCache::new(storage.clone(), config.clone(), Default::default()),
+        Arc::new(Metrics::new()),
+    );
+    let remote_domains = Arc::new(RemoteDomains::new(config.clone(), Default::default()));
+    let delivery = LocalDelivery::new(sessions.clone(), ids.clone(), remote_domains.clone());
+    let delivery = Arc::new(delivery);
+    let (writer, _) = Writer::new(storage.clone(), delivery.clone(), metrics.clone(), 9, 9_000);
+    Rooms::new(RoomsParts {
+        config,
+        storage: storage.clone(),
+        sessions: sessions.clone(),
+        facts: Arc::new(facts),
+        rosters: Arc::new(Rosters::new(storage.clone(), 9, Default::default())),
+        delivery,
+        writer,
+        remote_domains,
+        ids,
+        occupant_key: vec![2; 32],
+        metrics,
+    })
+}
+
+async fn temporary(storage: &dyn Storage) -> Vec<String> {
+    let rooms = storage.room_list(SERVICE, RoomsListed::Temporary, None, 9);
+    let rooms = rooms.await.expect("read").into_iter();
+    rooms.map(|room| room.name).collect()
+}
+
+/// A new database in a folder of its own.
+async fn database(name: &str) -> (Config, Arc<dyn Storage>) {
+    let folder = std::env::temp_dir().join(format!("eider-{name}-{}", std::process::id()));
+    std::fs::create_dir_all(&folder).expect("a folder");
+    let config = Config {
+        data_directory: folder,
+        ..Config::default()
+    };
+    let storage = eider_storage::open(&config.storage_config()).await;
+    (config, storage.expect("a new database"))
+}
+
+/// The room's archive takes a message.
+async fn archive(storage: &dyn Storage, room: AccountId, n: i64) {
+    let message = format!("<message type='groupchat' id='{n}'><body>{n}</body></message>");
+    let row = OwnerRow {
+        owner: room,
+        at: Timestamp(n),
+        message: 0,
+        own_bytes: None,
+        peer: "a@x".into(),
+        peer_resource: None,
+        flags: RowFlags {
+            archived: true,
+            ..RowFlags::default()
+        },
+        kind: MessageKind::Groupchat,
+        acked_up_to: Position(0),
+    };
+    let commit = Commit {
+        messages: vec![NewMessage {
+            bytes: message.into(),
+            text: None,
+        }],
+        rows: vec![row],
+        ..Commit::default()
+    };
+    storage.archive_commit(commit).await.expect("stored");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_lacks_what_is_nowhere_any_more_enters_again() {
+    let (config, storage) = database("gaps").await;
+    let folder = config.data_directory.clone();
+    let settings = RoomConfig {
+        is_open: true,
+        persistent: true,
+        ..RoomConfig::default()
+    };
+    let settings = settings.stored(None);
+    let made = storage.room_create(SERVICE, "coven", &settings, "a@x", 9, Timestamp(0));
+    let room = made.await.expect("a room");
+    for n in 1..=4 {
+        archive(&*storage, room, n).await;
+    }
+    let keep = Keep {
+        rows_max: Some(2),
+        ..Keep::default()
+    };
+    let deleted = storage.archive_retain(room, keep, 9).await;
+    assert_eq!(deleted.expect("deleted").rows_deleted, 2);
+    let sessions = Arc::new(Sessions::default());
+    let mut inside = Vec::new();
+    let mut clients = Vec::new();
+    for (nick, heard) in [("first", 1), ("second", 2)] {
+        let client = client(&format!("{nick}@localhost/1"));
+        let address = format!("coven@{SERVICE}/{nick}");
+        client.add_directed(address.parse().expect("a JID"), 9);
+        assert!(sessions.insert(&client, Default::default(), 9).is_ok());
+        inside.push(RoomOccupant {
+            jid: client.full.as_str().to_owned(),
+            nick: nick.to_owned(),
+            role: "participant".to_owned(),
+            presence: Bytes::from_static(b"<presence/>"),
+            heard: Position(heard),
+            live: true,
+        });
+        clients.push(client);
+    }
+    let noted = storage.room_occupants_set(room, &inside).await;
+    noted.expect("written");
+
+    let rooms = rooms_over(config, &storage, &sessions);
+    let presence = rooms.for_presence();
+    let coven = BareJid::parse(&format!("coven@{SERVICE}")).expect("a JID");
+    let mut told = [Vec::new(), Vec::new()];
+    while told[0].is_empty() || told[1].len() < 2 {
+        presence.awake(&clients[0], &coven).await;
+        for (told, client) in told.iter_mut().zip(&clients) {
+            told.extend(waiting(client));
+        }
+        tokio::task::yield_now().await;
+    }
+    assert!(told[0][0].contains("<status code='333'/>"), "{told:?}");
+    let said = told[1].iter().filter(|said| said.starts_with("<message"));
+    let ids: Vec<bool> = said
+        .zip([3, 4])
+        .map(|(said, id)| said.contains(&format!("id='{id}'")))
+        .collect();
+    assert_eq!(ids, [true, true], "{told:?}");
+    rooms.close().await;
+    storage.close().await;
+    std::fs::remove_dir_all(&folder).expect("its own folder");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_crash_temporary_rooms_end_where_nobody_is_inside() {
+    let (config, storage) = database("rooms").await;
+    let folder = config.data_directory.clone();
+    let settings = RoomConfig {
+        is_open: true,
+        ..RoomConfig::default()
+    };
+    let settings = settings.stored(None);
+    for name in ["deserted", "coven"] {
+        let made = storage.room_create(SERVICE, name, &settings, "a@x", 9, Timestamp(0));
+        let room = made.await.expect("a room");
+        let inside = ["first", "second"].map(|nick| RoomOccupant {
+            jid: format!("{nick}@localhost/1"),
+            nick: nick.to_owned(),
+            role: "participant".to_owned(),
+            presence: Bytes::from_static(b"<presence/>"),
+            heard: Position(0),
+            live: true,
+        });
+        let noted = storage.room_occupants_set(room, &inside).await;
+        noted.expect("written");
+    }
+    // The session of one has been restored, with the nick that it had wished for.
+    let (sessions, first) = (Arc::new(Sessions::default()), client("first@localhost/1"));
+    first.add_directed(format!("coven@{SERVICE}/First").parse().expect("a JID"), 9);
+    assert!(sessions.insert(&first, Default::default(), 9).is_ok());
+
+    let rooms = rooms_over(config, &storage, &sessions);
+    abandoned_rooms::sweep(&rooms.0).await.expect("read");
+    assert_eq!(temporary(&*storage).await, ["coven"]);
+    let told = waiting(&first);
+    let [gone] = told.as_slice() else {
+        panic!("{told:?}");
+    };
+    assert!(gone.contains("unavailable") && gone.contains(&format!("coven@{SERVICE}/second")));
+
+    // Its session ends: by then it has no address there.
+    drop(first.take_directed());
+    let last = format!("<presence type='unavailable' to='coven@{SERVICE}/First'/>");
+    let presence = rooms.for_presence();
+    presence.presence(&first, parse(&last, &first)).await;
+    rooms.close().await;
+    assert!(temporary(&*storage).await.is_empty());
+    storage.close().await;
+    std::fs::remove_dir_all(&folder).expect("its own folder");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_closed_room_refuses_joins_and_requests() {
+    let (config, storage) = database("closed-room").await;
+    let folder = config.data_directory.clone();
+    let rooms = rooms_over(config, &storage, &Arc::new(Sessions::default()));
+    rooms.close().await;
+    let anna = client("anna@localhost/1");
+    let join = format!(
+        "<presence to='coven@{SERVICE}/anna'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+    );
+    let request =
+        format!("<iq type='set' id='1' to='coven@{SERVICE}'><query xmlns='urn:xmpp:mam:2'/></iq>");
+    let leave = format!("<presence type='unavailable' to='coven@{SERVICE}/anna'/>");
+    for (stanza, errors) in [(join, 1), (request, 1), (leave, 0)] {
+        rooms.ask(&anna, parse(&stanza, &anna), None).await;
+        let replies = waiting(&anna);
+        assert_eq!(replies.len(), errors, "{stanza}");
+        assert!(
+            replies
+                .iter()
+                .all(|reply| reply.contains("resource-constraint"))
+        );
+    }
+    storage.close().await;
+    std::fs::remove_dir_all(&folder).expect("its own folder");
+}
+
+#[test]
+fn what_was_not_stored_makes_nobody_wait() {
+    let config = RoomConfig {
+        slow_mode_seconds: 60,
+        ..RoomConfig::default()
+    };
+    let mut bench = Bench::new(config, &[]);
+    let anna = client("anna@x/1");
+    bench.place(&anna, "anna", Role::Participant);
+    let say = |bench: &mut Bench| {
+        let message = format!("<message type='groupchat' to='{ROOM}'><body>hail</body></message>");
+        let ask = Ask {
+            from: anna.clone(),
+            stanza: parse(&message, &anna),
+        };
+        let Effects(effects) = bench.room.apply(Event::Received(ask, None), Timestamp(1));
+        effects.into_iter().find_map(|effect| match effect {
+            Effect::Commit(said, ..) => Some(said),
+            _ => None,
+        })
+    };
+    let said = say(&mut bench).expect("she may speak");
+    assert!(say(&mut bench).is_none(), "she has to wait");
+    bench.room.reset_slow_mode(&said);
+    assert!(say(&mut bench).is_some(), "she has said nothing yet");
+}

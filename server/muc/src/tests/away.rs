@@ -1,0 +1,77 @@
+//! Tests which members count as absent for a message, and which of them it mentions.
+
+use super::*;
+use crate::absent_members::Missed;
+
+fn said(content: &str) -> Stanza {
+    let message = format!("<message type='groupchat' from='{ROOM}/a'>{content}</message>");
+    Stanza::parse_stored(message.into()).expect("test input")
+}
+
+fn reference(uri: &str) -> String {
+    format!("<reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:{uri}'/>")
+}
+
+/// Anna is inside, Bert and Carl belong to the room and are away, each with a nick of his own.
+fn bench() -> Bench {
+    let mut bench = Bench::new(
+        RoomConfig::default(),
+        &[
+            ("anna@x", Affiliation::Owner),
+            ("dora@y", Affiliation::Outcast),
+            ("y", Affiliation::Member),
+        ],
+    );
+    for (jid, nick) in [("bert@x", "Bert"), ("carl@y", "Third Witch")] {
+        let entry = Entry {
+            affiliation: Affiliation::Member,
+            nick: Some(nick.to_owned()),
+            ..Entry::default()
+        };
+        bench.room.affiliations.set(&entry.stored(jid));
+    }
+    bench.place(&client("anna@x/1"), "anna", Role::Moderator);
+    bench.place(&client("emil@x/1"), "emil", Role::Participant);
+    bench
+}
+
+fn missed<'a>(bench: &'a Bench, message: &'a Stanza) -> Missed<'a> {
+    Missed {
+        room: &bench.room,
+        message,
+        at: Timestamp(0),
+    }
+}
+
+#[test]
+fn members_without_a_client_inside_are_away() {
+    let mut bench = bench();
+    let message = said("<body>Bert?</body>");
+    let away: Vec<_> = missed(&bench, &message).mentioned().into_iter().collect();
+    assert_eq!(away, ["bert@x"]);
+    bench.place(&client("bert@x/1"), "b", Role::Participant);
+    assert!(missed(&bench, &message).mentioned().is_empty());
+}
+
+#[test]
+fn people_are_mentioned_by_address_and_by_nick() {
+    let bench = bench();
+    let body = |text: &str| format!("<body>{text}</body>");
+    for (content, expected) in [
+        (reference("bert@x"), &["bert@x"][..]),
+        (reference(&format!("{ROOM}/third%20witch")), &["carl@y"][..]),
+        (reference("anna@x") + &reference("dora@y"), &[][..]),
+        (reference("emil@x") + &reference("y"), &[][..]),
+        (body("bert: hail!"), &["bert@x"][..]),
+        (
+            body("Hail @third witch, and BERT"),
+            &["bert@x", "carl@y"][..],
+        ),
+        (body("Bertha, the third of witches, and Albert"), &[][..]),
+        (body(""), &[][..]),
+    ] {
+        let message = said(&content);
+        let mentioned: Vec<_> = missed(&bench, &message).mentioned().into_iter().collect();
+        assert_eq!(mentioned, expected, "{content}");
+    }
+}

@@ -1,0 +1,308 @@
+//! Tests every cell of tables 3 to 7 of XEP-0045 (roles and affiliations) by attempting the action.
+
+use super::*;
+use crate::affiliation;
+
+const OWNER: (&str, Affiliation) = ("owner@x", Affiliation::Owner);
+
+fn admin(item: &str) -> String {
+    format!("<query xmlns='http://jabber.org/protocol/muc#admin'><item {item}/></query>")
+}
+
+fn yes(holds: bool) -> &'static str {
+    if holds { "yes" } else { "no" }
+}
+
+/// What an occupant of that role can do; `None`: it is outside.
+fn can(privilege: &str, role: Role) -> bool {
+    let config = RoomConfig {
+        moderated: true,
+        ..RoomConfig::default()
+    };
+    let mut bench = Bench::new(config, &[OWNER]);
+    let (asker, other) = (client("asker@x/a"), client("other@x/a"));
+    if role != Role::None {
+        bench.place(&asker, "asker", role);
+    }
+    bench.place(&other, "other", Role::Participant);
+    let hears = |told: &[Told], to: &SessionHandle, has: &str| {
+        let mut told = told.iter().filter(|told| told.to == to.full.as_str());
+        told.any(|told| String::from_utf8_lossy(told.stanza.as_bytes()).contains(has))
+    };
+    let say = format!("<message type='groupchat' to='{ROOM}'><body>hail</body></message>");
+    match privilege {
+        "present" => {
+            let told = bench.ask(
+                &asker,
+                &format!(
+                    "<iq type='get' id='p' to='{ROOM}/asker'><ping xmlns='urn:xmpp:ping'/></iq>"
+                ),
+            );
+            outcome(&told, &asker) == "result"
+        }
+        "receive messages" => hears(&bench.ask(&other, &say), &asker, "hail"),
+        "receive presence" | "broadcast presence" => {
+            let (from, to, name) = match privilege {
+                "receive presence" => (&other, &asker, "other"),
+                _ => (&asker, &other, "asker"),
+            };
+            let away = format!("<presence to='{ROOM}/{name}'><show>away</show></presence>");
+            hears(&bench.ask(from, &away), to, "away")
+        }
+        "change nick" => {
+            let told = bench.ask(&asker, &format!("<presence to='{ROOM}/oldhag'/>"));
+            hears(&told, &other, "code='303'")
+        }
+        "whisper" => {
+            let whisper =
+                format!("<message type='chat' to='{ROOM}/other'><body>psst</body></message>");
+            hears(&bench.ask(&asker, &whisper), &other, "psst")
+        }
+        "invite" => {
+            let x = "<x xmlns='http://jabber.org/protocol/muc#user'><invite to='new@x'/></x>";
+            let told = bench.ask(&asker, &format!("<message to='{ROOM}'>{x}</message>"));
+            told.iter().any(|told| told.to == "new@x")
+        }
+        "speak" => hears(&bench.ask(&asker, &say), &other, "hail"),
+        "change the subject" => {
+            let subject =
+                format!("<message type='groupchat' to='{ROOM}'><subject>fire</subject></message>");
+            hears(&bench.ask(&asker, &subject), &other, "fire")
+        }
+        "kick" => bench.iq(&asker, "set", &admin("nick='other' role='none'")) == "result",
+        "grant voice" => {
+            bench.place(&client("third@x/a"), "third", Role::Visitor);
+            bench.iq(&asker, "set", &admin("nick='third' role='participant'")) == "result"
+        }
+        _ => bench.iq(&asker, "set", &admin("nick='other' role='visitor'")) == "result",
+    }
+}
+
+#[test]
+fn table_3_privileges_of_roles() {
+    // None, visitor, participant, moderator, where participants may not change the subject.
+    let table = [
+        ("present", "no yes yes yes"),
+        ("receive messages", "no yes yes yes"),
+        ("receive presence", "no yes yes yes"),
+        ("broadcast presence", "no yes yes yes"),
+        ("change nick", "no yes yes yes"),
+        ("whisper", "no yes yes yes"),
+        ("invite", "no yes yes yes"),
+        ("speak", "no no yes yes"),
+        ("change the subject", "no no no yes"),
+        ("kick", "no no no yes"),
+        ("grant voice", "no no no yes"),
+        ("revoke voice", "no no no yes"),
+    ];
+    for (privilege, expected) in table {
+        let found = Role::ALL.map(|role| yes(can(privilege, role))).join(" ");
+        assert_eq!(found, expected, "{privilege}");
+    }
+    println!("table 3: {} cells", table.len() * Role::ALL.len());
+}
+
+#[test]
+fn table_4_initial_roles() {
+    let plain = RoomConfig::default;
+    let table = [
+        (
+            RoomConfig {
+                moderated: true,
+                ..plain()
+            },
+            "visitor participant moderator moderator",
+        ),
+        (plain(), "participant participant moderator moderator"),
+        (
+            RoomConfig {
+                members_only: true,
+                ..plain()
+            },
+            "- participant moderator moderator",
+        ),
+    ];
+    let mut cells = 0;
+    for (config, expected) in table {
+        let mut found = Vec::new();
+        for affiliation in &Affiliation::ALL[1..] {
+            let mut bench = Bench::new(config.clone(), &[OWNER, ("who@x", *affiliation)]);
+            let who = client("who@x/a");
+            let join = format!(
+                "<presence to='{ROOM}/who'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+            );
+            bench.ask(&who, &join);
+            let inside = bench.room.occupants().of(who.key);
+            found.push(inside.map_or("-", |occupant| occupant.role.as_str()));
+            cells += 1;
+        }
+        assert_eq!(found.join(" "), expected);
+    }
+    println!("table 4: {cells} cells");
+}
+
+#[test]
+fn table_5_changes_of_roles() {
+    // By a moderator without and one with admin affiliation: to none, visitor, participant, moderator.
+    let table = [
+        (
+            Role::Visitor,
+            "result result result forbidden",
+            "result result result result",
+        ),
+        (
+            Role::Participant,
+            "result result result forbidden",
+            "result result result result",
+        ),
+        (
+            Role::Moderator,
+            "not-allowed not-allowed not-allowed forbidden",
+            "result result result result",
+        ),
+    ];
+    let mut cells = 0;
+    for (was, mere, admins) in table {
+        for (asker, expected) in [("mere@x", mere), ("admin@x", admins)] {
+            let found = Role::ALL.map(|role| {
+                let affiliations = [OWNER, ("admin@x", Affiliation::Admin)];
+                let mut bench = Bench::new(RoomConfig::default(), &affiliations);
+                let (asker, target) = (client(&format!("{asker}/a")), client("target@x/a"));
+                bench.place(&asker, "asker", Role::Moderator);
+                bench.place(&target, "target", was);
+                cells += 1;
+                let item = format!("nick='target' role='{}'", role.as_str());
+                bench.iq(&asker, "set", &admin(&item))
+            });
+            assert_eq!(found.join(" "), expected, "{was:?} by {asker}");
+        }
+    }
+    println!("table 5: {cells} cells");
+}
+
+/// What an account of that affiliation gets for a request.
+fn of_affiliation(privilege: &str, affiliation: Affiliation) -> bool {
+    let config = RoomConfig {
+        members_only: privilege == "enter members-only",
+        shows_jids: privilege == "member list",
+        ..RoomConfig::default()
+    };
+    let mut bench = Bench::new(
+        config,
+        &[
+            OWNER,
+            ("who@x", affiliation),
+            ("other@x", Affiliation::Member),
+        ],
+    );
+    let (who, other) = (client("who@x/a"), client("other@x/a"));
+    let query = |ns: &str, inner: &str| format!("<query xmlns='{ns}'>{inner}</query>");
+    let owner = "http://jabber.org/protocol/muc#owner";
+    let join =
+        format!("<presence to='{ROOM}/who'><x xmlns='http://jabber.org/protocol/muc'/></presence>");
+    let mut set = |payload: String| bench.iq(&who, "set", &payload) == "result";
+    match privilege {
+        "ban" => set(admin("jid='other@x' affiliation='outcast'")),
+        "edit members" => set(admin("jid='new@x' affiliation='member'")),
+        "edit admins" => set(admin("jid='new@x' affiliation='admin'")),
+        "edit owners" => set(admin("jid='new@x' affiliation='owner'")),
+        "destroy" => set(query(owner, "<destroy/>")),
+        "configure" => set(query(owner, "<x xmlns='jabber:x:data' type='submit'/>")),
+        "member list" => bench.iq(&who, "get", &admin("affiliation='member'")) == "result",
+        "make moderators" => {
+            bench.ask(&who, &join);
+            bench.place(&other, "other", Role::Participant);
+            bench.iq(&who, "set", &admin("nick='other' role='moderator'")) == "result"
+        }
+        _ => {
+            bench.ask(&who, &join);
+            bench.room.occupants().of(who.key).is_some()
+        }
+    }
+}
+
+#[test]
+fn table_6_privileges_of_affiliations() {
+    // Outcast, none, member, admin, owner.
+    let table = [
+        ("enter open", "no yes yes yes yes"),
+        ("enter members-only", "no no yes yes yes"),
+        ("member list", "no no yes yes yes"),
+        ("ban", "no no no yes yes"),
+        ("edit members", "no no no yes yes"),
+        ("make moderators", "no no no yes yes"),
+        ("edit admins", "no no no no yes"),
+        ("edit owners", "no no no no yes"),
+        ("configure", "no no no no yes"),
+        ("destroy", "no no no no yes"),
+    ];
+    for (privilege, expected) in table {
+        let found = Affiliation::ALL.map(|one| yes(of_affiliation(privilege, one)));
+        assert_eq!(found.join(" "), expected, "{privilege}");
+    }
+    println!("table 6: {} cells", table.len() * Affiliation::ALL.len());
+}
+
+#[test]
+fn only_who_takes_the_last_owner_away_is_refused() {
+    let without_owner = [("admin@x", Affiliation::Admin)];
+    for (affiliations, asker, items, expected) in [
+        (
+            &without_owner[..],
+            "admin@x",
+            "jid='new@x' affiliation='member'",
+            "result",
+        ),
+        (
+            &[OWNER],
+            "owner@x",
+            "jid='owner@x' affiliation='none'",
+            "conflict",
+        ),
+        (
+            &[OWNER],
+            "owner@x",
+            "jid='new@x' affiliation='owner'/><item jid='owner@x' affiliation='none'",
+            "result",
+        ),
+        (
+            &[OWNER],
+            "owner@x",
+            "jid='owner@x' affiliation='owner'/><item jid='owner@x' affiliation='none'",
+            "conflict",
+        ),
+    ] {
+        let mut bench = Bench::new(RoomConfig::default(), affiliations);
+        let asker = client(&format!("{asker}/a"));
+        assert_eq!(bench.iq(&asker, "set", &admin(items)), expected, "{items}");
+    }
+}
+
+#[test]
+fn table_7_changes_of_affiliations() {
+    let mut cells = 0;
+    let found = |asker| {
+        let row = |was| {
+            let may = |is| match affiliation::may_change(asker, false, was, is) {
+                Ok(()) => "yes",
+                Err(condition) => condition.as_str(),
+            };
+            Affiliation::ALL.map(may).join(" ")
+        };
+        Affiliation::ALL.map(row)
+    };
+    // To outcast, none, member, admin, owner.
+    let below = "yes yes yes forbidden forbidden";
+    let above = "not-allowed not-allowed not-allowed forbidden forbidden";
+    let all = "yes yes yes yes yes";
+    let none = ["forbidden"; 5].join(" ");
+    for (asker, expected) in [
+        (Affiliation::Member, [none.as_str(); 5]),
+        (Affiliation::Admin, [below, below, below, above, above]),
+        (Affiliation::Owner, [all; 5]),
+    ] {
+        assert_eq!(found(asker), expected, "{asker:?}");
+        cells += 25;
+    }
+    println!("table 7: {cells} cells");
+}

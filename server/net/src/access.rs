@@ -1,0 +1,126 @@
+//! Access control: access rules, traffic classes, limits on login attempts, and limits on connections.
+//!
+//! [`Policy`] is compiled from the configuration and replaced as a whole on reload. The counters ([`Attempts`] and [`Admission`])
+//! live as long as the process, and each call passes them the current limits.
+
+mod admission;
+mod attempts;
+mod barriers;
+mod gate;
+mod rules;
+mod traffic;
+
+use std::net::{IpAddr, Ipv6Addr};
+use std::sync::Arc;
+
+pub use admission::{
+    Admission, ConnectionPermit, ListenerLimits, PreLoginPermit, Refusal, SessionPermit,
+};
+pub use attempts::{Attempt, AttemptLimits, Attempts, Mark, Stubborn, Windows};
+pub use barriers::Barriers;
+use eider_config::{Action, Config};
+pub use gate::{Pass, Shed, WeightedGate};
+use parking_lot::RwLock;
+pub use rules::{Rules, Subject, within};
+pub use traffic::{Class, Classes, Meter, Verdict};
+
+/// The rules and traffic classes valid now.
+#[derive(Debug)]
+pub struct Policy {
+    current: RwLock<Arc<Compiled>>,
+    /// Which addresses the hosts keep apart.
+    pub barriers: Arc<Barriers>,
+}
+
+#[derive(Debug)]
+struct Compiled {
+    rules: Rules,
+    classes: Classes,
+}
+
+impl Policy {
+    /// Compiles the sections `access` and `traffic`.
+    pub fn new(config: &Config) -> Self {
+        let barriers = Arc::<Barriers>::default();
+        barriers.reload(config);
+        Policy {
+            current: RwLock::new(Arc::new(Compiled::new(config))),
+            barriers,
+        }
+    }
+
+    /// Replaces what holds from now on.
+    pub fn reload(&self, config: &Config) {
+        *self.current.write() = Arc::new(Compiled::new(config));
+        self.barriers.reload(config);
+    }
+
+    /// Whether the rules allow this.
+    pub fn allows(&self, action: Action, subject: &Subject<'_>) -> bool {
+        self.current.read().rules.allows(action, subject)
+    }
+
+    /// Whether the rules let this address connect.
+    pub fn may_connect(&self, address: IpAddr) -> bool {
+        let subject = Subject {
+            address: Some(address),
+            ..Subject::default()
+        };
+        self.allows(Action::Connect, &subject)
+    }
+
+    /// Whether an account may administer a host; see [`Rules::may_administer`].
+    pub fn may_administer(&self, host: &str, subject: &Subject<'_>) -> bool {
+        self.current.read().rules.may_administer(host, subject)
+    }
+
+    /// Whether an API token or a console link may be used from this address; see [`Rules::may_administer_from`].
+    pub fn may_administer_from(&self, address: IpAddr) -> bool {
+        self.current.read().rules.may_administer_from(address)
+    }
+
+    /// The traffic class of this name.
+    pub fn named_class(&self, name: &str) -> Arc<Class> {
+        self.current.read().classes.named(name)
+    }
+
+    /// The traffic class of a session.
+    pub fn class(&self, subject: &Subject<'_>) -> Arc<Class> {
+        let current = self.current.read().clone();
+        current.classes.of(subject, &current.rules)
+    }
+}
+
+impl Compiled {
+    fn new(config: &Config) -> Self {
+        Compiled {
+            rules: Rules::new(config),
+            classes: Classes::new(config),
+        }
+    }
+}
+
+/// The address by which connections are counted: IPv4 as it is, of IPv6 the /64
+/// that one customer usually holds.
+pub fn counted_address(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(address) => {
+            let network = u128::from(address) & !u128::from(u64::MAX);
+            IpAddr::V6(Ipv6Addr::from(network))
+        }
+        address => address,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ipv6_is_counted_by_customer() {
+        let counted = |text: &str| counted_address(text.parse().expect("an address")).to_string();
+        assert_eq!(counted("192.0.2.7"), "192.0.2.7");
+        assert_eq!(counted("::ffff:192.0.2.7"), "192.0.2.7");
+        assert_eq!(counted("2001:db8:1:2:3:4:5:6"), "2001:db8:1:2::");
+    }
+}

@@ -1,0 +1,434 @@
+//! Limits on login attempts per account and per address, and the time that a refused client must wait.
+//!
+//! A wrong password counts against both its account and its address. `lane.rs` paces attempts before a limit is reached.
+
+mod lane;
+mod news;
+#[cfg(test)]
+mod simulation;
+#[cfg(test)]
+mod tests;
+mod windows;
+
+use std::collections::HashMap;
+use std::hash::{Hash, RandomState};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use eider_config::{Limits, Login};
+use parking_lot::Mutex;
+
+pub use self::lane::Mark;
+use self::lane::{Lane, Rate, Ticket, Wrong};
+use self::news::{News, What};
+pub use self::windows::Windows;
+use self::windows::{MAX_ENTRIES, median};
+use super::counted_address;
+
+const MINUTE: Duration = Duration::from_secs(60);
+/// Tries under way, for one account, where not more sessions are allowed to it, and from one address (IPv6: one
+/// /64): all clients of a network that comes back must find room at once.
+const ACCOUNT_AT_ONCE: u32 = 1_000;
+const ADDRESS_AT_ONCE: u32 = 4_000;
+/// Who finds too many tries under way, or has to wait for its turn, comes again after this.
+const SOON: Duration = Duration::from_millis(500);
+/// How long an address is known as one of an account's.
+const KNOWN_TIME: Duration = Duration::from_secs(30 * 24 * 3_600);
+/// The longest that "wrong" is held back: some clients wait five seconds for an answer.
+const HELD_BACK: Duration = Duration::from_secs(4);
+/// So many wrong tries for one account from one address within this time are a device with an old password, or
+/// somebody who guesses: the operator is told once.
+const STUBBORN_TRIES: u32 = 10;
+const STUBBORN_TIME: Duration = Duration::from_secs(3_600);
+/// More than this are no forgotten devices; the worst are named.
+const STUBBORN_NAMED: usize = 10;
+
+/// The limits that hold now; 0 means none.
+#[derive(Clone, Copy, Debug)]
+pub struct AttemptLimits {
+    /// Failed tries for one account in a window.
+    pub per_account: u32,
+    /// Failed tries from one address in a window.
+    pub per_address: u32,
+    /// The window.
+    pub window: Duration,
+    /// Successful logins of one account in a minute.
+    pub logins_per_minute: u32,
+    /// Tries under way for one account, where `per_account` is a limit at all.
+    pub account_at_once: u32,
+}
+
+impl AttemptLimits {
+    /// As configured.
+    pub fn new(login: &Login, limits: &Limits) -> Self {
+        AttemptLimits {
+            per_account: login.attempts_per_account,
+            per_address: login.attempts_per_address,
+            window: Duration::from_secs(u64::from(login.attempts_window_seconds.max(1))),
+            logins_per_minute: login.logins_per_account_per_minute,
+            account_at_once: limits.sessions_per_account.max(ACCOUNT_AT_ONCE),
+        }
+    }
+
+    fn rate(&self, limit: u32) -> Rate {
+        Rate {
+            limit,
+            window: self.window,
+        }
+    }
+}
+
+/// Counts tries over all streams.
+#[derive(Debug, Default)]
+pub struct Attempts {
+    state: Mutex<State>,
+    /// Tells tries apart whose passwords are not known, also from those at other members.
+    tries: RandomState,
+}
+
+/// An account; where it has logged in lately from the address at hand, with that: what is tried there is counted
+/// apart, so that strangers who guess do not keep its owner out.
+type AccountKey = (String, Option<IpAddr>);
+/// An address, and whether it is about accounts that have logged in from it lately: these are past the limit that
+/// strangers use up there, and have one of their own.
+type AddressKey = (IpAddr, bool);
+
+#[derive(Debug, Default)]
+struct State {
+    accounts: Lanes<AccountKey>,
+    addresses: Lanes<AddressKey>,
+    logins: Windows<String>,
+    /// Where accounts have logged in lately.
+    known: Windows<(String, IpAddr)>,
+    /// Wrong tries by account and address.
+    stubborn: Windows<(String, IpAddr)>,
+    /// What other members have to be told; `None` where there are none.
+    news: Option<Vec<News>>,
+}
+
+/// An account for which wrong passwords come again and again from one address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Stubborn {
+    /// The bare JID that was tried; there need not be such an account.
+    pub account: String,
+    /// The address; of IPv6 the /64.
+    pub address: IpAddr,
+    /// Wrong tries within the last hour.
+    pub tries: u32,
+}
+
+/// One client's try to log in to one account, with one mechanism after another if need be. What became of it is told
+/// only where the limit leaves room when it is told, right or wrong: many at once tell no more than one after another.
+#[derive(Debug)]
+pub struct Attempt {
+    attempts: Arc<Attempts>,
+    account: AccountKey,
+    address: AddressKey,
+    limits: AttemptLimits,
+    /// Where it waits for its turn.
+    ticket: Option<Ticket>,
+    has_turn: bool,
+    /// Until when it is expected back, should it go now.
+    expected_until: Option<Instant>,
+    /// Whether it was counted among the stubborn: a walk is one try.
+    is_noticed: bool,
+}
+
+impl Attempts {
+    /// A client names an account.
+    ///
+    /// # Errors
+    /// How long to wait before the next try.
+    pub fn begin(
+        self: &Arc<Self>,
+        account: &str,
+        address: IpAddr,
+        limits: &AttemptLimits,
+        now: Instant,
+    ) -> Result<Attempt, Duration> {
+        let address = counted_address(address);
+        let mut state = self.state.lock();
+        let logins = limits.logins_per_minute;
+        if let Some(wait) = state.logins.wait(account, logins, MINUTE, now) {
+            return Err(wait);
+        }
+        let here = (account.to_owned(), address);
+        let is_known = state.known.wait(&here, 1, KNOWN_TIME, now).is_some();
+        let account = (here.0, is_known.then_some(address));
+        let address = (address, is_known);
+        let is_full = |under_way: u32, limit: u32, bound: u32| limit != 0 && under_way >= bound;
+        let (per_account, per_address) = (limits.per_account, limits.per_address);
+        let (of_account, of_address) = (&state.accounts, &state.addresses);
+        if is_full(
+            of_account.under_way(&account),
+            per_account,
+            limits.account_at_once,
+        ) || is_full(of_address.under_way(&address), per_address, ADDRESS_AT_ONCE)
+        {
+            return Err(SOON);
+        }
+        state.accounts.begin(&account, limits.window, now);
+        state.addresses.begin(&address, limits.window, now);
+        drop(state);
+        Ok(Attempt {
+            attempts: self.clone(),
+            account,
+            address,
+            limits: *limits,
+            ticket: None,
+            has_turn: false,
+            expected_until: None,
+            is_noticed: false,
+        })
+    }
+
+    /// Accounts for which wrong passwords came again and again lately, worst first.
+    pub fn stubborn(&self, now: Instant) -> Vec<Stubborn> {
+        let state = self.state.lock();
+        let found = state.stubborn.at_least(STUBBORN_TRIES, STUBBORN_TIME, now);
+        let mut found: Vec<Stubborn> = found
+            .map(|((account, address), tries)| Stubborn {
+                account: account.clone(),
+                address: *address,
+                tries,
+            })
+            .collect();
+        found.sort_by(|a, b| (b.tries, &a.account).cmp(&(a.tries, &b.account)));
+        found.truncate(STUBBORN_NAMED);
+        found
+    }
+}
+
+impl State {
+    /// How long until there is room for one more wrong try of an account from an address.
+    fn wait(&mut self, attempt: &Attempt, now: Instant) -> Option<Duration> {
+        let limits = &attempt.limits;
+        let account = self.accounts.lanes.get_mut(&attempt.account)?;
+        let of_account = account.wait(limits.rate(limits.per_account), now);
+        // Who is known there and was not wrong is let in whatever others do.
+        let is_past = attempt.address.1 && account.is_clean();
+        let address = self.addresses.lanes.get_mut(&attempt.address)?;
+        let of_address = address.wait(limits.rate(limits.per_address), now);
+        of_account.max(of_address.filter(|_| !is_past))
+    }
+
+    /// Counts by account and address, and tells the operator once.
+    fn notice(&mut self, attempt: &mut Attempt, now: Instant) {
+        if std::mem::replace(&mut attempt.is_noticed, true) {
+            return;
+        }
+        let (account, address) = (&attempt.account.0, attempt.address.0);
+        let key = (account.clone(), address);
+        if self.stubborn.count(key, STUBBORN_TIME, now) == STUBBORN_TRIES {
+            tracing::warn!(
+                account,
+                %address,
+                "repeated failed logins: a device may have an old password, or someone is guessing passwords"
+            );
+        }
+    }
+}
+
+impl Attempt {
+    /// The bare JID that is tried.
+    pub fn account(&self) -> &str {
+        &self.account.0
+    }
+
+    /// Asked before a password is looked at, again and again until it may be.
+    ///
+    /// # Errors
+    /// When to ask again; its turn may come earlier.
+    pub fn turn(&mut self, now: Instant) -> Result<(), Duration> {
+        if self.has_turn {
+            return Ok(());
+        }
+        let attempts = self.attempts.clone();
+        let mut state = attempts.state.lock();
+        if let Some(wait) = state.wait(self, now) {
+            return Err(wait);
+        }
+        let Some(lane) = state.accounts.lanes.get_mut(&self.account) else {
+            return Ok(());
+        };
+        match self.ticket.take() {
+            None => self.ticket = lane.arrive(now),
+            Some(ticket) if lane.may_go(&ticket, now) => lane.leave(ticket),
+            waits => self.ticket = waits,
+        }
+        self.has_turn = self.ticket.is_none();
+        if self.has_turn { Ok(()) } else { Err(SOON) }
+    }
+
+    /// Asked before anything is told that depends on the password's being right.
+    ///
+    /// # Errors
+    /// How long to wait before the next try, which is all that may be told.
+    pub fn may_tell(&self, now: Instant) -> Result<(), Duration> {
+        let mut state = self.attempts.state.lock();
+        let logins = self.limits.logins_per_minute;
+        let of_logins = state.logins.wait(&self.account.0, logins, MINUTE, now);
+        state.wait(self, now).max(of_logins).map_or(Ok(()), Err)
+    }
+
+    /// The password was wrong: how long to hold that back. It counts from now on, told or not: that "right" did not
+    /// come at once tells as much.
+    ///
+    /// # Errors
+    /// How long to wait before the next try, which is all that may be told.
+    pub fn failed(&mut self, password: Option<Mark>, now: Instant) -> Result<Duration, Duration> {
+        let attempts = self.attempts.clone();
+        let mut state = attempts.state.lock();
+        if let Some(wait) = state.wait(self, now) {
+            return Err(wait);
+        }
+        state.notice(self, now);
+        let limits = self.limits;
+        let wrong = Wrong {
+            at: now,
+            mark: password.unwrap_or_else(|| attempts.mark_of_try(now)),
+            again: 0,
+            address: self.address.0,
+        };
+        let mut expected = Duration::ZERO;
+        if let Some(lane) = state.accounts.lanes.get_mut(&self.account) {
+            expected = lane.count(wrong, limits.rate(limits.per_account));
+        }
+        if let Some(lane) = state.addresses.lanes.get_mut(&self.address) {
+            lane.count(wrong, limits.rate(limits.per_address));
+        }
+        let Wrong { mark, again, .. } = wrong;
+        state.tell(self, now, What::Wrong { mark, again });
+        drop(state);
+        // One pause is enough for a walk through the mechanisms.
+        let is_first = self.expected_until.is_none();
+        if !expected.is_zero() {
+            let from = self.expected_until.unwrap_or(now).max(now);
+            self.expected_until = Some(from + expected);
+        }
+        Ok(if is_first {
+            expected.min(HELD_BACK)
+        } else {
+            Duration::ZERO
+        })
+    }
+
+    /// Whether this password was found wrong lately, which then takes no place and need not wait: for how long to
+    /// hold the answer back.
+    pub fn again(&mut self, password: Mark, now: Instant) -> Option<Duration> {
+        let attempts = self.attempts.clone();
+        let mut state = attempts.state.lock();
+        let lane = state.accounts.lanes.get_mut(&self.account)?;
+        let times = lane.again(password, now)?;
+        state.notice(self, now);
+        let (mark, again) = (password, times);
+        state.tell(self, now, What::Wrong { mark, again });
+        drop(state);
+        self.expected_until = None;
+        // Once more by hand is not worth a pause.
+        Some(Duration::from_secs(u64::from(times) - 1).min(HELD_BACK))
+    }
+
+    /// A wrong try of that time was made with a password that has been counted: takes it back.
+    pub fn give_back(&self, at: Instant) {
+        let mark = self.attempts.mark_of_try(at);
+        let mut state = self.attempts.state.lock();
+        if let Some(lane) = state.accounts.lanes.get_mut(&self.account) {
+            lane.give_back(mark);
+        }
+        if let Some(lane) = state.addresses.lanes.get_mut(&self.address) {
+            lane.give_back(mark);
+        }
+        state.tell(self, at, What::GivenBack { mark });
+    }
+
+    /// Counts a login; its account's failed tries are forgotten.
+    pub fn succeeded(mut self, now: Instant) {
+        self.expected_until = None;
+        let (account, address) = (&self.account.0, self.address.0);
+        let mut state = self.attempts.state.lock();
+        if let Some(lane) = state.accounts.lanes.get_mut(&self.account) {
+            lane.forgive(now);
+        }
+        if self.limits.logins_per_minute != 0 {
+            state.logins.count(account.clone(), MINUTE, now);
+        }
+        let here = (account.clone(), address);
+        state.known.restart(here, KNOWN_TIME, now);
+        state.tell(&self, now, What::LoggedIn);
+    }
+}
+
+impl Drop for Attempt {
+    fn drop(&mut self) {
+        let mut state = self.attempts.state.lock();
+        if let Some(lane) = state.accounts.lanes.get_mut(&self.account) {
+            if let Some(ticket) = self.ticket.take() {
+                lane.leave(ticket);
+            }
+            if let Some(until) = self.expected_until {
+                lane.expect(until);
+            }
+        }
+        state.accounts.end(&self.account);
+        state.addresses.end(&self.address);
+    }
+}
+
+/// Lanes by what they are for.
+#[derive(Debug)]
+struct Lanes<K> {
+    lanes: HashMap<K, Lane>,
+}
+
+impl<K> Default for Lanes<K> {
+    fn default() -> Self {
+        Lanes {
+            lanes: HashMap::new(),
+        }
+    }
+}
+
+impl<K: Eq + Hash + Clone> Lanes<K> {
+    fn under_way(&self, key: &K) -> u32 {
+        self.lanes.get(key).map_or(0, |lane| lane.under_way)
+    }
+
+    /// One more try under way; its lane is there until it ends.
+    fn begin(&mut self, key: &K, window: Duration, now: Instant) {
+        if self.lanes.len() >= MAX_ENTRIES && !self.lanes.contains_key(key) {
+            self.forget(window, now);
+        }
+        self.lanes.entry(key.clone()).or_default().under_way += 1;
+    }
+
+    /// Changes one without a try.
+    fn change(&mut self, key: &K, window: Duration, now: Instant, change: impl FnOnce(&mut Lane)) {
+        self.begin(key, window, now);
+        self.lanes.get_mut(key).map(change);
+        self.end(key);
+    }
+
+    fn end(&mut self, key: &K) {
+        if let Some(lane) = self.lanes.get_mut(key) {
+            lane.under_way -= 1;
+            if lane.is_idle() {
+                self.lanes.remove(key);
+            }
+        }
+    }
+
+    /// Drops what is over, and where that is little, the older half; never where a try is under way.
+    fn forget(&mut self, window: Duration, now: Instant) {
+        let is_open = |at: Instant| now.saturating_duration_since(at) < window;
+        self.lanes
+            .retain(|_, lane| lane.under_way > 0 || lane.last().is_some_and(is_open));
+        let times: Vec<Instant> = self.lanes.values().filter_map(Lane::last).collect();
+        if times.len() > MAX_ENTRIES / 2 {
+            let median = median(times);
+            self.lanes
+                .retain(|_, lane| lane.under_way > 0 || lane.last() > Some(median));
+        }
+    }
+}

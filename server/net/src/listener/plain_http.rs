@@ -1,0 +1,95 @@
+//! A plain HTTP server for short requests: ACME challenges, redirects and load balancer health checks.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::Router;
+use eider_base::tasks;
+use hyper::server::conn::http1;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Semaphore;
+use tokio::time::{sleep, timeout};
+
+use super::proxy_protocol;
+
+/// Connections at once; further ones wait.
+const CONNECTIONS: usize = 500;
+/// How long one lasts at most: nobody stays here.
+const LASTS: Duration = Duration::from_secs(20);
+/// Of a request; the least that hyper takes.
+const HEADER_BYTES: usize = 8 * 1024;
+/// After the system had no socket left.
+const RETRY: Duration = Duration::from_millis(100);
+
+/// Answers one request a connection, for ever. Those of balancers may begin with a PROXY protocol header, which tells
+/// nothing that matters here.
+pub async fn serve(listener: TcpListener, router: &Router) {
+    let places = Arc::new(Semaphore::new(CONNECTIONS));
+    loop {
+        let place = places.clone().acquire_owned().await;
+        match listener.accept().await {
+            Ok((socket, _)) => {
+                let answering = answer(socket, router.clone());
+                tasks::spawn(async move {
+                    let _ = timeout(LASTS, answering).await;
+                    drop(place);
+                });
+            }
+            Err(error) => {
+                tracing::debug!("plain HTTP: {error}");
+                sleep(RETRY).await;
+            }
+        }
+    }
+}
+
+async fn answer(mut socket: TcpStream, router: Router) {
+    if let Err(error) = proxy_protocol::skip(&mut socket, Instant::now()).await {
+        return tracing::debug!("plain HTTP: {error}");
+    }
+    let served = http1::Builder::new()
+        .timer(TokioTimer::new())
+        .header_read_timeout(LASTS)
+        .max_buf_size(HEADER_BYTES)
+        .keep_alive(false)
+        .serve_connection(TokioIo::new(socket), TowerToHyperService::new(router));
+    if let Err(error) = served.await {
+        tracing::debug!("plain HTTP: {error}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::routing::get;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+    use super::*;
+
+    /// As a balancer's own checks carry it (LOCAL), and as it tells of a client.
+    const LOCAL: &[u8] = b"\r\n\r\n\0\r\nQUIT\n\x20\0\0\0";
+    const CLIENT: &[u8] =
+        b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c\xc0\0\x02\x01\xc0\0\x02\x02\0\x07\0\x08";
+
+    #[tokio::test]
+    async fn a_proxy_header_may_come_first() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let place = listener.local_addr().unwrap();
+        let router = Router::new().route("/", get(|| async { "here" }));
+        let serving = tokio::spawn(async move { serve(listener, &router).await });
+        for header in [b"".as_slice(), LOCAL, CLIENT, b"PROXY UNKNOWN\r\n"] {
+            let mut socket = TcpStream::connect(place).await.unwrap();
+            // Byte by byte: nothing says that a header comes in one piece.
+            for byte in header {
+                socket.write_all(&[*byte]).await.unwrap();
+            }
+            let request = b"GET / HTTP/1.1\r\nHost: a\r\n\r\n";
+            socket.write_all(request).await.unwrap();
+            let mut answer = String::new();
+            socket.read_to_string(&mut answer).await.unwrap();
+            assert!(answer.ends_with("\r\n\r\nhere"), "{header:?}: {answer}");
+        }
+        serving.abort();
+    }
+}

@@ -1,0 +1,116 @@
+//! The login attempts on one stream. Many clients try every mechanism in turn with the same password, which must count only once.
+
+use std::num::NonZeroU32;
+use std::time::Instant;
+
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::sasl::{ChannelBindings, ClientFirst, Mechanism, Password, ScramHash, ScramKeys};
+
+/// The tries on one stream. A mechanism that is tried again begins a new walk.
+#[derive(Debug, Default)]
+pub struct StreamAttempts {
+    /// Failures by mechanism; all that are not offered are one.
+    failures: Vec<(Option<Mechanism>, u32)>,
+    /// Tried since the walk began.
+    tried: Vec<Mechanism>,
+    /// Wrong proofs since then.
+    proofs: Vec<WrongProof>,
+}
+
+impl StreamAttempts {
+    /// A mechanism is tried; whether that begins a new walk.
+    pub fn begins_with(&mut self, mechanism: Mechanism) -> bool {
+        let is_new = self.tried.is_empty() || self.tried.contains(&mechanism);
+        if is_new {
+            self.tried.clear();
+            self.proofs.clear();
+        }
+        self.tried.push(mechanism);
+        is_new
+    }
+
+    /// Counts a failure; how often that mechanism has failed.
+    pub fn failed(&mut self, mechanism: Option<Mechanism>) -> u32 {
+        let counted = self.failures.iter_mut().find(|(of, _)| *of == mechanism);
+        if let Some((_, count)) = counted {
+            *count += 1;
+            return *count;
+        }
+        self.failures.push((mechanism, 1));
+        1
+    }
+
+    /// Remembers a proof that was counted as a wrong try.
+    pub fn remember(&mut self, proof: WrongProof) {
+        self.proofs.push(proof);
+    }
+
+    /// The wrong proofs of this walk for an account. It forgets all: one password for many accounts is many tries.
+    pub fn take_proofs(&mut self, account: &BareJid) -> Vec<WrongProof> {
+        let mut proofs = std::mem::take(&mut self.proofs);
+        proofs.retain(|proof| proof.account == *account);
+        proofs
+    }
+}
+
+/// A SCRAM exchange as far as it was answered with a challenge.
+#[derive(Debug)]
+pub struct Exchange {
+    pub hash: ScramHash,
+    pub plus: bool,
+    pub plus_offered: bool,
+    pub bindings: ChannelBindings,
+    pub client_first: Vec<u8>,
+    pub salt: Vec<u8>,
+    pub iterations: NonZeroU32,
+    pub nonce: String,
+    pub downgrade: String,
+}
+
+/// An exchange that ended with a wrong proof. A proof does not say which password it was made with, but a password
+/// that comes later says whether it was that one: the exchange is run again with its keys.
+#[derive(Debug)]
+pub struct WrongProof {
+    pub account: BareJid,
+    pub exchange: Exchange,
+    pub client_final: Vec<u8>,
+    /// When it was counted.
+    pub at: Instant,
+}
+
+impl WrongProof {
+    fn fits(&self, keys: &ScramKeys) -> bool {
+        let exchange = &self.exchange;
+        let first = ClientFirst::parse(
+            exchange.hash,
+            exchange.plus,
+            exchange.plus_offered,
+            &exchange.bindings,
+            &exchange.client_first,
+        );
+        let challenged = first
+            .and_then(|f| f.challenge(keys.clone(), &exchange.nonce, Some(&exchange.downgrade)));
+        challenged.is_ok_and(|(challenged, _)| challenged.finish(&self.client_final).is_ok())
+    }
+}
+
+/// When the proofs were counted that were made with a password. Costs milliseconds for each hash among them.
+pub fn made_with(proofs: &[WrongProof], password: &Password) -> Vec<Instant> {
+    let mut found = Vec::new();
+    for form in password.forms() {
+        let mut derived: Vec<ScramKeys> = Vec::new();
+        for proof in proofs {
+            let exchange = &proof.exchange;
+            let (hash, salt) = (exchange.hash, &exchange.salt);
+            let is_derived = |keys: &ScramKeys| keys.hash == hash && keys.salt == *salt;
+            let place = derived.iter().position(is_derived).unwrap_or_else(|| {
+                derived.push(ScramKeys::derive(hash, form, salt, exchange.iterations));
+                derived.len() - 1
+            });
+            if proof.fits(&derived[place]) {
+                found.push(proof.at);
+            }
+        }
+    }
+    found
+}

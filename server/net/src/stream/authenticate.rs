@@ -1,0 +1,283 @@
+//! RFC 6120 §6.3: verifies the credentials for each SASL mechanism, then decides whether the account may log in.
+
+use std::time::Instant;
+
+use eider_base::metrics::LoginOutcome;
+use eider_base::random;
+use eider_config::Host;
+use eider_storage::LoginRecord;
+use eider_tls::xmpp_addresses;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::sasl::scram::downgrade_hash;
+use eider_xmpp::sasl::{self, ClientFirst, Failure, Mechanism, Plain, ScramError, ScramHash};
+
+use super::attempts::{Exchange, WrongProof};
+use super::check::LoginCheck;
+use super::features::Offer;
+use super::negotiation::Negotiation;
+use super::sasl::{Failed, Profile, Refusal};
+use super::source_login::KeyOwner;
+use super::{Identity, Inline, KnownClient, device_password};
+use crate::access::SessionPermit;
+
+/// The number of random bytes in the server's half of a SCRAM nonce.
+const NONCE_BYTES: usize = 18;
+
+/// A login that is authenticated and allowed.
+#[derive(Debug)]
+pub struct Proven {
+    pub identity: Identity,
+    pub login: Option<LoginRecord>,
+    pub session: SessionPermit,
+    /// The id of the device password that the client used, or that it got its token with.
+    pub device_password: Option<i64>,
+    /// The record of a SASL2 client that has identified itself.
+    pub client: Option<KnownClient>,
+    /// The requests of a SASL2 client that the account's home must answer.
+    pub inline: Option<Box<Inline>>,
+}
+
+impl Negotiation<'_> {
+    /// Runs one mechanism. Returns the login and the additional data for `<success/>`.
+    pub async fn authenticate(
+        &mut self,
+        host: &Host,
+        offer: &Offer,
+        mechanism: Mechanism,
+        initial: Option<Vec<u8>>,
+    ) -> Result<(Proven, Option<String>), Failed> {
+        if self.walk.begins_with(mechanism) {
+            self.attempt = None;
+        }
+        let message = match (mechanism, initial) {
+            // RFC 6120 §6.4.2: the trace is optional, so a client that sends none gets no challenge.
+            (Mechanism::Anonymous, initial) => initial.unwrap_or_default(),
+            (_, initial) => self.initial(initial).await?,
+        };
+        match mechanism {
+            Mechanism::Scram { hash, plus } => {
+                let (proven, verifier) = self.scram(host, offer, (hash, plus), message).await?;
+                Ok((proven, Some(verifier)))
+            }
+            Mechanism::Plain => Ok((self.plain(host, &message).await?, None)),
+            Mechanism::OAuthBearer => Ok((Box::pin(self.bearer(host, &message)).await?, None)),
+            Mechanism::Anonymous => Ok((self.anonymous(host, &message)?, None)),
+            Mechanism::External => Ok((self.external(host, &message).await?, None)),
+            // A token belongs to the client that SASL2 names, and is checked in `fast.rs`.
+            Mechanism::Token(_) => Err(Refusal::malformed(Failure::InvalidMechanism).into()),
+        }
+    }
+
+    async fn scram(
+        &mut self,
+        host: &Host,
+        offer: &Offer,
+        (hash, plus): (ScramHash, bool),
+        client_first: Vec<u8>,
+    ) -> Result<(Proven, String), Failed> {
+        let plus_offered = offer.has_plus();
+        let first = ClientFirst::parse(hash, plus, plus_offered, &self.bindings, &client_first)
+            .map_err(|error| scram_refusal(error, None))?;
+        let account = BareJid::new(Some(first.username()), &host.name)
+            .map_err(|_| scram_refusal(ScramError::InvalidUsernameEncoding, None))?;
+        self.check_authzid(first.authzid(), &account)?;
+        let mut check = self.check(&account);
+        check.begin()?;
+        check.wait_for_turn().await?;
+        let (keys, owner) = check.scram_keys(hash).await?;
+        // An account without keys for this hash fails like an account that does not exist.
+        let keys = keys.unwrap_or_else(|| check.decoy(hash));
+        let exchange = Exchange {
+            hash,
+            plus,
+            plus_offered,
+            bindings: self.bindings.clone(),
+            client_first,
+            salt: keys.salt.clone(),
+            iterations: keys.iterations,
+            nonce: random::token::<NONCE_BYTES>(&*self.parts.random),
+            downgrade: downgrade_hash(hash, &offer.mechanisms, &offer.bindings),
+        };
+        let (challenged, server_first) = first
+            .challenge(keys, &exchange.nonce, Some(&exchange.downgrade))
+            .map_err(|error| scram_refusal(error, Some(&account)))?;
+        let client_final = self.challenge(server_first.as_bytes()).await?;
+        match (challenged.identify(&client_final), owner) {
+            (Ok((verifier, key)), Some(owner)) => {
+                let login = match owner {
+                    KeyOwner::Account(login) => *login,
+                    KeyOwner::Person(person) => self.check(&account).vouched(&person).await?,
+                };
+                let device = device_password::with_key(&login, hash, &key);
+                let mut proven =
+                    self.admit(account, Mechanism::Scram { hash, plus }, Some(login))?;
+                proven.device_password = device;
+                Ok((proven, verifier))
+            }
+            (Err(error), _) if error != ScramError::InvalidProof => {
+                Err(scram_refusal(error, Some(&account)).into())
+            }
+            _ => {
+                let at = Instant::now();
+                let pause = self.check(&account).count_wrong(None, at)?;
+                self.walk.remember(WrongProof {
+                    account: account.clone(),
+                    exchange,
+                    client_final,
+                    at,
+                });
+                self.connection.pause(pause).await?;
+                Err(scram_refusal(ScramError::InvalidProof, Some(&account)).into())
+            }
+        }
+    }
+
+    async fn plain(&mut self, host: &Host, message: &[u8]) -> Result<Proven, Failed> {
+        let plain = Plain::parse(message).map_err(Refusal::malformed)?;
+        let account = BareJid::new(Some(&plain.username), &host.name)
+            .map_err(|_| Refusal::malformed(Failure::NotAuthorized))?;
+        self.check_authzid(plain.authzid.as_deref(), &account)?;
+        let (login, device) = self
+            .check(&account)
+            .password(plain.password.clone())
+            .await?;
+        let mut proven = self.admit(account, Mechanism::Plain, Some(login))?;
+        proven.device_password = device;
+        // Not before the login is admitted: the time that this takes would reveal a right password.
+        if let Some(login) = proven.login.as_mut().filter(|_| device.is_none()) {
+            let mut check = self.check(&proven.identity.account);
+            check.complete_keys(login, plain.password).await;
+        }
+        Ok(proven)
+    }
+
+    fn anonymous(&mut self, host: &Host, message: &[u8]) -> Result<Proven, Failed> {
+        let trace = sasl::trace(message).map_err(Refusal::malformed)?;
+        let localpart = random::localpart(&*self.parts.random);
+        let account = BareJid::new(Some(&localpart), &host.name)
+            .map_err(|_| Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable))?;
+        tracing::info!(peer = %self.peer, %account, trace, "anonymous login");
+        // An anonymous login must not clear the failures of an account that was tried before.
+        self.attempt = None;
+        self.admit(account, Mechanism::Anonymous, None)
+    }
+
+    /// XEP-0178 §2: selects one of the addresses in the client certificate, which the TLS handshake has already verified.
+    async fn external(&mut self, host: &Host, message: &[u8]) -> Result<Proven, Failed> {
+        let wished = sasl::requested_identity(message).map_err(Refusal::malformed)?;
+        let invalid = || Refusal::malformed(Failure::InvalidAuthzid);
+        let stated = self.certified(host);
+        let account = match (&wished, &stated[..]) {
+            (Some(wished), _) => {
+                let wished = BareJid::parse(wished).map_err(|_| invalid())?;
+                stated
+                    .into_iter()
+                    .find(|stated| *stated == wished)
+                    .ok_or_else(invalid)?
+            }
+            (None, [only]) => only.clone(),
+            (None, _) => return Err(invalid().into()),
+        };
+        self.check(&account).begin()?;
+        let login = self.check(&account).look_up().await?;
+        match login {
+            Some(login) => self.admit(account, Mechanism::External, Some(login)),
+            None => Err(Refusal::malformed(Failure::NotAuthorized)
+                .account(&account)
+                .into()),
+        }
+    }
+
+    /// The accounts of this host that the client certificate names.
+    fn certified(&self, host: &Host) -> Vec<BareJid> {
+        let certificate = self
+            .tls
+            .as_ref()
+            .and_then(|tls| tls.client_certificate.as_ref());
+        let stated = certificate.map(|certificate| xmpp_addresses(certificate));
+        let mut accounts: Vec<BareJid> = stated
+            .unwrap_or_default()
+            .iter()
+            .filter_map(|address| BareJid::parse(address).ok())
+            .filter(|account| account.domain() == host.name && account.localpart().is_some())
+            .collect();
+        accounts.dedup();
+        accounts
+    }
+
+    /// Whether EXTERNAL can succeed on this connection.
+    pub fn has_certificate_for(&self, host: &Host) -> bool {
+        !self.certified(host).is_empty()
+    }
+
+    /// Admits an authenticated user, if the access rules and the limits allow it.
+    pub fn admit(
+        &mut self,
+        account: BareJid,
+        mechanism: Mechanism,
+        login: Option<LoginRecord>,
+    ) -> Result<Proven, Failed> {
+        self.check(&account).allow(mechanism, login.as_ref())?;
+        let session = self
+            .parts
+            .admission
+            .log_in(self.peer.ip(), &self.config.limits);
+        let session = session.map_err(|refusal| {
+            self.parts.metrics.refused(refusal.as_str());
+            Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Forbidden)
+                .text("too many sessions from this address")
+                .account(&account)
+        })?;
+        self.check(&account).succeeded();
+        Ok(Proven {
+            identity: Identity {
+                account,
+                mechanism,
+                anonymous: mechanism == Mechanism::Anonymous,
+            },
+            login,
+            session,
+            device_password: None,
+            client: None,
+            inline: None,
+        })
+    }
+
+    /// The checks for a login to this account on this stream.
+    pub fn check<'s>(&'s mut self, account: &'s BareJid) -> LoginCheck<'s> {
+        LoginCheck {
+            parts: self.parts,
+            config: &self.config,
+            account,
+            peer: self.peer,
+            attempt: &mut self.attempt,
+            stream: Some((&mut self.connection, &mut self.walk)),
+        }
+    }
+
+    /// RFC 6120 §6.3.8: the authorization identity must be the account itself. With SASL2, it must also match the `from` of the
+    /// stream header (XEP-0388 §4.4).
+    pub fn check_authzid(&self, authzid: Option<&str>, account: &BareJid) -> Result<(), Refusal> {
+        let Some(authzid) = authzid else {
+            return Ok(());
+        };
+        let from = self
+            .from
+            .as_ref()
+            .filter(|_| self.profile == Profile::Sasl2);
+        let is_announced = from.is_none_or(|from| from.bare_str() == account.as_str());
+        match Jid::parse(authzid) {
+            Ok(jid) if is_announced && jid.as_str() == account.as_str() => Ok(()),
+            _ => Err(Refusal::malformed(Failure::InvalidAuthzid).account(account)),
+        }
+    }
+}
+
+/// RFC 6120 allows no additional data in a failure, so the error value of RFC 5802 is sent as its text.
+fn scram_refusal(error: ScramError, account: Option<&BareJid>) -> Refusal {
+    let mut refusal = Refusal::malformed(error.failure()).text(format!("e={}", error.value()));
+    // Requesting an unsupported channel binding type does not count as an attempt.
+    refusal.is_try = error != ScramError::UnsupportedChannelBindingType;
+    refusal.account = account.cloned();
+    refusal
+}

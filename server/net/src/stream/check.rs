@@ -1,0 +1,285 @@
+//! The checks that logins on a stream and on the account page share: the limits on attempts, the password and the access rules.
+
+use std::net::SocketAddr;
+use std::num::NonZeroU32;
+use std::time::{Duration, Instant};
+
+use eider_base::metrics::LoginOutcome;
+use eider_config::sources::SourceKind;
+use eider_config::{Action, Config};
+use eider_storage::{Credentials, DisabledBy, LoginRecord};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::sasl::{Failure, Mechanism, Password, ScramHash, ScramKeys};
+
+use super::StreamParts;
+use super::attempts::{StreamAttempts, made_with};
+use super::connection::{Connection, NegotiationEnd};
+use super::device_password::is_generated;
+use super::sasl::{Failed, Refusal};
+use crate::access::{Attempt, AttemptLimits, Mark, Subject};
+
+/// A password is checked with the first of these hashes that has keys: cheapest first, but SHA-1 last.
+const PLAIN_HASHES: [ScramHash; 3] = [ScramHash::Sha256, ScramHash::Sha512, ScramHash::Sha1];
+/// The longest time that an attempt waits for its turn. Some clients time out after ten seconds.
+const TURN_TIMEOUT: Duration = Duration::from_secs(8);
+/// How often a waiting attempt checks whether its turn has come.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// A login to one account from one address.
+pub struct LoginCheck<'a> {
+    pub parts: &'a StreamParts,
+    pub config: &'a Config,
+    pub account: &'a BareJid,
+    pub peer: SocketAddr,
+    /// The attempt in progress. On a stream, it can span several mechanisms.
+    pub attempt: &'a mut Option<Attempt>,
+    /// The client's connection and the mechanisms that it has tried; `None` for a web form.
+    pub stream: Option<(&'a mut Connection, &'a mut StreamAttempts)>,
+}
+
+impl LoginCheck<'_> {
+    /// Checks a password that the client has sent as it is. Returns the account, which must still pass [`LoginCheck::allow`],
+    /// and the id of the device password, if it is one.
+    pub async fn password(
+        &mut self,
+        password: Password,
+    ) -> Result<(LoginRecord, Option<i64>), Failed> {
+        self.begin()?;
+        let source = self.source()?;
+        let mut login = self.look_up().await?;
+        // Keys from before the host had a source are kept, but not used.
+        let found = login
+            .as_ref()
+            .filter(|_| source.is_none())
+            .and_then(|login| {
+                PLAIN_HASHES
+                    .into_iter()
+                    .find_map(|hash| stored_keys(login, hash))
+            });
+        // An unknown account takes as long as a real one, so timing does not reveal which exist.
+        let keys = found.unwrap_or_else(|| self.decoy(PLAIN_HASHES[0]));
+        let forms: Vec<&str> = password.forms().collect();
+        let mark = self.parts.attempts.mark(&keys.salt, &forms);
+        let again = self
+            .attempt
+            .as_mut()
+            .and_then(|a| a.again(mark, Instant::now()));
+        match again {
+            // Pause before deriving keys: the SCRAM proofs still count meanwhile, which limits the work a client can cause.
+            Some(pause) => self.pause(pause).await?,
+            None => self.wait_for_turn().await?,
+        }
+        let device = self.device_password(login.as_ref(), &password).await?;
+        if let Some(login) = login.take_if(|_| device.is_some()) {
+            return Ok((login, device));
+        }
+        // A revoked device password would count towards the source's lockout.
+        let is_for_device = password.forms().any(is_generated);
+        if let Some(source) = source.as_ref().filter(|_| !is_for_device)
+            && let Some(login) = self
+                .ask_source(source, password.as_received(), again.is_some())
+                .await?
+        {
+            return Ok((login, None));
+        }
+        let is_wrong = again.is_some() || source.is_some();
+        let (fits, counted) = self.verify(keys, password, is_wrong).await?;
+        if let Some(login) = login.filter(|_| fits) {
+            return Ok((login, None));
+        }
+        if let Some(attempt) = self.attempt.as_ref() {
+            // One password counts as one attempt, however many mechanisms tried it.
+            counted.into_iter().for_each(|at| attempt.give_back(at));
+        }
+        if again.is_none() {
+            let pause = self.count_wrong(Some(mark), Instant::now())?;
+            self.pause(pause).await?;
+        }
+        let refusal = Refusal::malformed(Failure::NotAuthorized);
+        Err(refusal.account(self.account).into())
+    }
+
+    /// Checks a password, unless it `is_wrong` already. Returns whether it matches, and the times at which failed SCRAM proofs of
+    /// the same password were counted in this round of mechanisms.
+    async fn verify(
+        &mut self,
+        keys: ScramKeys,
+        password: Password,
+        is_wrong: bool,
+    ) -> Result<(bool, Vec<Instant>), Refusal> {
+        let account = self.account;
+        let proofs = match &mut self.stream {
+            Some((_, walk)) => walk.take_proofs(account),
+            None => Vec::new(),
+        };
+        // A right password costs the same work. Otherwise timing would reveal a result that is withheld.
+        let checked = self.parts.passwords.run(move || {
+            let fits = !is_wrong && keys.verify(&password);
+            (fits, made_with(&proofs, &password))
+        });
+        checked.await.map_err(|overloaded| {
+            Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable)
+                .text(overloaded.to_string())
+                .account(account)
+        })
+    }
+
+    /// Decides whether an authenticated user may log in now, from this address.
+    pub fn allow(&self, mechanism: Mechanism, login: Option<&LoginRecord>) -> Result<(), Refusal> {
+        let account = self.account;
+        let refused = |failure, text: &str| {
+            Refusal::new(failure, LoginOutcome::Forbidden)
+                .text(text)
+                .account(account)
+        };
+        // Certificates and tokens cannot be guessed, so the limit on wrong passwords does not apply to them.
+        if !matches!(mechanism, Mechanism::External | Mechanism::Token(_))
+            && let Some(attempt) = self.attempt.as_ref()
+        {
+            let told = attempt.may_tell(Instant::now());
+            told.map_err(|wait| throttled(wait, account))?;
+        }
+        if let Some(login) = login.filter(|login| login.disabled) {
+            return Err(refused(Failure::AccountDisabled, &self.why_disabled(login)));
+        }
+        let subject = Subject {
+            account: (mechanism != Mechanism::Anonymous).then(|| account.as_str()),
+            host: Some(account.domain()),
+            address: Some(self.peer.ip()),
+        };
+        if !self.parts.policy.allows(Action::Login, &subject) {
+            let text = "login is not allowed by the access rules";
+            return Err(refused(Failure::NotAuthorized, text));
+        }
+        Ok(())
+    }
+
+    fn why_disabled(&self, login: &LoginRecord) -> String {
+        let host = self.account.domain();
+        let kind = self.config.host(host).and_then(|host| host.source.kind);
+        match login.status.disabled_by {
+            Some(DisabledBy::Approval) => {
+                "the account awaits an administrator's approval".to_owned()
+            }
+            Some(DisabledBy::Source) if kind == Some(SourceKind::Oidc) => format!(
+                "the account is disabled; sign in again at https://{}/account",
+                self.config.web_authority(host)
+            ),
+            _ => "the account is disabled".to_owned(),
+        }
+    }
+
+    /// Continues the current attempt if it is for this account, or starts a new one.
+    pub fn begin(&mut self) -> Result<(), Refusal> {
+        let account = self.account;
+        let goes_on = |attempt: &Attempt| attempt.account() == account.as_str();
+        if self.attempt.as_ref().is_some_and(goes_on) {
+            return Ok(());
+        }
+        let limits = AttemptLimits::new(&self.config.login, &self.config.limits);
+        let now = Instant::now();
+        // A stream has one attempt at a time, and the result of the previous one is known.
+        *self.attempt = None;
+        let attempts = &self.parts.attempts;
+        let begun = attempts.begin(account.as_str(), self.peer.ip(), &limits, now);
+        *self.attempt = Some(begun.map_err(|wait| throttled(wait, account))?);
+        Ok(())
+    }
+
+    /// Waits until the password may be checked. If that would take too long, the attempt is refused with the time to wait.
+    pub async fn wait_for_turn(&mut self) -> Result<(), Failed> {
+        let deadline = Instant::now() + TURN_TIMEOUT;
+        while let Some(attempt) = self.attempt.as_mut() {
+            let now = Instant::now();
+            let Err(wait) = attempt.turn(now) else {
+                break;
+            };
+            if now + wait > deadline {
+                *self.attempt = None;
+                return Err(throttled(wait, self.account).into());
+            }
+            self.pause(wait.min(POLL_INTERVAL)).await?;
+        }
+        Ok(())
+    }
+
+    /// Counts a wrong password, and returns how long to delay the failure.
+    pub fn count_wrong(
+        &mut self,
+        password: Option<Mark>,
+        now: Instant,
+    ) -> Result<Duration, Refusal> {
+        let Some(attempt) = self.attempt.as_mut() else {
+            return Ok(Duration::ZERO);
+        };
+        let counted = attempt.failed(password, now);
+        counted.map_err(|wait| throttled(wait, self.account))
+    }
+
+    /// Records a successful login, which clears the account's wrong passwords.
+    pub fn succeeded(&mut self) {
+        if let Some(attempt) = self.attempt.take() {
+            attempt.succeeded(Instant::now());
+        }
+    }
+
+    pub async fn look_up(&self) -> Result<Option<LoginRecord>, Refusal> {
+        let (host, localpart) = (self.account.domain(), self.account.localpart());
+        let storage = &self.parts.storage;
+        let found = storage.account_login(host, localpart.unwrap_or_default());
+        found
+            .await
+            .map_err(|error| unavailable(&error, self.account))
+    }
+
+    /// The keys that stand in for those of an account that does not exist.
+    pub fn decoy(&self, hash: ScramHash) -> ScramKeys {
+        let iterations = NonZeroU32::new(self.config.login.iterations).unwrap_or(NonZeroU32::MIN);
+        let decoys = &self.parts.keys.decoys;
+        decoys.keys(hash, self.account.as_str(), iterations)
+    }
+
+    /// Waits, but not beyond the end of the client's stream.
+    async fn pause(&mut self, time: Duration) -> Result<(), NegotiationEnd> {
+        match &mut self.stream {
+            Some((connection, _)) => connection.pause(time).await?,
+            None => tokio::time::sleep(time).await,
+        }
+        Ok(())
+    }
+}
+
+/// The refusal after too many attempts. It does not reveal whether the password was right.
+pub(super) fn throttled(wait: Duration, account: &BareJid) -> Refusal {
+    let seconds = wait.as_secs() + 1;
+    let mut refusal = Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Throttled);
+    refusal.wait_seconds = seconds;
+    let text = format!("too many login attempts, wait {seconds} seconds");
+    refusal.text(text).account(account)
+}
+
+/// The refusal of a login that failed because of the database.
+pub fn unavailable(error: &eider_storage::Error, account: &BareJid) -> Refusal {
+    tracing::warn!(%error, "login refused: cannot read the account from the database");
+    Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable).account(account)
+}
+
+pub fn stored_keys(login: &LoginRecord, hash: ScramHash) -> Option<ScramKeys> {
+    keys_of(&login.credentials, hash)
+}
+
+pub fn keys_of(credentials: &Credentials, hash: ScramHash) -> Option<ScramKeys> {
+    let keys = match hash {
+        ScramHash::Sha1 => &credentials.sha1,
+        ScramHash::Sha256 => &credentials.sha256,
+        ScramHash::Sha512 => &credentials.sha512,
+    };
+    let keys = keys.as_ref()?;
+    Some(ScramKeys {
+        hash,
+        salt: keys.salt.clone(),
+        iterations: NonZeroU32::new(keys.iterations)?,
+        stored_key: keys.stored_key.clone(),
+        server_key: keys.server_key.clone(),
+    })
+}

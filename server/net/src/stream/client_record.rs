@@ -1,0 +1,278 @@
+//! Keeps the record of a client that logs in with SASL2, and issues, rotates and invalidates its tokens (XEP-0484 §3.5).
+//!
+//! Most reconnects change nothing in the record, and so write nothing to the database.
+
+use aws_lc_rs::digest::{SHA256, digest};
+use eider_storage::{ClientRecord, LoginRecord, Timestamp};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::sasl::Mechanism;
+use eider_xmpp::{datetime, ns};
+use serde::{Deserialize, Serialize};
+
+use super::authenticate::Proven;
+use super::check::unavailable;
+use super::fast::{UsedToken, Wishes, expired, is_current};
+use super::fingerprint::{is_same_password, password_fingerprint};
+use super::negotiation::Negotiation;
+use super::sasl::Failed;
+
+/// The most clients that are recorded for one account. The one that was seen least recently makes room.
+const CLIENTS_MAX: u32 = 50;
+/// The most characters that are stored of a software or device name.
+const NAME_CHARS: usize = 100;
+const HOUR_MICROS: i64 = 3_600 * 1_000_000;
+/// A token is replaced at its first use after this time.
+const DAY_MICROS: i64 = 24 * HOUR_MICROS;
+
+/// The client record that a login relies on. Members send this to each other as JSON.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownClient {
+    /// The record's id.
+    pub id: String,
+    /// When the record was created, in Unix microseconds.
+    pub first_seen: i64,
+    /// The resource that the client had bound before this login; empty if there is none.
+    pub resource: String,
+}
+
+/// Whether a client has a token that is valid for this account.
+pub fn has_token(client: &ClientRecord, login: &LoginRecord, now: Timestamp) -> bool {
+    is_current(client, login) && client.token_expiry.is_some_and(|expiry| now < expiry)
+}
+
+/// How a client describes itself (XEP-0388 §2.3).
+pub(super) struct UserAgent {
+    id: String,
+    software: String,
+    device: String,
+}
+
+impl UserAgent {
+    /// Reads `<authenticate/>`. Returns `None` if the client has sent no id.
+    pub fn of(request: &Element) -> Option<UserAgent> {
+        let agent = request.child("user-agent", ns::SASL2)?;
+        let name = |child| {
+            let text = agent.child_text(child, ns::SASL2).unwrap_or_default();
+            let printable = text.trim().chars().filter(|c| !c.is_control());
+            printable.take(NAME_CHARS).collect()
+        };
+        Some(UserAgent {
+            id: agent.attr("id").filter(|id| !id.is_empty())?.to_owned(),
+            software: name("software"),
+            device: name("device"),
+        })
+    }
+
+    /// The id of the client's record. It appears in the resource, so it must not reveal the client's own id (XEP-0386 §3.2.1).
+    pub fn client_id(&self, account: &BareJid) -> String {
+        let digest = digest(&SHA256, format!("{account}/{}", self.id).as_bytes());
+        let start = digest.as_ref().first_chunk().expect("32 bytes");
+        format!("{:016x}", u64::from_be_bytes(*start))
+    }
+}
+
+/// One login, as far as it affects the client's record.
+struct Visit {
+    now: Timestamp,
+    lifetime_micros: i64,
+    keys_fingerprint: i64,
+    /// The mechanism and the expiry of the token, if the client used one.
+    used: Option<(Mechanism, Timestamp)>,
+    wishes: Wishes,
+}
+
+impl Visit {
+    /// Updates the tokens in the record. Returns the mechanism of a new token, if one is issued.
+    fn apply(&self, client: &mut ClientRecord) -> Option<Mechanism> {
+        let is_stale = std::mem::replace(&mut client.keys_fingerprint, self.keys_fingerprint)
+            != self.keys_fingerprint;
+        let used = self.used.filter(|_| !self.wishes.invalidate);
+        if is_stale || (self.used.is_some() && self.wishes.invalidate) {
+            (client.token_expiry, client.previous_expiry) = (None, None);
+        }
+        let used_expiry = used.map(|(_, expiry)| expiry);
+        if used.is_some() && used_expiry == client.token_expiry {
+            client.previous_expiry = None;
+        }
+        let expiry = Timestamp(self.now.0 + self.lifetime_micros);
+        // The difference is the token's age, unless the lifetime was changed.
+        let due = used.filter(|(_, old)| (expiry.0 - old.0).abs() >= DAY_MICROS);
+        let issued = self
+            .wishes
+            .request
+            .or(due.map(|(mechanism, _)| mechanism))?;
+        (client.token_expiry, client.previous_expiry) = (Some(expiry), used_expiry);
+        Some(issued)
+    }
+
+    /// Whether the time of this login is worth a write. The daily rotation records it for a client that resumes with its token.
+    fn is_news(&self, client: &ClientRecord) -> bool {
+        let is_instant = self.used.is_some() && self.wishes.resume;
+        !is_instant && self.now.0 - client.last_seen.0 >= HOUR_MICROS
+    }
+}
+
+impl Negotiation<'_> {
+    /// Records a login in the client's record. Returns the `<token/>` for `<success/>`, if a new one is issued.
+    pub(super) async fn record_client(
+        &self,
+        proven: &mut Proven,
+        agent: &UserAgent,
+        used: Option<UsedToken>,
+        mut wishes: Wishes,
+    ) -> Result<Option<Element>, Failed> {
+        let (account, Some(login)) = (&proven.identity.account, &proven.login) else {
+            return Ok(None);
+        };
+        if matches!(
+            proven.identity.mechanism,
+            Mechanism::External | Mechanism::OAuthBearer
+        ) {
+            // A token must not outlive the certificate or access token that it was obtained with.
+            wishes.request = None;
+        }
+        let id = agent.client_id(account);
+        let stored = match &used {
+            Some(used) => Ok(Some(used.client.clone())),
+            None => self.parts.storage.client_get(login.id, &id).await,
+        };
+        let stored = stored.map_err(|error| unavailable(&error, account))?;
+        let earlier = stored.as_ref().map(|client| client.keys_fingerprint);
+        let current = earlier.filter(|own| is_same_password(&login.credentials, *own));
+        let fingerprint = proven.device_password.or(current);
+        let visit = Visit {
+            now: eider_base::clock::timestamp(),
+            lifetime_micros: i64::from(self.config.login.client_days) * DAY_MICROS,
+            keys_fingerprint: fingerprint
+                .unwrap_or_else(|| password_fingerprint(&login.credentials)),
+            used: used
+                .as_ref()
+                .map(|used| (proven.identity.mechanism, used.expiry)),
+            wishes,
+        };
+        let mut client = stored.clone().unwrap_or_else(|| new_record(id, visit.now));
+        (client.software, client.device) = (agent.software.clone(), agent.device.clone());
+        let mut issued = visit.apply(&mut client);
+        if stored.as_ref() != Some(&client) || visit.is_news(&client) {
+            client.last_seen = visit.now;
+            match self
+                .store_client(login, &client, visit.used.is_some())
+                .await
+            {
+                Ok(true) => {}
+                Ok(false) => return Err(expired(account).into()),
+                Err(error) if wishes.invalidate => return Err(unavailable(&error, account).into()),
+                Err(error) => {
+                    tracing::warn!(%account, %error, "cannot store a client's record; it logs in without a new token");
+                    let Some(stored) = stored else {
+                        return Ok(None);
+                    };
+                    (client, issued) = (stored, None);
+                }
+            }
+        }
+        let token = issued.zip(client.token_expiry).map(|(mechanism, expiry)| {
+            let tokens = &self.parts.keys.tokens;
+            Element::new("token", ns::FAST)
+                .with_attr("expiry", datetime::format_seconds(expiry.0))
+                .with_attr("token", tokens.token(login, &client, mechanism, expiry))
+        });
+        proven.client = Some(KnownClient {
+            id: client.id,
+            first_seen: client.first_seen.0,
+            resource: client.resource,
+        });
+        Ok(token)
+    }
+
+    /// Writes the record. Returns false if the client used a token and was revoked meanwhile.
+    async fn store_client(
+        &self,
+        login: &LoginRecord,
+        client: &ClientRecord,
+        has_used_token: bool,
+    ) -> Result<bool, eider_storage::Error> {
+        let storage = &self.parts.storage;
+        match has_used_token {
+            true => storage.client_update(login.id, client).await,
+            false => storage
+                .client_add(login.id, client, CLIENTS_MAX)
+                .await
+                .map(|()| true),
+        }
+    }
+}
+
+fn new_record(id: String, now: Timestamp) -> ClientRecord {
+    ClientRecord {
+        id,
+        software: String::new(),
+        device: String::new(),
+        resource: String::new(),
+        first_seen: now,
+        last_seen: now,
+        keys_fingerprint: 0,
+        token_expiry: None,
+        previous_expiry: None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NONE: Mechanism = Mechanism::Token(None);
+
+    fn day(number: i64) -> Timestamp {
+        Timestamp(number * DAY_MICROS)
+    }
+
+    fn visit(now: Timestamp, used: Option<Timestamp>, request: Option<Mechanism>) -> Visit {
+        Visit {
+            now,
+            lifetime_micros: 30 * DAY_MICROS,
+            keys_fingerprint: 7,
+            used: used.map(|expiry| (NONE, expiry)),
+            wishes: Wishes {
+                request,
+                ..Wishes::default()
+            },
+        }
+    }
+
+    #[test]
+    fn a_token_rotates_daily_and_lasts_until_its_successor_is_used() {
+        let mut client = new_record("c".into(), day(0));
+        let tokens = |client: &ClientRecord| (client.token_expiry, client.previous_expiry);
+        assert_eq!(
+            visit(day(0), None, Some(NONE)).apply(&mut client),
+            Some(NONE)
+        );
+        assert_eq!(tokens(&client), (Some(day(30)), None));
+        assert_eq!(
+            visit(Timestamp(HOUR_MICROS), Some(day(30)), None).apply(&mut client),
+            None
+        );
+        assert_eq!(tokens(&client), (Some(day(30)), None));
+
+        assert_eq!(
+            visit(day(1), Some(day(30)), None).apply(&mut client),
+            Some(NONE)
+        );
+        assert_eq!(tokens(&client), (Some(day(31)), Some(day(30))));
+        // The client did not receive that token, so it gets another, and the unused one ends.
+        assert_eq!(
+            visit(day(2), Some(day(30)), None).apply(&mut client),
+            Some(NONE)
+        );
+        assert_eq!(tokens(&client), (Some(day(32)), Some(day(30))));
+        assert_eq!(visit(day(2), Some(day(32)), None).apply(&mut client), None);
+        assert_eq!(tokens(&client), (Some(day(32)), None));
+
+        let mut logout = visit(day(9), Some(day(32)), None);
+        logout.wishes.invalidate = true;
+        assert_eq!(logout.apply(&mut client), None);
+        assert_eq!(tokens(&client), (None, None));
+    }
+}

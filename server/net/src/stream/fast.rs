@@ -1,0 +1,168 @@
+//! XEP-0484: FAST, the login with a token.
+//!
+//! Tokens are not stored. Each is an HMAC, under a key outside the database, of its client, its mechanism, its expiry and a
+//! fingerprint of the account's password keys. A stolen backup therefore contains no token, and a password change ends all of them.
+
+use aws_lc_rs::hmac;
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use eider_config::Host;
+use eider_config::sources::SourceKind;
+use eider_storage::{AccountId, ClientRecord, LoginRecord, Timestamp};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::sasl::{BindingKind, Failure, Mechanism, TokenProof};
+
+use super::authenticate::Proven;
+use super::check::unavailable;
+use super::client_record::UserAgent;
+use super::device_password::has_device_password;
+use super::features::Offer;
+use super::fingerprint::is_same_password;
+use super::negotiation::Negotiation;
+use super::sasl::{Failed, Refusal};
+
+/// The key from which tokens are derived.
+pub struct TokenKey(hmac::Key);
+
+impl TokenKey {
+    /// Derives the key from a secret, which may have other uses.
+    pub fn new(secret: &[u8]) -> TokenKey {
+        let key = hmac::sign(
+            &hmac::Key::new(hmac::HMAC_SHA256, secret),
+            b"eider FAST tokens",
+        );
+        TokenKey(hmac::Key::new(hmac::HMAC_SHA256, key.as_ref()))
+    }
+
+    /// The token of a client for one mechanism.
+    pub(super) fn token(
+        &self,
+        login: &LoginRecord,
+        client: &ClientRecord,
+        mechanism: Mechanism,
+        expiry: Timestamp,
+    ) -> String {
+        let mut mac = hmac::Context::with_key(&self.0);
+        for number in [
+            login.id.0,
+            client.first_seen.0,
+            client.keys_fingerprint,
+            expiry.0,
+        ] {
+            mac.update(&number.to_be_bytes());
+        }
+        // The id has a fixed length, so the boundary between these two is unambiguous.
+        mac.update(mechanism.as_str().as_bytes());
+        mac.update(client.id.as_bytes());
+        URL_SAFE_NO_PAD.encode(mac.sign())
+    }
+}
+
+/// Whether a client's tokens were issued under the account's current password, or under one of its device passwords, whose id
+/// then serves as the fingerprint.
+pub(super) fn is_current(client: &ClientRecord, login: &LoginRecord) -> bool {
+    is_same_password(&login.credentials, client.keys_fingerprint)
+        || has_device_password(login, client.keys_fingerprint)
+}
+
+/// What a login asks for that concerns tokens.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Wishes {
+    /// A new token for this mechanism.
+    pub request: Option<Mechanism>,
+    /// The end of the token that is used for this login.
+    pub invalidate: bool,
+    /// The resumption of a session.
+    pub resume: bool,
+}
+
+impl Wishes {
+    /// Reads `<authenticate/>`. A request for a mechanism that is not offered is ignored.
+    pub fn of(request: &Element, offer: &Offer) -> Wishes {
+        let attr = |child, name| request.child(child, ns::FAST)?.attr(name);
+        let mechanism = attr("request-token", "mechanism").and_then(Mechanism::from_name);
+        Wishes {
+            request: mechanism.filter(|mechanism| offer.tokens.contains(mechanism)),
+            invalidate: matches!(attr("fast", "invalidate"), Some("true" | "1")),
+            resume: request.has("resume", ns::SM),
+        }
+    }
+}
+
+/// The token with which a client has logged in.
+pub(super) struct UsedToken {
+    pub client: ClientRecord,
+    pub expiry: Timestamp,
+}
+
+/// The refusal for every token that is not valid. It does not reveal whether the account exists.
+pub(super) fn expired(account: &BareJid) -> Refusal {
+    let refusal = Refusal::malformed(Failure::CredentialsExpired);
+    refusal
+        .text("the token is no longer valid; log in with the password")
+        .account(account)
+}
+
+impl Negotiation<'_> {
+    /// Checks a token, and returns the login, the token and the server's proof. A token cannot be guessed, so a failure does not
+    /// count as a wrong password.
+    pub(super) async fn token(
+        &mut self,
+        host: &Host,
+        binding: Option<BindingKind>,
+        agent: Option<&UserAgent>,
+        message: &[u8],
+    ) -> Result<(Proven, UsedToken, Vec<u8>), Failed> {
+        let proof = TokenProof::parse(message).map_err(Refusal::malformed)?;
+        let account = BareJid::new(Some(proof.username), &host.name)
+            .map_err(|_| Refusal::malformed(Failure::NotAuthorized))?;
+        let agent = agent.ok_or_else(|| {
+            Refusal::malformed(Failure::MalformedRequest)
+                .text("a login with a token needs a <user-agent/> with an id")
+        })?;
+        let login = self.check(&account).look_up().await?;
+        // An unknown account costs the same two queries.
+        let owner = login.as_ref().map_or(AccountId(0), |login| login.id);
+        let client = self
+            .parts
+            .storage
+            .client_get(owner, &agent.client_id(&account))
+            .await;
+        let client = client.map_err(|error| unavailable(&error, &account))?;
+        let found = login.zip(client);
+        let found = found.filter(|(login, client)| is_current(client, login));
+        let (login, client) = found.ok_or_else(|| expired(&account))?;
+        let device = Some(client.keys_fingerprint).filter(|id| has_device_password(&login, *id));
+        // Such a token is from before the host had its provider, which is not asked about it.
+        if device.is_none()
+            && host.source.kind == Some(SourceKind::Oidc)
+            && host.is_from_source(account.localpart().unwrap_or_default())
+        {
+            return Err(expired(&account).into());
+        }
+        let channel = match binding {
+            Some(kind) => self.bindings.of(kind),
+            None => Some(&[][..]),
+        };
+        let (mechanism, now) = (Mechanism::Token(binding), eider_base::clock::timestamp());
+        let mut candidates = [client.token_expiry, client.previous_expiry]
+            .into_iter()
+            .flatten();
+        let verified = candidates.find_map(|expiry| {
+            let token = self
+                .parts
+                .keys
+                .tokens
+                .token(&login, &client, mechanism, expiry);
+            let answer = proof.verify(&token, channel?).filter(|_| now < expiry)?;
+            Some((expiry, answer))
+        });
+        let (expiry, answer) = verified.ok_or_else(|| expired(&account))?;
+        self.check(&account).begin()?;
+        let mut proven = self.admit(account, mechanism, Some(login))?;
+        proven.device_password = device;
+        Ok((proven, UsedToken { client, expiry }, answer))
+    }
+}

@@ -1,0 +1,256 @@
+//! Hands an authenticated stream to another member. All its state is transferred, but the socket stays where it is.
+
+use std::borrow::Cow;
+use std::future::poll_fn;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use eider_config::Config;
+use eider_storage::{LoginRecord, Storage};
+use eider_tls::TlsFacts;
+use eider_xmpp::framing::Framer;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::sasl::Mechanism;
+use eider_xmpp::stream::StreamContext;
+use rustls::crypto::aws_lc_rs::ALL_CIPHER_SUITES;
+use serde::{Deserialize, Serialize};
+
+use super::device_password::has_device_password;
+use super::wire::poll_read_into;
+use super::{
+    Authenticated, Identity, Inline, KnownClient, LoginBasis, Revocations, Transport,
+    is_same_password, limits_after_login, password_fingerprint,
+};
+use crate::access::{Meter, Policy};
+
+/// Some clients end their stream's header with a new line; more than so many blanks are left to the framer.
+const BLANK_BYTES: usize = 16;
+
+/// What a member says of a client that has logged in to it.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub struct HandedOn {
+    account: String,
+    mechanism: String,
+    anonymous: bool,
+    /// The fingerprint of the password. The login is not valid if that has changed meanwhile.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    fingerprint: Option<i64>,
+    /// Unused, but members of version 0.1 require the field.
+    #[serde(default)]
+    credentials: Vec<u8>,
+    peer: SocketAddr,
+    /// Until the client has to have bound or resumed.
+    left_ms: u64,
+    stream_id: String,
+    tls_version: u16,
+    tls_suite: String,
+    content_ns: String,
+    lang: Option<String>,
+    prefixes: Vec<(String, String)>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    goes_on: Option<Box<GoesOn>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    client: Option<KnownClient>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    inline: Option<Box<Inline>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    device_password: Option<i64>,
+}
+
+/// How a stream finds its session at the next home, and what of that its client knows.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GoesOn {
+    /// The id that the session is saved under.
+    pub session: String,
+    /// How many stanzas of its queue's count the stream has had.
+    pub sent: u32,
+    /// Whether the client has enabled stream management.
+    pub is_managed: bool,
+    /// Whether it knows that id.
+    pub is_resumable: bool,
+    /// XEP-0352.
+    pub is_inactive: bool,
+}
+
+/// Parts of the server that a stream needs where its session is.
+pub struct Home<'a> {
+    /// The configuration valid now.
+    pub config: &'a Config,
+    /// Accounts.
+    pub storage: &'a dyn Storage,
+    /// Traffic classes.
+    pub policy: &'a Policy,
+    /// What ended sessions.
+    pub revocations: &'a Revocations,
+}
+
+impl Authenticated {
+    /// Done once its client has sent something, or is gone.
+    pub async fn has_spoken(&mut self) {
+        while self.buffered.iter().all(u8::is_ascii_whitespace) && self.buffered.len() < BLANK_BYTES
+        {
+            let read = poll_fn(|cx| poll_read_into(&mut self.transport, &mut self.buffered, cx));
+            if !matches!(read.await, Ok(1..)) {
+                return;
+            }
+        }
+    }
+
+    /// What is to be said of it, with the bytes that its client has sent meanwhile; and its connection.
+    pub fn hand_on(self) -> (Bytes, Transport) {
+        let left = self.deadline.saturating_duration_since(Instant::now());
+        let prefixes = self.context.prefixes.iter();
+        let keys = self.login.as_ref().map(|login| &login.credentials);
+        let said = HandedOn {
+            account: self.identity.account.as_str().to_owned(),
+            mechanism: self.identity.mechanism.as_str().to_owned(),
+            anonymous: self.identity.anonymous,
+            fingerprint: keys.map(password_fingerprint),
+            credentials: Vec::new(),
+            peer: self.peer,
+            left_ms: left.as_millis() as u64,
+            stream_id: self.stream_id,
+            tls_version: self.tls.version.into(),
+            tls_suite: self.tls.suite.to_owned(),
+            content_ns: self.context.content_ns.into_owned(),
+            lang: self.context.lang.map(Into::into),
+            prefixes: prefixes
+                .map(|(prefix, ns)| (prefix.to_string(), ns.to_string()))
+                .collect(),
+            goes_on: self.goes_on,
+            device_password: self.grounds.device_password,
+            client: self.grounds.client,
+            inline: self.inline,
+        };
+        let said = serde_json::to_vec(&said).expect("texts and numbers");
+        let mut bytes = BytesMut::with_capacity(4 + said.len() + self.buffered.len());
+        bytes.put_u32(said.len() as u32);
+        bytes.put_slice(&said);
+        bytes.put_slice(&self.buffered);
+        (bytes.freeze(), self.transport)
+    }
+
+    /// The stream where its session is to be. The account is read anew. `None` where the login does not hold any more, or
+    /// nobody knows: the client logs in again.
+    pub async fn handed_on(
+        mut bytes: Bytes,
+        transport: Transport,
+        home: &Home<'_>,
+    ) -> Option<Authenticated> {
+        let length = (bytes.len() >= 4).then(|| bytes.get_u32() as usize)?;
+        let said = (bytes.len() >= length).then(|| bytes.split_to(length))?;
+        let mut said: HandedOn = serde_json::from_slice(&said).ok()?;
+        let identity = Identity {
+            account: BareJid::parse(&said.account).ok()?,
+            mechanism: Mechanism::from_name(&said.mechanism)?,
+            anonymous: said.anonymous,
+        };
+        let grounds = LoginBasis::before(home.revocations);
+        let login = said.login(&identity, home.storage).await?;
+        let mut grounds = grounds.on(login.as_ref(), said.client.take());
+        grounds.device_password = said.device_password;
+        if grounds.client_revoked(home.storage).await.is_some() {
+            return None;
+        }
+        let class = home.policy.class(&identity.subject(Some(said.peer.ip())));
+        let meter = Meter::new(class, Instant::now());
+        Some(Authenticated {
+            transport,
+            framer: Framer::within(limits_after_login(home.config)),
+            buffered: BytesMut::from(bytes),
+            grounds,
+            login,
+            peer: said.peer,
+            deadline: Instant::now() + Duration::from_millis(said.left_ms),
+            tls: said.tls(),
+            context: said.context(),
+            stream_id: said.stream_id,
+            goes_on: said.goes_on,
+            inline: said.inline,
+            identity,
+            meter,
+        })
+    }
+}
+
+impl HandedOn {
+    /// The account as it is now; `None` where the login does not hold.
+    async fn login(
+        &self,
+        identity: &Identity,
+        storage: &dyn Storage,
+    ) -> Option<Option<LoginRecord>> {
+        // A session that has moved is ended where it is, like any other.
+        if self.anonymous || self.goes_on.is_some() {
+            return Some(None);
+        }
+        let localpart = identity.account.localpart().unwrap_or_default();
+        let login = match storage
+            .account_login(identity.account.domain(), localpart)
+            .await
+        {
+            Ok(login) => login?,
+            Err(error) => {
+                tracing::warn!(account = %identity.account, %error, "cannot read the account of a client that logged in on another member; the client must log in again");
+                return None;
+            }
+        };
+        let is_same = is_same_password(&login.credentials, self.fingerprint?);
+        let is_kept = self
+            .device_password
+            .is_none_or(|id| has_device_password(&login, id));
+        (!login.disabled && is_same && is_kept).then_some(Some(login))
+    }
+
+    fn context(&self) -> StreamContext {
+        let content_ns = match self.content_ns.as_str() {
+            ns::CLIENT => Cow::Borrowed(ns::CLIENT),
+            other => Cow::Owned(other.to_owned()),
+        };
+        let boxed = |text: &String| text.clone().into_boxed_str();
+        StreamContext {
+            content_ns,
+            lang: self.lang.as_ref().map(boxed),
+            prefixes: self
+                .prefixes
+                .iter()
+                .map(|(prefix, ns)| (boxed(prefix), boxed(ns)))
+                .collect(),
+            sender: None,
+        }
+    }
+
+    fn tls(&self) -> TlsFacts {
+        let mut suites = ALL_CIPHER_SUITES
+            .iter()
+            .filter_map(|suite| suite.suite().as_str());
+        let suite = suites.find(|name| *name == self.tls_suite);
+        TlsFacts::of_handed_on(self.tls_version.into(), suite.unwrap_or("unknown"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rustls::ProtocolVersion;
+
+    use super::*;
+
+    /// In a rolling upgrade members of two versions hand clients to each other: a newer one may say more.
+    #[test]
+    fn what_the_first_version_said_is_understood() {
+        let said = r#"{"account":"anna@localhost","mechanism":"SCRAM-SHA-256-PLUS","anonymous":false,
+            "credentials":[1,2],"peer":"192.0.2.7:4711","left_ms":30000,"stream_id":"x","tls_version":772,
+            "tls_suite":"TLS13_AES_256_GCM_SHA384","content_ns":"jabber:client","lang":"de",
+            "prefixes":[["a","urn:a"]],"said_by_a_newer_version":true}"#;
+        let said: HandedOn = serde_json::from_str(said).expect("what was released");
+        assert_eq!(said.tls().version, ProtocolVersion::TLSv1_3);
+        assert_eq!(said.tls().suite, "TLS13_AES_256_GCM_SHA384");
+        let context = said.context();
+        assert_eq!(context.content_ns, ns::CLIENT);
+        assert_eq!(context.lang.as_deref(), Some("de"));
+        assert_eq!(context.prefixes.len(), 1);
+        assert!(Mechanism::from_name(&said.mechanism).is_some());
+    }
+}

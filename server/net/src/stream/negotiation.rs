@@ -1,0 +1,466 @@
+//! RFC 6120 §4.3: the steps of stream negotiation (header, features, STARTTLS and login), and closing a stream that fails in one
+//! of them.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use bytes::BytesMut;
+use eider_base::metrics::Counted;
+use eider_base::random;
+use eider_config::{Config, Host, TlsMode};
+use eider_tls::{ClientSocket, HandshakeError, TlsFacts, TlsKind};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StreamCondition, StreamError};
+use eider_xmpp::framing::{Frame, Framer};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::sasl::{ChannelBindings, Mechanism};
+use eider_xmpp::stanza::Received;
+use eider_xmpp::stream::{self, CLOSE, Open, StreamContext, StreamHeader, write_open};
+use tokio::net::TcpStream;
+use tokio::time::Instant;
+use tokio_rustls::server::TlsStream;
+
+use super::attempts::StreamAttempts;
+use super::authenticate::Proven;
+use super::connection::{Connection, NegotiationEnd, Socket, stream_error};
+use super::features::{self, Offer};
+use super::sasl::Profile;
+use super::{
+    Accepted, Authenticated, CAPTCHA_TIME, LoginBasis, Secured, Start, StreamParts, Transport,
+    limits_after_login, limits_before_login,
+};
+use crate::access::{Attempt, ConnectionPermit, Meter, PreLoginPermit};
+
+/// The number of random bytes in a stream id.
+const STREAM_ID_BYTES: usize = 16;
+
+/// Negotiates the header, TLS and login, and offers resource binding, all within `login.deadline_seconds`. Returns `None` if the
+/// stream ended first. The connection is then closed, and the client has been sent the reason if that was possible.
+pub async fn negotiate(parts: &StreamParts, accepted: Accepted) -> Option<Authenticated> {
+    let config = parts.config.borrow().clone();
+    let place = parts.admission.connect(accepted.peer.ip(), &config.limits);
+    let place = match place {
+        Ok(place) => place,
+        Err(refusal) => {
+            parts.metrics.refused(refusal.as_str());
+            tracing::debug!(peer = %accepted.peer, "connection refused: over the limit {}", refusal.as_str());
+            return None;
+        }
+    };
+    let _before_login = Counted::new(&parts.metrics.connections_before_login);
+    let deadline = accepted.at + Duration::from_secs(config.login.deadline_seconds.into());
+    let has_form = AtomicBool::new(false);
+    let extension = || CAPTCHA_TIME * u32::from(has_form.load(Ordering::Relaxed));
+    let expired = async {
+        tokio::time::sleep_until(Instant::from_std(deadline)).await;
+        tokio::time::sleep(extension()).await;
+    };
+    let mut negotiation = Negotiation::new(parts, config, accepted, place, &has_form);
+    let outcome = tokio::select! {
+        outcome = negotiation.run() => outcome,
+        () = expired => Err(stream_error(StreamCondition::ConnectionTimeout)),
+        () = parts.stop.cancelled() => Err(stream_error(StreamCondition::SystemShutdown)),
+    };
+    match outcome {
+        Ok(done) => negotiation.finish(done, deadline + extension()),
+        Err(end) => {
+            negotiation.end(end).await;
+            None
+        }
+    }
+}
+
+/// Performs the TLS handshake and counts it in the metrics. Returns `None` if it failed; the client has then been sent the
+/// reason.
+pub async fn handshake(
+    parts: &StreamParts,
+    socket: TcpStream,
+    peer: SocketAddr,
+    kind: TlsKind<'_>,
+) -> Option<(Box<TlsStream<ClientSocket>>, TlsFacts, ChannelBindings)> {
+    let error = match eider_tls::accept(&parts.tls, socket, kind).await {
+        Ok(done) => {
+            parts.metrics.tls_handshakes.inc();
+            if let Some(error) = &done.1.client_certificate_error {
+                tracing::info!(%peer, %error, "client certificate rejected; the client can still log in with a password");
+            }
+            return Some(done);
+        }
+        Err(error @ HandshakeError::Proven(_)) => {
+            tracing::info!(%peer, "{error}");
+            return None;
+        }
+        Err(error) => error,
+    };
+    parts.metrics.tls_failures.inc();
+    match error {
+        HandshakeError::Io(error) => tracing::debug!(%peer, %error, "TLS handshake failed"),
+        error => tracing::info!(%peer, %error, "TLS handshake refused"),
+    }
+    None
+}
+
+/// The result of a successful negotiation.
+struct Done {
+    proven: Proven,
+    grounds: LoginBasis,
+    context: StreamContext,
+}
+
+pub(super) struct Negotiation<'a> {
+    pub parts: &'a StreamParts,
+    pub config: Arc<Config>,
+    pub connection: Connection,
+    pub peer: SocketAddr,
+    pub bindings: ChannelBindings,
+    pub tls: Option<TlsFacts>,
+    /// The context from the current stream header.
+    pub context: StreamContext,
+    /// The mechanisms that were tried on this connection.
+    pub walk: StreamAttempts,
+    /// The login attempt in progress.
+    pub attempt: Option<Attempt>,
+    /// The SASL profile of that attempt.
+    pub profile: Profile,
+    /// The `from` of the current stream header, if it is a valid address.
+    pub from: Option<Jid>,
+    /// Handles in-band registration, once the client has sent a request.
+    pub registrar: Option<Box<dyn super::Registrar>>,
+    /// Whether the client has been sent a registration form, which extends its deadline.
+    pub has_form: &'a AtomicBool,
+    /// How TLS is to be started; `None` if the connection arrived with TLS established.
+    mode: Option<TlsMode>,
+    permit: ConnectionPermit,
+    /// The domain that the server answers as. It is set when a stream header names a local host.
+    host: Option<String>,
+    stream_id: String,
+    /// Whether the current stream's header has been answered.
+    header_sent: bool,
+}
+
+impl<'a> Negotiation<'a> {
+    fn new(
+        parts: &'a StreamParts,
+        config: Arc<Config>,
+        accepted: Accepted,
+        place: PreLoginPermit,
+        has_form: &'a AtomicBool,
+    ) -> Self {
+        let framing = limits_before_login(&config);
+        let (socket, mode, tls, bindings) = match accepted.start {
+            Start::Clear(socket) => (Socket::Plain(socket), Some(TlsMode::Starttls), None, None),
+            Start::Tls(socket) => (Socket::Plain(socket), Some(TlsMode::Direct), None, None),
+            Start::Secured(socket, tls, bindings) => {
+                (Socket::Secured(socket), None, Some(tls), Some(bindings))
+            }
+        };
+        Negotiation {
+            connection: Connection::new(socket, framing, place, config.limits.clone()),
+            parts,
+            config,
+            peer: accepted.peer,
+            bindings: bindings.unwrap_or_default(),
+            tls,
+            context: StreamContext::default(),
+            walk: StreamAttempts::default(),
+            attempt: None,
+            profile: Profile::Classic,
+            from: None,
+            registrar: None,
+            has_form,
+            mode,
+            permit: accepted.connection,
+            host: None,
+            stream_id: String::new(),
+            header_sent: false,
+        }
+    }
+
+    async fn run(&mut self) -> Result<Done, NegotiationEnd> {
+        let config = self.config.clone();
+        match self.mode {
+            Some(TlsMode::Direct) => self.handshake(TlsKind::Direct).await?,
+            Some(TlsMode::Starttls) => self.starttls(&config).await?,
+            None => {}
+        }
+        let host = self.open(&config).await?;
+        let hashes = self.scram_hashes(host).await?;
+        let mut offer = Offer::new(
+            &config,
+            host,
+            &hashes,
+            &self.bindings,
+            self.has_certificate_for(host),
+        );
+        let missing = self.parts.withheld.of(&host.name);
+        if !missing.is_empty() {
+            offer.keep_scram(&super::offered_hashes(&config, missing));
+        }
+        let register = self.offers_registration(host);
+        self.connection
+            .send(&features::before_login(&offer, &config, host, register));
+        let grounds = LoginBasis::before(&self.parts.revocations);
+        let mut proven = self.log_in(host, &offer).await?;
+        let mut grounds = grounds.on(proven.login.as_ref(), proven.client.take());
+        grounds.device_password = proven.device_password;
+        if let Some((login, id)) = proven.login.as_ref().zip(proven.device_password) {
+            super::device_password::record_use(self.parts, login, id).await;
+        }
+        if self.profile == Profile::Classic {
+            self.restart();
+            self.open_after_login(&config, host, &proven).await?;
+        }
+        if proven.inline.is_none() {
+            let more = (self.parts.features)(&host.name);
+            self.connection
+                .send(&features::after_login(&config, host, &more));
+        }
+        self.connection.flush().await?;
+        Ok(Done {
+            proven,
+            grounds,
+            context: std::mem::take(&mut self.context),
+        })
+    }
+
+    /// RFC 6120 §5.4: runs the clear-text stream, on which only STARTTLS is allowed.
+    async fn starttls(&mut self, config: &Config) -> Result<(), NegotiationEnd> {
+        let host = self.open(config).await?;
+        self.connection.send(&features::before_tls());
+        loop {
+            let element = match self.received().await? {
+                Received::Other(element) => element,
+                Received::Stanza(_) => return Err(stream_error(StreamCondition::NotAuthorized)),
+            };
+            if element.is("starttls", ns::TLS) {
+                break;
+            }
+            if !element.is("auth", ns::SASL) {
+                return Err(stream_error(StreamCondition::NotAuthorized));
+            }
+            // RFC 6120 §6.5.4.
+            let required = Element::new("encryption-required", ns::SASL);
+            let failure = Element::new("failure", ns::SASL).with_child(required);
+            self.connection.send(&failure.to_xml());
+            self.count_failure(None)?;
+        }
+        if !self.connection.buffered.trim_ascii().is_empty() {
+            // An attacker could have injected clear text after the request (RFC 6120 §5.4.3.3).
+            let text = "unexpected data after the STARTTLS request";
+            return Err(StreamError::with_text(StreamCondition::PolicyViolation, text).into());
+        }
+        let certificates = self.parts.tls.current();
+        if certificates
+            .for_domain(&host.name)
+            .or(certificates.default_certificate())
+            .is_none()
+        {
+            self.connection
+                .send(&Element::new("failure", ns::TLS).to_xml());
+            return Err(NegotiationEnd::Closed);
+        }
+        self.connection
+            .send(&Element::new("proceed", ns::TLS).to_xml());
+        self.connection.flush().await?;
+        self.connection.buffered = BytesMut::new();
+        self.restart();
+        self.handshake(TlsKind::Starttls { host: &host.name }).await
+    }
+
+    async fn handshake(&mut self, kind: TlsKind<'_>) -> Result<(), NegotiationEnd> {
+        let Socket::Plain(socket) = std::mem::replace(&mut self.connection.socket, Socket::Taken)
+        else {
+            return Err(NegotiationEnd::Gone);
+        };
+        let by_starttls = matches!(kind, TlsKind::Starttls { .. });
+        let done = handshake(self.parts, socket, self.peer, kind).await;
+        let (stream, facts, bindings) = done.ok_or(NegotiationEnd::Gone)?;
+        self.connection.socket = Socket::Secured(Secured::Tls(stream));
+        self.bindings = bindings;
+        self.tls = Some(TlsFacts {
+            by_starttls,
+            ..facts
+        });
+        Ok(())
+    }
+
+    /// Reads a stream's header, checks it and answers it.
+    async fn open<'c>(&mut self, config: &'c Config) -> Result<&'c Host, NegotiationEnd> {
+        let header = self.header().await?;
+        let host = served(&header, config);
+        if let Ok(host) = &host {
+            self.host = Some(host.name.clone());
+        }
+        header.check(ns::CLIENT)?;
+        let host = host?;
+        self.context = header.context();
+        // RFC 6120 §4.7.2: the response is addressed to the client's `from`, if there is one.
+        let from = header
+            .from
+            .as_deref()
+            .and_then(|from| Jid::parse(from).ok());
+        self.answer_header(from.as_ref().map(Jid::as_str));
+        self.from = from;
+        Ok(host)
+    }
+
+    /// Reads and answers the stream header after login. It must name the same host as the login.
+    async fn open_after_login(
+        &mut self,
+        config: &Config,
+        host: &Host,
+        proven: &Proven,
+    ) -> Result<(), NegotiationEnd> {
+        let header = self.header().await?;
+        header.check(ns::CLIENT)?;
+        if served(&header, config)?.name != host.name {
+            let text = "the stream header names a different host than the login";
+            return Err(StreamError::with_text(StreamCondition::NotAuthorized, text).into());
+        }
+        // The header's `from` is ignored, because some clients put their machine's name there.
+        self.context = header.context();
+        self.answer_header(Some(proven.identity.account.as_str()));
+        Ok(())
+    }
+
+    async fn header(&mut self) -> Result<StreamHeader, NegotiationEnd> {
+        match self.connection.frame().await? {
+            Frame::Open(header) => Ok(header),
+            Frame::Close => Err(NegotiationEnd::Closed),
+            Frame::Stanza(_) => Err(stream_error(StreamCondition::BadFormat)),
+        }
+    }
+
+    fn answer_header(&mut self, to: Option<&str>) {
+        self.header_sent = true;
+        let header = self.own_header(to);
+        self.connection.send(&header);
+    }
+
+    fn own_header(&mut self, to: Option<&str>) -> String {
+        self.stream_id = random::token::<STREAM_ID_BYTES>(&*self.parts.random);
+        let default = self.config.hosts.first().map(|host| host.name.as_str());
+        let open = Open {
+            content_ns: ns::CLIENT,
+            from: self.host.as_deref().or(default),
+            to,
+            id: Some(&self.stream_id),
+            lang: Some("en"),
+        };
+        let mut out = String::new();
+        write_open(&mut out, &open);
+        out
+    }
+
+    /// Reads and validates the next element. Stream management is only allowed after login, so a request for it gets `<failed/>`
+    /// and the login continues (XEP-0198 §3).
+    pub async fn received(&mut self) -> Result<Received, NegotiationEnd> {
+        loop {
+            let bytes = match self.connection.frame().await? {
+                Frame::Stanza(bytes) => bytes,
+                Frame::Close => return Err(NegotiationEnd::Closed),
+                Frame::Open(_) => return Err(stream_error(StreamCondition::BadFormat)),
+            };
+            let limits = limits_before_login(&self.config);
+            let received = Received::parse(bytes, &self.context, &limits)?;
+            let Received::Other(element) = &received else {
+                return Ok(received);
+            };
+            if !element.is("enable", ns::SM) && !element.is("resume", ns::SM) {
+                return Ok(received);
+            }
+            let condition = StanzaCondition::UnexpectedRequest.as_str();
+            let condition = Element::new(condition, ns::STANZA_ERRORS);
+            let failed = Element::new("failed", ns::SM).with_child(condition);
+            self.connection.send(&failed.to_xml());
+        }
+    }
+
+    /// Counts a failed attempt. Too many failures with one mechanism close the stream (RFC 6120 §6.4.5).
+    pub fn count_failure(&mut self, mechanism: Option<Mechanism>) -> Result<(), NegotiationEnd> {
+        if self.walk.failed(mechanism) >= self.config.login.attempts_per_stream {
+            let text = "too many failed logins";
+            return Err(StreamError::with_text(StreamCondition::PolicyViolation, text).into());
+        }
+        Ok(())
+    }
+
+    fn restart(&mut self) {
+        self.connection.restart(limits_before_login(&self.config));
+        self.header_sent = false;
+    }
+
+    /// Closes the stream with the reason. A stream header is sent first if there was none yet (RFC 6120 §4.9.1.2).
+    async fn end(&mut self, end: NegotiationEnd) {
+        let mut last = String::new();
+        if !self.header_sent && !matches!(end, NegotiationEnd::Gone) {
+            last.push_str(&self.own_header(None));
+        }
+        let error = match end {
+            NegotiationEnd::Gone => return,
+            NegotiationEnd::Closed => {
+                last.push_str(CLOSE);
+                return self.connection.close_in_turn(&last).await;
+            }
+            NegotiationEnd::Error(error) => error,
+            NegotiationEnd::Limit(refusal) => {
+                let text = format!("the limit {} was exceeded", refusal.as_str());
+                StreamError::with_text(StreamCondition::PolicyViolation, text)
+                    .limit(refusal.as_str())
+            }
+        };
+        self.parts.metrics.stream_error(&error);
+        tracing::debug!(peer = %self.peer, %error, "stream ended before login");
+        last.push_str(&stream::stream_error(&error));
+        self.connection.close(&last).await;
+    }
+
+    fn finish(self, done: Done, deadline: std::time::Instant) -> Option<Authenticated> {
+        let Done {
+            proven,
+            grounds,
+            context,
+        } = done;
+        let Socket::Secured(socket) = self.connection.socket else {
+            return None;
+        };
+        let Proven {
+            identity,
+            login,
+            session,
+            inline,
+            ..
+        } = proven;
+        let subject = identity.subject(Some(self.peer.ip()));
+        let class = self.parts.policy.class(&subject);
+        let mut framer: Framer = self.connection.framer;
+        framer.set_limits(limits_after_login(&self.config));
+        Some(Authenticated {
+            transport: Transport::new(socket, (self.permit, session), self.parts.may_speak.clone()),
+            framer,
+            buffered: self.connection.buffered,
+            context,
+            identity,
+            login,
+            grounds,
+            peer: self.peer,
+            deadline,
+            stream_id: self.stream_id,
+            tls: self.tls?,
+            meter: Meter::new(class, std::time::Instant::now()),
+            goes_on: None,
+            inline,
+        })
+    }
+}
+
+/// The local host that a stream header is addressed to.
+fn served<'c>(header: &StreamHeader, config: &'c Config) -> Result<&'c Host, NegotiationEnd> {
+    let to = header.to.as_deref().and_then(|to| Jid::parse(to).ok());
+    to.filter(Jid::is_domain)
+        .and_then(|to| config.host(to.domain()))
+        .ok_or_else(|| stream_error(StreamCondition::HostUnknown))
+}

@@ -1,0 +1,91 @@
+//! RFC 7628 and XEP-0493: OAUTHBEARER, the login with an access token from the host's OpenID Connect provider.
+
+use eider_base::metrics::LoginOutcome;
+use eider_config::Host;
+use eider_sources::Person;
+use eider_sources::oidc::{Rejected, Vouched};
+use eider_storage::LoginRecord;
+use eider_xmpp::sasl::{Failure, Mechanism, OAuthBearer};
+use serde_json::json;
+
+use super::authenticate::Proven;
+use super::check::LoginCheck;
+use super::negotiation::Negotiation;
+use super::sasl::{Failed, Refusal};
+
+impl Negotiation<'_> {
+    /// Checks an access token. It cannot be guessed, so a failure does not count as a wrong password.
+    pub(super) async fn bearer(&mut self, host: &Host, message: &[u8]) -> Result<Proven, Failed> {
+        let OAuthBearer { authzid, token } =
+            OAuthBearer::parse(message).map_err(Refusal::malformed)?;
+        let source = self.parts.accounts.sources().of(&host.name);
+        let oidc = source.as_ref().and_then(|source| source.oidc());
+        let oidc = oidc.ok_or_else(|| unchecked("the source cannot be opened"))?;
+        let vouched = match oidc.bearer(token).await {
+            Ok(vouched) => vouched,
+            Err(Rejected::Fault(reason)) => return Err(unchecked(&reason).into()),
+            // RFC 7628 §3.2.2. This is also how a client without a token finds the provider.
+            Err(Rejected::Invalid(reason)) => {
+                let url = oidc.discovery_url();
+                let error = json!({ "status": "invalid_token", "openid-configuration": url });
+                self.challenge(error.to_string().as_bytes()).await?;
+                let refusal = Refusal::malformed(Failure::NotAuthorized);
+                return Err(refusal.text(reason).into());
+            }
+        };
+        let account = vouched.account.clone();
+        self.check_authzid(authzid.as_deref(), &account)?;
+        // This login must not clear the failures of an account that was tried before.
+        self.attempt = None;
+        let login = self.check(&account).provider_login(&vouched).await?;
+        self.admit(account, Mechanism::OAuthBearer, Some(login))
+    }
+}
+
+/// The refusal for a fault. Its reason is only logged, because it may name internal addresses.
+fn unchecked(reason: &str) -> Refusal {
+    tracing::info!(reason, "cannot check an access token");
+    Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable)
+        .text("the server cannot check the token now, try again later")
+}
+
+impl LoginCheck<'_> {
+    /// Returns the account of a person for whom the provider has vouched, and stores the evidence for later checks.
+    pub(super) async fn provider_login(
+        &mut self,
+        vouched: &Vouched,
+    ) -> Result<LoginRecord, Refusal> {
+        let account = self.account;
+        let refused = |text: &str| {
+            let refusal = Refusal::new(Failure::AccountDisabled, LoginOutcome::Forbidden);
+            refusal.text(text).account(account)
+        };
+        if self.source()?.is_none() {
+            return Err(refused("the name belongs to a local account"));
+        }
+        let (grants, subject) = (
+            self.parts.keys.grants(&self.parts.storage),
+            Some(vouched.subject.as_str()),
+        );
+        let known = self.look_up().await?;
+        let own = known.filter(|login| login.status.subject.as_deref() == subject);
+        // This comes first if it can, because an outdated token must not enable the account.
+        if let Some(login) = &own {
+            let is_current = grants.record(login.id, &vouched.evidence).await;
+            if !is_current.map_err(|fault| self.outage(&fault))? {
+                return Err(refused("the account is disabled"));
+            }
+        }
+        let person = Person {
+            id: Some(vouched.subject.clone()),
+            display_name: vouched.display_name.clone(),
+            ..Person::default()
+        };
+        let login = self.vouched(&person).await?;
+        if own.is_none() {
+            let recorded = grants.record(login.id, &vouched.evidence).await;
+            recorded.map_err(|fault| self.outage(&fault))?;
+        }
+        Ok(login)
+    }
+}

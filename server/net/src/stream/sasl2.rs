@@ -1,0 +1,100 @@
+//! XEP-0388: SASL2. One `<authenticate/>` carries the login, names the client, and may ask for a token, resumption and binding.
+
+use eider_config::{Feature, Host};
+use eider_xmpp::element::Element;
+use eider_xmpp::ns;
+use eider_xmpp::sasl::{self, Mechanism};
+
+use super::authenticate::Proven;
+use super::client_record::UserAgent;
+use super::features::Offer;
+use super::inline::Inline;
+use super::negotiation::Negotiation;
+use super::sasl::{Failed, Refusal};
+use super::{fast, scram_upgrade};
+
+/// The features that Bind 2 can enable, with their switches.
+const BIND_FEATURES: [(Feature, &str); 3] = [
+    (Feature::Carbons, ns::CARBONS),
+    (Feature::ClientState, ns::CSI),
+    (Feature::StreamManagement, ns::SM),
+];
+
+/// The `<authentication/>` stream feature (XEP-0388 §2.1).
+pub fn feature(offer: &Offer, host: &Host) -> Element {
+    let names = |mechanisms: &[Mechanism], ns: &'static str| -> Vec<Element> {
+        let name = |m: &Mechanism| Element::new("mechanism", ns).with_text(m.as_str());
+        mechanisms.iter().map(name).collect()
+    };
+    let enabled = BIND_FEATURES
+        .into_iter()
+        .filter(|(switch, _)| host.has(*switch));
+    let enabled = enabled.map(|(_, var)| Element::new("feature", ns::BIND2).with_attr("var", var));
+    let bind = Element::new("bind", ns::BIND2)
+        .with_child(Element::new("inline", ns::BIND2).with_children(enabled));
+    let mut inline = Element::new("inline", ns::SASL2).with_child(bind);
+    if host.has(Feature::StreamManagement) {
+        inline.push(Element::new("sm", ns::SM));
+    }
+    if !offer.tokens.is_empty() {
+        inline.push(Element::new("fast", ns::FAST).with_children(names(&offer.tokens, ns::FAST)));
+    }
+    Element::new("authentication", ns::SASL2)
+        .with_children(names(&offer.mechanisms, ns::SASL2))
+        .with_child(inline)
+        .with_children(scram_upgrade::features(offer))
+}
+
+/// A mechanism's last message, for `<success/>` or `<continue/>`.
+fn additional_data(data: &[u8]) -> Element {
+    Element::new("additional-data", ns::SASL2).with_text(sasl::encode(data))
+}
+
+impl Negotiation<'_> {
+    /// Runs the exchange that `request` starts. If it asks to bind or resume, the account's home sends `<success/>`.
+    pub async fn sasl2(
+        &mut self,
+        host: &Host,
+        offer: &Offer,
+        mechanism: Mechanism,
+        request: &Element,
+    ) -> Result<Proven, Failed> {
+        let initial = request.child_text("initial-response", ns::SASL2);
+        let initial =
+            initial.map(|text| sasl::decode(text.trim_ascii()).map(Option::unwrap_or_default));
+        let initial = initial.transpose().map_err(Refusal::malformed)?;
+        let agent = UserAgent::of(request);
+        let (mut proven, used, data) = match mechanism {
+            Mechanism::Token(binding) => {
+                let message = self.initial(initial).await?;
+                let (proven, used, data) =
+                    self.token(host, binding, agent.as_ref(), &message).await?;
+                (proven, Some(used), Some(additional_data(&data)))
+            }
+            _ => {
+                let (mut proven, data) = self.authenticate(host, offer, mechanism, initial).await?;
+                let mut data = data.map(|data| additional_data(data.as_bytes()));
+                self.upgrade(offer, request, &mut proven, &mut data).await?;
+                (proven, None, data)
+            }
+        };
+        let token = match &agent {
+            Some(agent) => {
+                let wishes = fast::Wishes::of(request, offer);
+                self.record_client(&mut proven, agent, used, wishes).await?
+            }
+            None => None,
+        };
+        let account = &proven.identity.account;
+        let client_id = agent.map(|agent| agent.client_id(account));
+        let mut inline = Inline::new(request, client_id, data, token);
+        if inline.needs_home() {
+            inline.more_features = (self.parts.features)(&host.name);
+            proven.inline = Some(Box::new(inline));
+        } else {
+            self.connection
+                .send(&inline.success(account.as_str(), None));
+        }
+        Ok(proven)
+    }
+}

@@ -1,0 +1,80 @@
+//! The secrets from which decoy salts and FAST tokens are derived. A single server stores them in its data directory.
+
+use std::fs;
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+use std::sync::Arc;
+
+use aws_lc_rs::rand::SecureRandom;
+use eider_sources::oidc::Grants;
+use eider_storage::Storage;
+use eider_tls::Seal;
+use eider_xmpp::sasl::DecoySecret;
+
+use super::fast::TokenKey;
+
+const SECRET_BYTES: usize = 32;
+
+/// The secrets that logins need.
+pub struct LoginKeys {
+    /// Generates decoy keys for accounts that do not exist.
+    pub decoys: DecoySecret,
+    /// Derives FAST tokens.
+    pub tokens: TokenKey,
+    /// Encrypts the refresh tokens from OpenID Connect providers.
+    seal: Arc<Seal>,
+}
+
+impl LoginKeys {
+    /// `secret` must not be in the database.
+    pub fn new(decoy_key: &[u8], secret: &[u8]) -> LoginKeys {
+        LoginKeys {
+            decoys: DecoySecret::new(decoy_key),
+            tokens: TokenKey::new(secret),
+            seal: Arc::new(Seal::new(secret, "eider refresh tokens")),
+        }
+    }
+
+    /// The refresh tokens in this database.
+    pub fn grants(&self, storage: &Arc<dyn Storage>) -> Grants {
+        Grants {
+            storage: storage.clone(),
+            seal: self.seal.clone(),
+        }
+    }
+
+    /// Reads `decoy.key` and `token.key`, or creates them with mode 0600.
+    ///
+    /// # Errors
+    /// If a file cannot be read or written.
+    pub fn in_directory(directory: &Path, random: &dyn SecureRandom) -> io::Result<LoginKeys> {
+        let decoy_key = read_or_create(&directory.join("decoy.key"), random)?;
+        let secret = read_or_create(&directory.join("token.key"), random)?;
+        Ok(LoginKeys::new(&decoy_key, &secret))
+    }
+}
+
+fn read_or_create(file: &Path, random: &dyn SecureRandom) -> io::Result<Vec<u8>> {
+    match fs::read(file) {
+        Ok(secret) if secret.len() >= SECRET_BYTES => return Ok(secret),
+        Ok(_) => {}
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+        Err(error) => return Err(error),
+    }
+    let mut secret = [0u8; SECRET_BYTES];
+    random
+        .fill(&mut secret)
+        .map_err(|_| io::Error::other("the random number generator failed"))?;
+    let temporary = file.with_extension("new");
+    let mut out = fs::OpenOptions::new()
+        .write(true)
+        .create(true)
+        .truncate(true)
+        .mode(0o600)
+        .open(&temporary)?;
+    out.write_all(&secret)?;
+    out.sync_all()?;
+    fs::rename(&temporary, file)?;
+    Ok(secret.to_vec())
+}

@@ -1,0 +1,181 @@
+//! Logins to accounts whose password is checked by the host's account source, and the SCRAM mechanisms that such a host offers.
+
+use std::sync::Arc;
+
+use eider_base::metrics::LoginOutcome;
+use eider_config::Host;
+use eider_config::sources::{OfferScram, SourceKind};
+use eider_sources::{AccountSources, Checked, Fault, Found, HostSource, Person, Steps, Unchecked};
+use eider_storage::LoginRecord;
+use eider_xmpp::error::StreamCondition;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::sasl::{Failure, Mechanism, ScramHash, ScramKeys};
+use futures_util::future::BoxFuture;
+
+use super::check::{LoginCheck, throttled};
+use super::connection::{NegotiationEnd, stream_error};
+use super::negotiation::Negotiation;
+use super::sasl::Refusal;
+
+/// Keeps the accounts of people whom a source knows.
+pub trait SourceAccounts: Send + Sync {
+    /// The sources of all hosts.
+    fn sources(&self) -> &AccountSources;
+
+    /// Returns the account of somebody who has just proved to be this person. It is created, or enabled if its source had
+    /// disabled it.
+    fn vouched<'a>(
+        &'a self,
+        account: &'a BareJid,
+        person: &'a Person,
+    ) -> BoxFuture<'a, Result<LoginRecord, NoAccount>>;
+}
+
+/// Why somebody whom the source knows gets no account.
+#[derive(Debug, thiserror::Error)]
+pub enum NoAccount {
+    /// The host is full, or the account belongs to another subject.
+    #[error("{0}")]
+    Forbidden(String),
+    /// The database or the account's home has failed.
+    #[error("{0}")]
+    Unavailable(String),
+}
+
+/// Who has logged in if a SCRAM proof is right.
+pub enum KeyOwner {
+    /// An account whose keys this server has.
+    Account(Box<LoginRecord>),
+    /// Somebody in the source, who may have no account yet.
+    Person(Person),
+}
+
+impl LoginCheck<'_> {
+    /// The source that decides about this account. `None` for a local account.
+    pub fn source(&self) -> Result<Option<Arc<HostSource>>, Refusal> {
+        let host = self.config.host(self.account.domain());
+        let Some(host) = host.filter(|host| host.is_from_source(self.name())) else {
+            return Ok(None);
+        };
+        let source = self.parts.accounts.sources().of(&host.name);
+        let removed = || self.outage(&Fault::new("a reload has removed the source"));
+        source.map(Some).ok_or_else(removed)
+    }
+
+    /// Asks the source about a password. `None` if it is wrong.
+    pub async fn ask_source(
+        &mut self,
+        source: &HostSource,
+        password: &str,
+        is_repeat: bool,
+    ) -> Result<Option<LoginRecord>, Refusal> {
+        // A single server needs no hint, because it knows every password that it has sent.
+        let is_repeat = is_repeat && self.config.cluster.is_on();
+        let checked = source.check_login(self.name(), password, is_repeat).await;
+        let checked = checked.map_err(|unchecked| match unchecked {
+            Unchecked::Fault(fault) => self.outage(&fault),
+            Unchecked::Wait(wait) => throttled(wait, self.account),
+        })?;
+        let (failure, text) = match checked {
+            Checked::Right(person) => return self.vouched(&person).await.map(Some),
+            Checked::Wrong => return Ok(None),
+            Checked::Expired => (Failure::CredentialsExpired, "the password has expired"),
+            Checked::Disabled => (Failure::AccountDisabled, "the account is disabled"),
+        };
+        // These refusals reveal that the password is right.
+        self.allow(Mechanism::Plain, None)?;
+        let refusal = Refusal::new(failure, LoginOutcome::Forbidden);
+        Err(refusal.text(text).account(self.account))
+    }
+
+    /// The keys against which a SCRAM proof is checked, and their owner.
+    pub async fn scram_keys(
+        &mut self,
+        hash: ScramHash,
+    ) -> Result<(Option<ScramKeys>, Option<KeyOwner>), Refusal> {
+        let with_keys = self.source()?.filter(|one| !one.scram_hashes().is_empty());
+        let Some(source) = with_keys else {
+            let login = self.look_up().await?;
+            let keys = Some(self.all_keys(login.as_ref(), hash));
+            return Ok((keys, login.map(|login| KeyOwner::Account(Box::new(login)))));
+        };
+        let steps = Steps::default();
+        let found = source.look_up(self.name(), &steps).await;
+        let Found::Exists(person) = found.map_err(|fault| self.outage(&fault))? else {
+            return Ok((None, None));
+        };
+        let keys = person.keys.iter().find(|keys| keys.hash == hash).cloned();
+        Ok((keys, Some(KeyOwner::Person(person))))
+    }
+
+    /// [`SourceAccounts::vouched`], unless the limits or the access rules refuse the login anyway.
+    pub async fn vouched(&mut self, person: &Person) -> Result<LoginRecord, Refusal> {
+        self.allow(Mechanism::Plain, None)?;
+        let (accounts, account) = (&self.parts.accounts, self.account);
+        let found = accounts.vouched(account, person).await;
+        found.map_err(|error| match error {
+            NoAccount::Forbidden(text) => {
+                let refusal = Refusal::new(Failure::AccountDisabled, LoginOutcome::Forbidden);
+                refusal.text(text).account(account)
+            }
+            NoAccount::Unavailable(error) => {
+                tracing::warn!(%account, error, "login refused: cannot create or update the account");
+                let failure = Failure::TemporaryAuthFailure;
+                Refusal::new(failure, LoginOutcome::Unavailable).account(account)
+            }
+        })
+    }
+
+    /// The refusal for a fault. Its reason is only logged, because it may name internal addresses.
+    pub fn outage(&self, fault: &Fault) -> Refusal {
+        tracing::info!(account = %self.account, %fault, "the account source gave no answer for a login");
+        Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable)
+            .text("the server cannot check passwords now, try again later")
+            .account(self.account)
+    }
+
+    fn name(&self) -> &str {
+        self.account.localpart().unwrap_or_default()
+    }
+}
+
+/// Whether an account from a source can use SCRAM with keys that this server has.
+fn has_own_keys(login: &LoginRecord) -> bool {
+    !login.device_passwords.is_empty()
+}
+
+impl Negotiation<'_> {
+    /// The hashes for which this stream is offered SCRAM.
+    ///
+    /// Most clients try only the strongest mechanism, and a directory cannot check a SCRAM proof. So SCRAM is offered only to a
+    /// client that is known to be able to use it.
+    pub async fn scram_hashes(&mut self, host: &Host) -> Result<Vec<ScramHash>, NegotiationEnd> {
+        let Some(kind) = host.source.kind else {
+            return Ok(ScramHash::ALL.to_vec());
+        };
+        let source = self.parts.accounts.sources().of(&host.name);
+        let of_source = source.map_or_else(Vec::new, |source| source.scram_hashes());
+        let is_offered = match host.source.offer_scram {
+            OfferScram::Never => false,
+            _ if !of_source.is_empty() => return Ok(of_source),
+            OfferScram::Always => true,
+            OfferScram::Auto => kind == SourceKind::Oidc || self.names_own_keys(host).await?,
+        };
+        Ok(ScramHash::ALL.into_iter().filter(|_| is_offered).collect())
+    }
+
+    /// Whether the `from` of the stream header is an account whose keys this server has.
+    async fn names_own_keys(&mut self, host: &Host) -> Result<bool, NegotiationEnd> {
+        let from = self.from.as_ref().filter(|from| from.domain() == host.name);
+        let Some(name) = from.and_then(|from| from.localpart()) else {
+            return Ok(false);
+        };
+        if !host.is_from_source(name) {
+            return Ok(true);
+        }
+        // A guess would be worse than a closed stream: clients that have used SCRAM report its absence as an attack.
+        let login = self.parts.storage.account_login(&host.name, name).await;
+        let failed = |_| stream_error(StreamCondition::InternalServerError);
+        Ok(login.map_err(failed)?.as_ref().is_some_and(has_own_keys))
+    }
+}

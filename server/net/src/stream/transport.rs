@@ -1,0 +1,202 @@
+//! The transport of an authenticated stream: either the client's socket with its permits for the connection limits, or a link to
+//! the member that has the socket.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use eider_base::byte_stream::{Bytes, Relayed};
+use eider_tls::ClientSocket;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::time::{Sleep, sleep};
+use tokio_rustls::server::TlsStream;
+
+use crate::access::{ConnectionPermit, SessionPermit};
+
+/// One pointer wide. Holds no buffer of its own: a session reads into memory that
+/// it has only while there is something to read.
+pub struct Transport(Box<Inner>);
+
+/// Asked before each write: a member of a cluster whose place others have taken says nothing more. `None` means that the
+/// member does not know yet, and the write waits.
+pub type MaySpeak = Arc<dyn Fn() -> Option<bool> + Send + Sync>;
+
+/// How often a write that waits for [`MaySpeak`] asks again.
+const RECHECK_INTERVAL: Duration = Duration::from_millis(50);
+/// An upper estimate of the bytes that TLS, WebSocket or BOSH has accepted after a stanza that it has not sent yet.
+const BUFFERED_BYTES: usize = 128 * 1024;
+
+/// The socket of a client behind its TLS.
+#[derive(Debug)]
+pub enum Secured {
+    /// It speaks XMPP by itself.
+    Tls(Box<TlsStream<ClientSocket>>),
+    /// It speaks what browsers do, with the XMPP stream within that.
+    Carried(Box<dyn Bytes>),
+}
+
+/// A pointer each, so that no kind has the size of another.
+#[derive(Debug)]
+enum Way {
+    Tls(Box<TlsStream<ClientSocket>>),
+    Carried(Box<dyn Bytes>),
+    /// And whether that member takes its client back.
+    OtherMember(Box<dyn Relayed>, bool),
+}
+
+struct Inner {
+    way: Way,
+    may_speak: Option<MaySpeak>,
+    /// Only while a write waits for `may_speak`.
+    recheck: Option<Pin<Box<Sleep>>>,
+    /// Of a client whose socket is here.
+    _places: Option<(ConnectionPermit, SessionPermit)>,
+}
+
+impl std::fmt::Debug for Transport {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.0.way.fmt(f)
+    }
+}
+
+impl Transport {
+    /// Whether its client speaks XMPP by itself to a socket here.
+    pub fn is_socket(&self) -> bool {
+        matches!(self.0.way, Way::Tls(_))
+    }
+
+    pub(super) fn new(
+        socket: Secured,
+        places: (ConnectionPermit, SessionPermit),
+        may_speak: Option<MaySpeak>,
+    ) -> Self {
+        let way = match socket {
+            Secured::Tls(stream) => Way::Tls(stream),
+            Secured::Carried(bytes) => Way::Carried(bytes),
+        };
+        Transport(Box::new(Inner {
+            way,
+            may_speak,
+            recheck: None,
+            _places: Some(places),
+        }))
+    }
+
+    /// Of a client whose socket is at another member; one of an older version does not take it back.
+    pub fn relayed(bytes: impl Relayed + 'static, goes_back: bool) -> Transport {
+        Transport(Box::new(Inner {
+            way: Way::OtherMember(Box::new(bytes), goes_back),
+            may_speak: None,
+            recheck: None,
+            _places: None,
+        }))
+    }
+
+    /// Calls [`Relayed::confirm_writes`] if the socket is on another member.
+    pub fn confirm_writes(&self, is_wanted: bool) {
+        if let Way::OtherMember(bytes, _) = &self.0.way {
+            bytes.confirm_writes(is_wanted);
+        }
+    }
+
+    /// An upper limit of the written bytes that have not reached the client's socket.
+    pub fn unconfirmed_bytes(&self) -> usize {
+        match &self.0.way {
+            Way::Tls(_) | Way::Carried(_) => BUFFERED_BYTES,
+            Way::OtherMember(bytes, _) => bytes.unconfirmed_bytes(),
+        }
+    }
+
+    /// Whether its socket is at a member that takes the client back.
+    pub fn goes_back(&self) -> bool {
+        matches!(self.0.way, Way::OtherMember(_, true))
+    }
+
+    /// Calls [`Relayed::give_back`] if the member that has the socket can take the client back.
+    pub fn give_back(&self) {
+        if let Way::OtherMember(bytes, true) = &self.0.way {
+            bytes.give_back();
+        }
+    }
+
+    fn poll_may_speak(&mut self, cx: &mut Context<'_>) -> Poll<bool> {
+        let inner = &mut *self.0;
+        let Some(may_speak) = &inner.may_speak else {
+            return Poll::Ready(true);
+        };
+        loop {
+            if let Some(may) = may_speak() {
+                inner.recheck = None;
+                return Poll::Ready(may);
+            }
+            let pause = || Box::pin(sleep(RECHECK_INTERVAL));
+            ready!(inner.recheck.get_or_insert_with(pause).as_mut().poll(cx));
+            inner.recheck = None;
+        }
+    }
+
+    fn way(&mut self) -> Pin<&mut dyn Bytes> {
+        match &mut self.0.way {
+            Way::Tls(stream) => Pin::new(&mut **stream),
+            Way::Carried(bytes) => Pin::new(&mut **bytes),
+            Way::OtherMember(bytes, _) => Pin::new(&mut **bytes),
+        }
+    }
+}
+
+impl AsyncRead for Transport {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        self.way().poll_read(cx, buf)
+    }
+}
+
+impl AsyncWrite for Transport {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        if !ready!(self.poll_may_speak(cx)) {
+            return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
+        }
+        self.way().poll_write(cx, buf)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.way().poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.way().poll_shutdown(cx)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncWriteExt as _;
+    use tokio::time::Instant;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_write_waits_until_the_member_knows_whether_it_may_speak() {
+        for may in [true, false] {
+            let known = Instant::now() + Duration::from_secs(1);
+            let (socket, _client) = tokio::io::duplex(16);
+            let mut transport = Transport(Box::new(Inner {
+                way: Way::Carried(Box::new(socket)),
+                may_speak: Some(Arc::new(move || (Instant::now() >= known).then_some(may))),
+                recheck: None,
+                _places: None,
+            }));
+            assert_eq!(transport.write_all(b"x").await.is_ok(), may);
+            assert!(Instant::now() >= known);
+        }
+    }
+}

@@ -1,0 +1,339 @@
+//! I/O on a session's stream. Output is collected and written in batches, and an idle connection holds no buffers.
+
+use std::cell::RefCell;
+use std::io;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use bytes::BytesMut;
+use eider_tls::TlsFacts;
+use eider_xmpp::error::StreamError;
+use eider_xmpp::framing::{Frame, Framer};
+use eider_xmpp::limits::Limits;
+use eider_xmpp::stream::{CLOSE, StreamContext, write_error};
+use rustls::ProtocolVersion;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::time::Instant;
+
+use crate::access::{Meter, Verdict};
+use crate::stream::{Authenticated, GoesOn, Identity, LoginBasis, Transport};
+
+/// The maximum size of one read, which is the size of a TLS record.
+const READ_BYTES: usize = 16 * 1024;
+/// With this much unwritten output, the session leaves new stanzas in its mailbox.
+pub const WRITE_HIGH_BYTES: usize = 32 * 1024;
+
+thread_local! {
+    /// All reads go through this buffer, so that an idle connection needs none of its own.
+    static SCRATCH: RefCell<Box<[u8; READ_BYTES]>> = RefCell::new(Box::new([0; READ_BYTES]));
+    /// A pool of write buffers, so that an idle connection holds none and a busy one allocates none.
+    static SPARE: RefCell<Vec<Vec<u8>>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Reads once, appends to `buffered`, and returns the number of bytes. It allocates only after data has arrived.
+pub fn poll_read_into(
+    socket: &mut (impl AsyncRead + Unpin),
+    buffered: &mut BytesMut,
+    cx: &mut Context<'_>,
+) -> Poll<std::io::Result<usize>> {
+    SCRATCH.with_borrow_mut(|scratch| {
+        let mut buf = ReadBuf::new(&mut scratch[..]);
+        std::task::ready!(Pin::new(socket).poll_read(cx, &mut buf))?;
+        if buffered.is_empty() {
+            *buffered = BytesMut::from(buf.filled());
+        } else {
+            buffered.extend_from_slice(buf.filled());
+        }
+        Poll::Ready(Ok(buf.filled().len()))
+    })
+}
+
+/// The maximum number of pooled write buffers per thread.
+const SPARE_MAX: usize = 16;
+/// A write buffer larger than this is freed instead of pooled.
+const SPARE_BYTES: usize = 64 * 1024;
+
+/// The result of a read.
+pub enum Read {
+    /// This many bytes were buffered, and may complete a frame.
+    Some(usize),
+    /// The peer closed its side.
+    End,
+    /// The connection broke.
+    Broken(io::Error),
+}
+
+/// A session's connection, with its framer, its pending output and its traffic meter.
+pub struct Wire {
+    transport: Transport,
+    framer: Framer,
+    buffered: BytesMut,
+    out: Vec<u8>,
+    written: usize,
+    /// The total number of bytes that the transport has accepted.
+    taken: u64,
+    flushing: bool,
+    /// The closing tag has been queued or written, so later output is dropped.
+    ended: bool,
+    meter: Box<Meter>,
+    /// Stanzas framed since the meter was last charged.
+    framed: u64,
+    /// The context from the stream header.
+    pub context: StreamContext,
+    /// The client's address.
+    pub peer: SocketAddr,
+    /// The last read was pending, so the session is woken when data arrives and need not read again before.
+    pub read_later: bool,
+    /// When anything was last read.
+    pub last_read: Instant,
+    /// Since when writing has been blocked because the client does not read.
+    pub blocked_since: Option<Instant>,
+}
+
+impl Wire {
+    /// Wraps a stream that has completed negotiation.
+    pub fn new(
+        transport: Transport,
+        framer: Framer,
+        buffered: BytesMut,
+        context: StreamContext,
+        peer: SocketAddr,
+        meter: Meter,
+    ) -> Wire {
+        Wire {
+            transport,
+            framer,
+            buffered,
+            out: Vec::new(),
+            written: 0,
+            taken: 0,
+            flushing: false,
+            ended: false,
+            context,
+            peer,
+            meter: Box::new(meter),
+            framed: 0,
+            read_later: false,
+            last_read: Instant::now(),
+            blocked_since: None,
+        }
+    }
+
+    /// Converts the stream for handover to its session's next home. Unwritten output is lost.
+    pub fn going_on(
+        self,
+        identity: Identity,
+        tls: Option<(ProtocolVersion, &'static str)>,
+        goes_on: GoesOn,
+        deadline: Instant,
+    ) -> Authenticated {
+        let (version, suite) = tls.unwrap_or((ProtocolVersion::TLSv1_3, "unknown"));
+        Authenticated {
+            transport: self.transport,
+            framer: self.framer,
+            buffered: self.buffered,
+            context: self.context,
+            identity,
+            login: None,
+            grounds: LoginBasis::default(),
+            peer: self.peer,
+            deadline: deadline.into_std(),
+            stream_id: String::new(),
+            tls: TlsFacts::of_handed_on(version, suite),
+            meter: *self.meter,
+            goes_on: Some(Box::new(goes_on)),
+            inline: None,
+        }
+    }
+
+    /// Whether the socket is on another member that can take the client back ([`Transport::goes_back`]).
+    pub fn goes_back(&self) -> bool {
+        self.transport.goes_back()
+    }
+
+    /// Reads once.
+    pub fn poll_read(&mut self, cx: &mut Context<'_>) -> Poll<Read> {
+        poll_read_into(&mut self.transport, &mut self.buffered, cx).map(|read| match read {
+            Ok(0) => Read::End,
+            Ok(read) => Read::Some(read),
+            Err(error) => Read::Broken(error),
+        })
+    }
+
+    /// Discards input that has not been framed.
+    pub fn forget(&mut self) {
+        self.buffered = BytesMut::new();
+    }
+
+    /// Returns the next complete frame in the buffered input.
+    ///
+    /// # Errors
+    /// Returns the framer's stream error for invalid input.
+    pub fn next_frame(&mut self) -> Result<Option<Frame>, StreamError> {
+        if self.buffered.is_empty() {
+            return Ok(None);
+        }
+        let frame = self.framer.next(&mut self.buffered)?;
+        self.framed += u64::from(frame.is_some());
+        if self.buffered.is_empty() {
+            // Frames share the buffer's memory; a new one costs nothing until it is used.
+            self.buffered = BytesMut::new();
+        }
+        Ok(frame)
+    }
+
+    /// The current stanza limits.
+    pub fn limits(&self) -> &Limits {
+        self.framer.limits()
+    }
+
+    /// The weight of the client's traffic class.
+    pub fn weight(&self) -> u32 {
+        self.meter.class().weight
+    }
+
+    /// Replaces the stanza limits.
+    pub fn set_limits(&mut self, limits: Limits) {
+        self.framer.set_limits(limits);
+    }
+
+    /// The meter that counts the client's traffic against its class.
+    pub fn meter(&mut self) -> &mut Meter {
+        &mut self.meter
+    }
+
+    /// Counts a read against the client's traffic class, with the stanzas framed since the last one.
+    pub fn charge(&mut self, bytes: u64, now: Instant) -> Verdict {
+        let stanzas = std::mem::take(&mut self.framed);
+        self.meter.take(bytes, stanzas, now.into_std())
+    }
+
+    /// Queues one element: a stanza, or a stream-level element such as `<a/>`.
+    pub fn send(&mut self, element: &[u8]) {
+        self.append(element);
+    }
+
+    /// Queues a stanza that has no `to` attribute, and inserts the attribute given in `to`.
+    pub fn send_with(&mut self, stanza: &[u8], to: &str) {
+        let end = stanza.iter().position(|byte| b" />".contains(byte));
+        let (name, rest) = stanza.split_at(end.unwrap_or(stanza.len()));
+        for part in [name, to.as_bytes(), rest] {
+            self.append(part);
+        }
+    }
+
+    /// Queues a whitespace keepalive, which needs no answer (RFC 6120 §4.6.1).
+    pub fn keep_alive(&mut self) {
+        self.append(b" ");
+    }
+
+    /// Queues the stream error, if there is one, and the closing tag (RFC 6120 §4.4, §4.9.1.1).
+    pub fn end(&mut self, error: Option<&StreamError>) {
+        let mut last = String::new();
+        if let Some(error) = error {
+            write_error(&mut last, error);
+        }
+        last.push_str(CLOSE);
+        self.append(last.as_bytes());
+        self.ended = true;
+    }
+
+    /// Appends to the pending output.
+    fn append(&mut self, bytes: &[u8]) {
+        if self.ended {
+            return;
+        }
+        if self.out.capacity() == 0 {
+            self.out = SPARE.with_borrow_mut(Vec::pop).unwrap_or_default();
+        }
+        // Otherwise the buffer would grow forever if the client keeps reading but never catches up.
+        if self.written >= WRITE_HIGH_BYTES {
+            self.out.drain(..self.written);
+            self.written = 0;
+        }
+        self.out.extend_from_slice(bytes);
+    }
+
+    /// Sets whether a flush waits for the client's socket if that is on another member. The confirmation costs a frame and a
+    /// wake-up for each write.
+    pub fn confirm_writes(&self, is_wanted: bool) {
+        self.transport.confirm_writes(is_wanted);
+    }
+
+    /// The number of queued bytes that the transport has not accepted yet.
+    pub fn unwritten(&self) -> usize {
+        self.out.len() - self.written
+    }
+
+    /// The number of bytes that the transport has accepted since the stream began.
+    pub fn taken(&self) -> u64 {
+        self.taken
+    }
+
+    /// How many of the taken bytes are known to have reached the client's socket, even if no flush has completed.
+    pub fn confirmed(&self) -> u64 {
+        (self.taken).saturating_sub(self.transport.unconfirmed_bytes() as u64)
+    }
+
+    /// The value that `taken` will have when all queued output is written.
+    pub fn sent(&self) -> u64 {
+        self.taken + self.unwritten() as u64
+    }
+
+    /// Writes the pending output. Ready when all of it is written and flushed.
+    pub fn poll_write(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while self.written < self.out.len() {
+            match Pin::new(&mut self.transport).poll_write(cx, &self.out[self.written..]) {
+                Poll::Pending => {
+                    self.blocked_since.get_or_insert_with(Instant::now);
+                    return Poll::Pending;
+                }
+                Poll::Ready(Err(error)) => return Poll::Ready(Err(error)),
+                Poll::Ready(Ok(0)) => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                Poll::Ready(Ok(written)) => {
+                    self.written += written;
+                    self.taken += written as u64;
+                    self.blocked_since = None;
+                    self.flushing = true;
+                }
+            }
+        }
+        if self.flushing {
+            match Pin::new(&mut self.transport).poll_flush(cx) {
+                Poll::Pending => {
+                    self.blocked_since.get_or_insert_with(Instant::now);
+                    return Poll::Pending;
+                }
+                Poll::Ready(result) => {
+                    self.flushing = false;
+                    self.blocked_since = None;
+                    result?;
+                }
+            }
+        }
+        self.written = 0;
+        self.recycle_buffer();
+        Poll::Ready(Ok(()))
+    }
+
+    fn recycle_buffer(&mut self) {
+        let mut buffer = std::mem::take(&mut self.out);
+        buffer.clear();
+        SPARE.with_borrow_mut(|spare| {
+            if spare.len() < SPARE_MAX && (1..=SPARE_BYTES).contains(&buffer.capacity()) {
+                spare.push(buffer);
+            }
+        });
+    }
+
+    /// Whether nothing waits to be written or flushed.
+    pub fn is_flushed(&self) -> bool {
+        self.out.is_empty() && !self.flushing
+    }
+
+    /// Sends TLS close_notify and FIN.
+    pub fn poll_shutdown(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.transport).poll_shutdown(cx)
+    }
+}

@@ -1,0 +1,131 @@
+//! The SCRAM mechanisms that a host withholds, because some of its enabled local accounts have no keys for them.
+//!
+//! Most clients try only the strongest mechanism, so offering one of those would lock these accounts out.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_config::{Config, ConfigWatch, Host};
+use eider_storage::{Error, KeyGap, MissingKeys, Storage};
+use eider_xmpp::sasl::ScramHash;
+use parking_lot::RwLock;
+
+/// How often the counters are read. Members of a cluster differ in their offer for at most this long.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The hashes of `login.mechanisms`, strongest first.
+pub fn configured_hashes(config: &Config) -> Vec<ScramHash> {
+    let hash = |mechanism: &eider_config::Mechanism| match mechanism {
+        eider_config::Mechanism::ScramSha512 => ScramHash::Sha512,
+        eider_config::Mechanism::ScramSha256 => ScramHash::Sha256,
+        eider_config::Mechanism::ScramSha1 => ScramHash::Sha1,
+    };
+    config.login.mechanisms.iter().map(hash).collect()
+}
+
+/// The hashes in a set.
+pub fn hashes_in(missing: MissingKeys) -> Vec<ScramHash> {
+    let all = ScramHash::ALL.into_iter().zip(missing.each());
+    all.filter_map(|(hash, is_in)| is_in.then_some(hash))
+        .collect()
+}
+
+/// The configured hashes that a host offers if its accounts lack the `missing` keys.
+pub fn offered_hashes(config: &Config, missing: MissingKeys) -> Vec<ScramHash> {
+    let (mut offered, withheld) = (configured_hashes(config), hashes_in(missing));
+    // Without any mechanism, nobody could log in.
+    if config.login.plain || offered.iter().any(|hash| !withheld.contains(hash)) {
+        offered.retain(|hash| !withheld.contains(hash));
+    }
+    offered
+}
+
+/// The keys that a host's enabled local accounts lack, and the number of those accounts.
+///
+/// # Errors
+/// If a query fails.
+pub async fn lacking_keys(
+    storage: &dyn Storage,
+    gaps: &[KeyGap],
+    host: &Host,
+) -> Result<(MissingKeys, u64), Error> {
+    let (mut missing, mut accounts) = (MissingKeys::default(), 0);
+    for gap in gaps.iter().filter(|gap| gap.host == host.name) {
+        (missing, accounts) = (missing.union(gap.missing), accounts + gap.accounts);
+    }
+    if accounts == 0 || host.source.kind.is_none() {
+        return Ok((missing, accounts));
+    }
+    // The counters include the unused keys of accounts that have moved to the source.
+    (missing, accounts) = (MissingKeys::default(), 0);
+    for name in &host.source.local_accounts {
+        let login = storage.account_login(&host.name, name).await?;
+        if let Some(login) = login.filter(|login| !login.disabled) {
+            let own = MissingKeys::of(&login.credentials);
+            (missing, accounts) = (missing.union(own), accounts + u64::from(!own.is_empty()));
+        }
+    }
+    Ok((missing, accounts))
+}
+
+/// The missing keys of each host, in memory, so that a login needs no query for them.
+#[derive(Debug, Default)]
+pub struct Withheld(RwLock<HashMap<String, MissingKeys>>);
+
+impl Withheld {
+    pub(super) fn of(&self, host: &str) -> MissingKeys {
+        self.0.read().get(host).copied().unwrap_or_default()
+    }
+
+    /// Reads the counters, and returns a future that keeps them up to date.
+    ///
+    /// # Errors
+    /// If the first query fails. After a later failure, the last offer stays.
+    pub async fn follow(
+        self: Arc<Self>,
+        storage: Arc<dyn Storage>,
+        mut config: ConfigWatch,
+    ) -> Result<impl Future<Output = ()> + Send + 'static, Error> {
+        let mut used = config.borrow_and_update().clone();
+        let mut known = storage.account_key_gaps().await?;
+        self.load(&*storage, &known, &used).await?;
+        Ok(async move {
+            loop {
+                tokio::time::sleep(POLL_INTERVAL).await;
+                let current = config.borrow().clone();
+                if let Ok(gaps) = storage.account_key_gaps().await
+                    && (gaps != known || !Arc::ptr_eq(&current, &used))
+                    && self.load(&*storage, &gaps, &current).await.is_ok()
+                {
+                    (known, used) = (gaps, current);
+                }
+            }
+        })
+    }
+
+    async fn load(
+        &self,
+        storage: &dyn Storage,
+        gaps: &[KeyGap],
+        config: &Config,
+    ) -> Result<(), Error> {
+        let mut all = HashMap::new();
+        for host in &config.hosts {
+            let (missing, accounts) = lacking_keys(storage, gaps, host).await?;
+            if missing != self.of(&host.name) {
+                let offered = offered_hashes(config, missing).into_iter();
+                let offered: Vec<_> = offered.map(ScramHash::as_str).collect();
+                tracing::info!(
+                    host = host.name,
+                    ?offered,
+                    accounts_lacking_keys = accounts,
+                    "the host's SCRAM mechanisms have changed"
+                );
+            }
+            all.insert(host.name.clone(), missing);
+        }
+        *self.0.write() = all;
+        Ok(())
+    }
+}

@@ -1,0 +1,149 @@
+//! The web listener, which serves HTTP and XMPP with direct TLS on one port.
+//!
+//! [`begin`] detects a connection's protocol. Each feature provides a function that returns an [`axum::Router`], and the server
+//! merges them. A handler finds the client's address in the [`Client`] extension of its request. This module limits the size and
+//! the time of request headers; each handler must set its own limits for the body.
+
+pub mod bosh;
+pub mod chat;
+pub mod connection;
+mod cors;
+pub mod forwarded;
+pub mod host_meta;
+pub mod plain;
+pub mod websocket;
+
+use std::net::SocketAddr;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use axum::Router;
+use axum::http::uri::Authority;
+use axum::http::{HeaderMap, header};
+use eider_config::{Config, ConfigWatch, Host, WebTls};
+use eider_tls::{ClientSocket, TlsFacts, TlsKind};
+use eider_xmpp::sasl::ChannelBindings;
+use tokio::io::AsyncBufReadExt as _;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::server::TlsStream;
+
+pub use self::bosh::{Bosh, BoshForwarder};
+use self::connection::Http;
+use crate::listener::Admitted;
+use crate::stream::{self, Accepted, Authenticated, Secured, Start, StreamParts};
+
+/// Who asks, among the extensions of each request.
+#[derive(Debug, Clone, Copy)]
+pub struct Client {
+    /// Its address, behind proxies the client's own.
+    pub address: SocketAddr,
+    /// Whether it speaks TLS, with the server or with the proxy in front.
+    pub has_tls: bool,
+    /// The listener that it has come by: its place in the configuration.
+    pub listener: usize,
+}
+
+/// The domain that a request is for, whosever that is: as it stands in addresses, in lower case.
+fn asked_domain(headers: &HeaderMap) -> Option<String> {
+    let authority: Authority = headers.get(header::HOST)?.to_str().ok()?.parse().ok()?;
+    Some(authority.host().to_ascii_lowercase())
+}
+
+/// The host with this domain, as that stands in addresses.
+fn host_at<'a>(config: &'a Config, domain: &str) -> Option<&'a Host> {
+    let mut hosts = config.hosts.iter();
+    hosts.find(|host| eider_tls::ascii(&host.name) == domain)
+}
+
+/// The host that a page is for: the one in the request, its parent domain (`chat.example.org` serves `example.org`), or the first.
+fn host_for<'a>(config: &'a Config, headers: &HeaderMap) -> Option<&'a Host> {
+    let domain = asked_domain(headers).unwrap_or_default();
+    let parent = domain.split_once('.').map_or("", |(_, parent)| parent);
+    let host = host_at(config, &domain).or_else(|| host_at(config, parent));
+    host.or(config.hosts.first())
+}
+
+/// Lets a handler have its connection, which speaks something else behind the answer.
+#[derive(Debug, Clone)]
+struct Switch {
+    client: Client,
+    asked: Arc<OnceLock<Client>>,
+}
+
+impl Switch {
+    fn ask(&self) {
+        // Nothing follows the request that asks.
+        let _ = self.asked.set(self.client);
+    }
+}
+
+/// What every server has for browsers, to be merged with more.
+pub fn routes(config: ConfigWatch, bosh: Arc<Bosh>) -> Router {
+    host_meta::routes(config.clone())
+        .merge(websocket::routes(config))
+        .merge(bosh::routes(bosh))
+}
+
+/// Serves a connection for as long as it speaks HTTP. Where it speaks XMPP, or comes to that, it is taken to its login.
+pub async fn begin(
+    parts: Arc<StreamParts>,
+    connection: Admitted,
+    (place, tls): (usize, WebTls),
+    router: Router,
+) -> Option<Authenticated> {
+    let http = Http {
+        parts: parts.clone(),
+        router,
+        place,
+        peer: connection.peer,
+        via_proxy: connection.via_proxy,
+        has_tls: tls == WebTls::Direct,
+    };
+    let accepted = match tls {
+        WebTls::None => {
+            let nothing = (TlsFacts::unknown(), ChannelBindings::default());
+            http.serve(connection.socket, connection.permit, nothing)
+                .await
+        }
+        WebTls::Direct => {
+            let (socket, tls, bindings, speaks_http) =
+                open(&parts, connection.socket, connection.peer).await?;
+            match speaks_http {
+                true => http.serve(socket, connection.permit, (tls, bindings)).await,
+                false => Some(Accepted {
+                    start: Start::Secured(Secured::Tls(socket), tls, bindings),
+                    peer: connection.peer,
+                    at: connection.at,
+                    connection: connection.permit,
+                }),
+            }
+        }
+    };
+    stream::negotiate(&parts, accepted?).await
+}
+
+/// Does the TLS handshake and finds out what follows: whether it is HTTP.
+async fn open(
+    parts: &StreamParts,
+    socket: TcpStream,
+    peer: SocketAddr,
+) -> Option<(
+    Box<TlsStream<ClientSocket>>,
+    TlsFacts,
+    ChannelBindings,
+    bool,
+)> {
+    let opening = async {
+        let done = stream::handshake(parts, socket, peer, TlsKind::Web).await;
+        let (mut socket, tls, bindings) = done?;
+        let speaks_http = match socket.get_ref().1.alpn_protocol() {
+            Some(protocol) => protocol == eider_tls::ALPN_HTTP,
+            None => socket.fill_buf().await.ok()?.first()?.is_ascii_alphabetic(),
+        };
+        Some((socket, tls, bindings, speaks_http))
+    };
+    let patience = parts.config.borrow().login.deadline_seconds;
+    let opened = timeout(Duration::from_secs(patience.into()), opening).await;
+    opened.ok()?
+}

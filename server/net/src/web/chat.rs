@@ -1,0 +1,145 @@
+//! Serves the web client at `/chat`, either from the binary or from the operator's own copy.
+
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::get;
+use base64::Engine as _;
+use base64::prelude::BASE64_URL_SAFE;
+use eider_config::{ConfigWatch, Feature, Host};
+use flate2::read::GzDecoder;
+use serde_json::json;
+use tower::ServiceExt as _;
+use tower_http::services::{ServeDir, ServeFile};
+
+use super::host_for;
+
+/// Name and gzip of each file in `web/`, in order of names.
+const FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/web.rs"));
+
+/// The files that are served from `web.omemo_directory`, as if they were beside Converse's own.
+const OMEMO_FILES: [&str; 2] = ["libomemo.esm.min.js", "curve25519_compiled.wasm"];
+
+/// Scripts come from here alone; pictures and files that people send each other may come from anywhere. OMEMO needs WebAssembly.
+const POLICY: &str = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; \
+    img-src * data: blob:; media-src * blob:; connect-src *; frame-ancestors 'self'; base-uri 'none'; form-action 'self'";
+
+/// `/chat` and everything below; who names nothing means that.
+pub fn routes(config: ConfigWatch) -> Router {
+    Router::new()
+        .route("/", get(|| async { Redirect::temporary("chat/") }))
+        // Relative, for a proxy may serve it below another path.
+        .route("/chat", get(|| async { Redirect::temporary("chat/") }))
+        .route("/chat/", get(page))
+        .route("/chat/server.json", get(server))
+        .route("/chat/{*file}", get(page))
+        .with_state(config)
+}
+
+/// What the page has to know of the server.
+async fn server(State(config): State<ConfigWatch>, headers: HeaderMap) -> impl IntoResponse {
+    let config = config.borrow().clone();
+    let host = host_for(&config, &headers);
+    let registration = |host: &Host| host.registration && host.has(Feature::Registration);
+    let omemo = match &config.web.omemo_directory {
+        Some(directory) => has_omemo(directory).await,
+        None => false,
+    };
+    let said = json!({
+        "omemo": omemo,
+        "domain": host.map(|host| &host.name),
+        "registration": config.registration.enabled && host.is_some_and(registration),
+    });
+    (
+        [(header::CONTENT_TYPE, "application/json")],
+        said.to_string(),
+    )
+}
+
+/// Whether the files for OMEMO are readable. If not, the client runs without it, instead of failing to load.
+async fn has_omemo(directory: &Path) -> bool {
+    for name in OMEMO_FILES {
+        let path = directory.join(name);
+        if let Err(error) = tokio::fs::File::open(&path).await {
+            let path = path.display();
+            tracing::warn!(
+                "the web client runs without OMEMO: cannot read {path} (web.omemo_directory): {error}"
+            );
+            return false;
+        }
+    }
+    true
+}
+
+async fn page(State(config): State<ConfigWatch>, request: Request) -> Response {
+    let config = config.borrow().clone();
+    let asked = request.uri().path().strip_prefix("/chat/converse/");
+    let omemo = OMEMO_FILES.into_iter().find(|name| Some(*name) == asked);
+    let omemo = config.web.omemo_directory.as_ref().zip(omemo);
+    let mut response = match (&config.web.chat_directory, omemo) {
+        (Some(directory), _) => operators(directory.clone(), request).await,
+        (None, Some((directory, name))) => {
+            let served = ServeFile::new(directory.join(name)).oneshot(request).await;
+            served.map_or_else(|never| match never {}, |file| file.map(Body::new))
+        }
+        (None, None) => carried(&request),
+    };
+    let headers = response.headers_mut();
+    let mut set = |name, value| headers.insert(name, HeaderValue::from_static(value));
+    set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
+    // After an upgrade browsers ask anew; mostly they hear that nothing has changed.
+    set(header::CACHE_CONTROL, "no-cache");
+    response
+}
+
+/// A file of the operator's own copy.
+async fn operators(directory: PathBuf, mut request: Request) -> Response {
+    let below = request.uri().path().strip_prefix("/chat");
+    if let Some(Ok(uri)) = below.map(str::parse) {
+        *request.uri_mut() = uri;
+    }
+    let served = ServeDir::new(directory).oneshot(request).await;
+    served.map_or_else(|never| match never {}, |file| file.map(Body::new))
+}
+
+/// A file that the binary carries.
+fn carried(request: &Request) -> Response {
+    let name = match request.uri().path().strip_prefix("/chat/") {
+        None | Some("") => "index.html",
+        Some(name) => name,
+    };
+    let Ok(at) = FILES.binary_search_by_key(&name, |(name, _)| name) else {
+        return StatusCode::NOT_FOUND.into_response();
+    };
+    let packed = FILES[at].1;
+    let says = |name: HeaderName, what: &str| {
+        let mut values = request.headers().get_all(name).iter();
+        values.any(|value| value.to_str().is_ok_and(|value| value.contains(what)))
+    };
+    // The end of a gzip holds checksum and length of what is in it.
+    let tag = BASE64_URL_SAFE.encode(&packed[packed.len() - 8..]);
+    let about = [
+        (header::ETAG, format!("\"{tag}\"")),
+        (header::VARY, "accept-encoding".to_owned()),
+        (header::CONTENT_SECURITY_POLICY, POLICY.to_owned()),
+    ];
+    if says(header::IF_NONE_MATCH, &tag) {
+        return (StatusCode::NOT_MODIFIED, about).into_response();
+    }
+    let kind = mime_guess::from_path(name).first_or_text_plain();
+    let kind = [(header::CONTENT_TYPE, format!("{kind}; charset=utf-8"))];
+    if says(header::ACCEPT_ENCODING, "gzip") {
+        let packing = [(header::CONTENT_ENCODING, "gzip")];
+        return (about, kind, packing, packed).into_response();
+    }
+    let mut plain = Vec::new();
+    match GzDecoder::new(packed).read_to_end(&mut plain) {
+        Ok(_) => (about, kind, plain).into_response(),
+        Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+    }
+}

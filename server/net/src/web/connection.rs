@@ -1,0 +1,198 @@
+//! Serves one HTTP connection: determines the client's address, adds the common response headers, and handles the upgrade to
+//! WebSocket.
+
+use std::convert::Infallible;
+use std::future::{Future as _, poll_fn};
+use std::net::SocketAddr;
+use std::pin::{Pin, pin};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use axum::Router;
+use axum::body::Body;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode, header};
+use axum::response::IntoResponse as _;
+use eider_config::{Config, Listener};
+use eider_tls::TlsFacts;
+use eider_xmpp::sasl::ChannelBindings;
+use futures_util::FutureExt as _;
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::{Service as _, service_fn};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
+use tokio::io::AsyncWriteExt as _;
+use tokio::time::timeout;
+
+use super::websocket::WebSocket;
+use super::{Client, Switch, cors, forwarded};
+use crate::access::ConnectionPermit;
+use crate::stream::{Accepted, Bytes, Secured, Start, StreamParts};
+
+/// From one request to the end of the next one's header.
+pub const HEADER_TIME: Duration = Duration::from_secs(30);
+/// A header may be as long, and of a body as much is read at once.
+const BUFFER_BYTES: usize = 64 * 1024;
+/// How long a client gets to take its last answer.
+const CLOSE_TIME: Duration = Duration::from_secs(5);
+
+/// A connection that speaks HTTP.
+pub struct Http {
+    pub parts: Arc<StreamParts>,
+    pub router: Router,
+    /// The listener's place in the configuration.
+    pub place: usize,
+    pub peer: SocketAddr,
+    pub via_proxy: bool,
+    pub has_tls: bool,
+}
+
+impl Http {
+    /// Answers requests until the connection ends, or becomes a stream. What is known of its TLS counts only where that
+    /// is the client's own.
+    pub async fn serve(
+        self,
+        socket: impl Bytes + 'static,
+        mut permit: ConnectionPermit,
+        (tls, bindings): (TlsFacts, ChannelBindings),
+    ) -> Option<Accepted> {
+        let stop = self.parts.stop.clone();
+        let http = Arc::new(self);
+        let switched = Arc::new(OnceLock::new());
+        let (answering, asked) = (http.clone(), switched.clone());
+        let service = service_fn(move |request| {
+            let (http, asked) = (answering.clone(), asked.clone());
+            async move { Ok::<_, Infallible>(http.answer(request, asked).await) }.boxed()
+        });
+        let mut connection = http1_server().serve_connection(TokioIo::new(socket), service);
+        let mut stopped = pin!(stop.cancelled().fuse());
+        let served = poll_fn(|cx| {
+            if stopped.as_mut().poll(cx).is_ready() {
+                Pin::new(&mut connection).graceful_shutdown();
+            }
+            connection.poll_without_shutdown(cx)
+        });
+        if let Err(error) = served.await {
+            tracing::debug!(peer = %http.peer, %error, "HTTP connection ended");
+        }
+        let ended = connection.into_parts();
+        let socket = ended.io.into_inner();
+        let Some(client) = switched.get() else {
+            close(socket).await;
+            return None;
+        };
+        let now = Instant::now();
+        let (tls, bindings) = match http.via_proxy {
+            true => {
+                http.count(&mut permit, client, now)?;
+                (TlsFacts::unknown(), ChannelBindings::default())
+            }
+            false => (tls, bindings),
+        };
+        let socket = WebSocket::new(socket, &ended.read_buf, http.via_proxy);
+        Some(Accepted {
+            start: Start::Secured(Secured::Carried(Box::new(socket)), tls, bindings),
+            peer: client.address,
+            at: now,
+            connection: permit,
+        })
+    }
+
+    /// A proxy's connection counts for the client that has it for itself now.
+    fn count(&self, permit: &mut ConnectionPermit, client: &Client, now: Instant) -> Option<()> {
+        let settings = self
+            .parts
+            .config
+            .borrow()
+            .listeners
+            .accepting(Listener::Web(self.place))?;
+        let counted = permit.from_address(client.address.ip(), &settings, now);
+        counted
+            .inspect_err(|refusal| self.parts.metrics.refused(refusal.as_str()))
+            .ok()
+    }
+
+    async fn answer(
+        &self,
+        mut request: Request<Incoming>,
+        asked: Arc<OnceLock<Client>>,
+    ) -> Response<Body> {
+        let config = self.parts.config.borrow().clone();
+        let origin = request.headers().get(header::ORIGIN).cloned();
+        let mut response = match (self.client(&config, request.headers()), &origin) {
+            (Err(why), _) => (StatusCode::FORBIDDEN, why).into_response(),
+            (Ok(_), _) if cors::asks(&request) => cors::preflight(&request),
+            (Ok(client), _) => {
+                tracing::debug!(peer = %client.address, tls = client.has_tls, method = %request.method(), path = loggable(request.uri().path()), "request");
+                request.extensions_mut().insert(client);
+                request.extensions_mut().insert(Switch { client, asked });
+                let answer = TowerToHyperService::new(self.router.clone()).call(request);
+                answer.await.unwrap_or_else(|never| match never {})
+            }
+        };
+        cors::allow(&config.web, origin, response.headers_mut());
+        for (name, value) in &config.web.headers {
+            if let (Ok(name), Ok(value)) =
+                (HeaderName::try_from(name), HeaderValue::try_from(value))
+            {
+                response.headers_mut().insert(name, value);
+            }
+        }
+        response
+    }
+
+    /// Who asks, and whether it may.
+    fn client(&self, config: &Config, headers: &HeaderMap) -> Result<Client, &'static str> {
+        if !self.via_proxy {
+            let client = Client {
+                address: self.peer,
+                has_tls: self.has_tls,
+                listener: self.place,
+            };
+            return match self.has_tls {
+                true => Ok(client),
+                false => Err(
+                    "This port only accepts requests from the proxies listed in http_proxy_networks.\n",
+                ),
+            };
+        }
+        let listener = config.listeners.web.get(self.place);
+        let proxies = listener.map_or(&[][..], |listener| &listener.http_proxy_networks);
+        let trusted = listener.and_then(|listener| listener.http_proxy_header);
+        let (address, in_the_clear) = forwarded::client(headers, trusted, self.peer, proxies);
+        match self.parts.policy.may_connect(address.ip()) {
+            true => Ok(Client {
+                address,
+                has_tls: !in_the_clear,
+                listener: self.place,
+            }),
+            false => Err("No access rule allows this address.\n"),
+        }
+    }
+}
+
+/// The path of a request, without the token of an invitation link, even if the link was mistyped around it.
+fn loggable(path: &str) -> &str {
+    const INVITE: &str = "/invite/";
+    path.find(INVITE)
+        .map_or(path, |at| &path[..at + INVITE.len()])
+}
+
+/// Ends a connection so that its last answer arrives: with bytes unread, the system would throw that away.
+pub async fn close(mut socket: impl Bytes) {
+    let closing = async {
+        socket.shutdown().await?;
+        tokio::io::copy(&mut socket, &mut tokio::io::sink()).await
+    };
+    let _ = timeout(CLOSE_TIME, closing).await;
+}
+
+/// An HTTP/1 server with limits on the time and the size of request headers.
+pub fn http1_server() -> http1::Builder {
+    let mut builder = http1::Builder::new();
+    builder
+        .timer(TokioTimer::new())
+        .header_read_timeout(HEADER_TIME)
+        .max_buf_size(BUFFER_BYTES);
+    builder
+}

@@ -1,0 +1,58 @@
+//! CORS: which web origins may use the server. The same rules apply to every path.
+
+use axum::http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use eider_config::Web;
+
+/// How long a browser need not ask again, in seconds.
+const MAX_AGE: HeaderValue = HeaderValue::from_static("86400");
+/// What a page may send; each path still takes its own alone.
+const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, POST, PUT, DELETE, OPTIONS");
+const ANY: HeaderValue = HeaderValue::from_static("*");
+
+/// Whether a page of this origin may use the server. Programs that are no browsers name none.
+pub fn allows(config: &Web, origin: Option<&HeaderValue>) -> bool {
+    let allowed = &config.allowed_origins;
+    let listed = |origin: &HeaderValue| {
+        allowed
+            .iter()
+            .any(|one| one.as_bytes() == origin.as_bytes())
+    };
+    allowed.is_empty() || origin.is_none_or(listed)
+}
+
+/// Whether a browser asks before it lets a page send a request.
+pub fn asks<B>(request: &Request<B>) -> bool {
+    let about = header::ACCESS_CONTROL_REQUEST_METHOD;
+    request.method() == Method::OPTIONS && request.headers().contains_key(about)
+}
+
+/// The answer to that, but for the origin.
+pub fn preflight<B>(request: &Request<B>) -> Response {
+    let mut answer = StatusCode::NO_CONTENT.into_response();
+    let said = answer.headers_mut();
+    said.insert(header::ACCESS_CONTROL_ALLOW_METHODS, METHODS);
+    said.insert(header::ACCESS_CONTROL_MAX_AGE, MAX_AGE);
+    let wanted = request
+        .headers()
+        .get(header::ACCESS_CONTROL_REQUEST_HEADERS);
+    if let Some(wanted) = wanted {
+        said.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, wanted.clone());
+    }
+    answer
+}
+
+/// Lets a page read the response to its request. Errors too: else the browser blames CORS for them.
+pub fn allow(config: &Web, origin: Option<HeaderValue>, response: &mut HeaderMap) {
+    let allowed = match origin {
+        _ if config.allowed_origins.is_empty() => Some(ANY),
+        origin => {
+            response.append(header::VARY, HeaderValue::from_static("Origin"));
+            origin.filter(|origin| allows(config, Some(origin)))
+        }
+    };
+    if let Some(allowed) = allowed {
+        response.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, allowed);
+        response.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, ANY);
+    }
+}

@@ -1,0 +1,219 @@
+//! RFC 7239: determines the address of a client behind HTTP proxies.
+
+use std::net::{IpAddr, SocketAddr};
+
+use axum::http::{HeaderMap, header};
+use eider_config::ProxyHeader;
+use ipnet::IpNet;
+
+use crate::access::within;
+
+const X_FORWARDED_FOR: &str = "x-forwarded-for";
+const X_FORWARDED_PROTO: &str = "x-forwarded-proto";
+
+/// What a proxy says of the connection that it passes on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Hop {
+    /// Who connected to it; `None` where it does not tell.
+    pub client: Option<SocketAddr>,
+    /// Whether that was without TLS.
+    pub in_the_clear: bool,
+}
+
+/// Whose request it is that `proxy` passes on. Each proxy adds at the right who connected to it, so that all is true from
+/// there up to the first address that is none of our proxies'; what stands before it anybody may have made up. Where a proxy
+/// does not tell, its client counts as the proxy.
+pub fn client(
+    headers: &HeaderMap,
+    trusted: Option<ProxyHeader>,
+    proxy: SocketAddr,
+    networks: &[IpNet],
+) -> (SocketAddr, bool) {
+    let (mut address, mut in_the_clear) = (proxy, false);
+    for hop in hops(headers, trusted) {
+        let Some(client) = hop.client.filter(|_| within(networks, address.ip())) else {
+            break;
+        };
+        (address, in_the_clear) = (client, hop.in_the_clear);
+    }
+    (address, in_the_clear)
+}
+
+/// The hops in the trusted header, nearest proxy first.
+fn hops(headers: &HeaderMap, trusted: Option<ProxyHeader>) -> Vec<Hop> {
+    let is_standard = match trusted {
+        Some(trusted) => trusted == ProxyHeader::Forwarded,
+        None => !headers.contains_key(X_FORWARDED_FOR),
+    };
+    if is_standard {
+        let elements = values(headers, header::FORWARDED.as_str());
+        return elements.iter().map(|element| hop(element)).collect();
+    }
+    // One scheme applies to all hops.
+    let schemes = values(headers, X_FORWARDED_PROTO);
+    let in_the_clear = schemes
+        .first()
+        .is_some_and(|scheme| scheme.eq_ignore_ascii_case("http"));
+    let clients = values(headers, X_FORWARDED_FOR);
+    let clients = clients.iter().map(|client| Hop {
+        client: address(client),
+        in_the_clear,
+    });
+    clients.collect()
+}
+
+/// The elements of a list header over all its lines, last element first.
+fn values(headers: &HeaderMap, name: &str) -> Vec<String> {
+    let lines = headers.get_all(name).iter().rev();
+    let lines = lines.map(|line| String::from_utf8_lossy(line.as_bytes()));
+    lines
+        .flat_map(|line| split_from_right(&line, b','))
+        .collect()
+}
+
+/// Splits at separators outside quotes, last part first. Proxies append to the client's text, so reading from the left would let
+/// a client's unclosed quote swallow what they added.
+fn split_from_right(text: &str, separator: u8) -> Vec<String> {
+    let (mut parts, mut end, mut quoted) = (Vec::new(), text.len(), false);
+    for (at, byte) in text.bytes().enumerate().rev() {
+        if byte == b'"' {
+            quoted = !quoted || text[..at].ends_with('\\');
+        } else if byte == separator && !quoted {
+            parts.push(text[at + 1..end].trim().to_owned());
+            end = at;
+        }
+    }
+    parts.push(text[..end].trim().to_owned());
+    parts
+}
+
+/// `for=192.0.2.7;proto=https;by=…`
+fn hop(element: &str) -> Hop {
+    let mut hop = Hop {
+        client: None,
+        in_the_clear: false,
+    };
+    for pair in split_from_right(element, b';') {
+        let Some((name, value)) = pair.split_once('=') else {
+            continue;
+        };
+        let value = value.trim_matches('"');
+        if name.eq_ignore_ascii_case("for") {
+            hop.client = address(value);
+        } else if name.eq_ignore_ascii_case("proto") {
+            hop.in_the_clear = value.eq_ignore_ascii_case("http");
+        }
+    }
+    hop
+}
+
+/// An address as proxies write it, with or without port and brackets.
+fn address(text: &str) -> Option<SocketAddr> {
+    let bare = || text.trim_matches(['[', ']']).parse::<IpAddr>().ok();
+    let address = text.parse().ok();
+    let address = address.or_else(|| Some(SocketAddr::new(bare()?, 0)))?;
+    Some(SocketAddr::new(address.ip().to_canonical(), address.port()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PROXY: &str = "10.0.0.1:4000";
+
+    fn asks(lines: &[(&'static str, &str)]) -> (String, bool) {
+        asks_trusting(None, lines)
+    }
+
+    fn asks_trusting(
+        trusted: Option<ProxyHeader>,
+        lines: &[(&'static str, &str)],
+    ) -> (String, bool) {
+        let mut headers = HeaderMap::new();
+        for (name, value) in lines {
+            headers.append(*name, value.parse().expect("a header"));
+        }
+        let networks = ["10.0.0.0/8".parse().expect("a network")];
+        let proxy = PROXY.parse().expect("an address");
+        let (client, in_the_clear) = client(&headers, trusted, proxy, &networks);
+        (client.to_string(), in_the_clear)
+    }
+
+    #[test]
+    fn the_first_that_is_no_proxy_of_ours_is_the_client() {
+        for (value, client) in [
+            ("192.0.2.7", "192.0.2.7:0"),
+            ("198.51.100.1, 192.0.2.7", "192.0.2.7:0"),
+            ("198.51.100.1, 192.0.2.7, 10.0.0.2", "192.0.2.7:0"),
+            ("192.0.2.7:4711", "192.0.2.7:4711"),
+            ("2001:db8::1", "[2001:db8::1]:0"),
+            ("[2001:db8::1]:7", "[2001:db8::1]:7"),
+            ("::ffff:192.0.2.7", "192.0.2.7:0"),
+            ("192.0.2.7, unknown", PROXY),
+            ("192.0.2.7, ", PROXY),
+            ("198.51.100.1, \", 192.0.2.7", "192.0.2.7:0"),
+            ("10.0.0.3", "10.0.0.3:0"),
+        ] {
+            assert_eq!(asks(&[(X_FORWARDED_FOR, value)]).0, client, "{value}");
+        }
+        let lines = [(X_FORWARDED_FOR, "1.1.1.1"), (X_FORWARDED_FOR, "192.0.2.7")];
+        assert_eq!(asks(&lines).0, "192.0.2.7:0");
+        assert_eq!(asks(&[]).0, PROXY);
+    }
+
+    #[test]
+    fn the_standard_header() {
+        for (value, client, in_the_clear) in [
+            ("for=192.0.2.7;proto=https", "192.0.2.7:0", false),
+            (
+                "For=\"[2001:db8::1]:47\" ; Proto=HTTP",
+                "[2001:db8::1]:47",
+                true,
+            ),
+            (
+                "for=1.1.1.1;proto=http, for=192.0.2.7",
+                "192.0.2.7:0",
+                false,
+            ),
+            (
+                "for=\"1.1.1.1, for=2.2.2.2\", for=192.0.2.7",
+                "192.0.2.7:0",
+                false,
+            ),
+            ("for=1.1.1.1;x=\", for=192.0.2.7", "192.0.2.7:0", false),
+            (
+                r#"for=192.0.2.7;host="a\",for=1.1.1.1;b=\\""#,
+                "192.0.2.7:0",
+                false,
+            ),
+            ("for=_hidden;proto=http", PROXY, false),
+            ("by=192.0.2.7", PROXY, false),
+        ] {
+            let lines = [("forwarded", value), (X_FORWARDED_FOR, "9.9.9.9")];
+            let found = asks_trusting(Some(ProxyHeader::Forwarded), &lines);
+            assert_eq!(found, (client.to_owned(), in_the_clear), "{value}");
+        }
+    }
+
+    #[test]
+    fn only_one_header_is_trusted() {
+        let (old, new) = (
+            (X_FORWARDED_FOR, "192.0.2.7"),
+            ("forwarded", "for=192.0.2.8"),
+        );
+        assert_eq!(asks(&[old, new]).0, "192.0.2.7:0");
+        assert_eq!(asks(&[new]).0, "192.0.2.8:0");
+        assert_eq!(
+            asks_trusting(Some(ProxyHeader::XForwardedFor), &[new]).0,
+            PROXY
+        );
+        assert_eq!(asks_trusting(Some(ProxyHeader::Forwarded), &[old]).0, PROXY);
+    }
+
+    #[test]
+    fn the_scheme_of_older_proxies() {
+        let from = (X_FORWARDED_FOR, "192.0.2.7");
+        assert!(asks(&[from, (X_FORWARDED_PROTO, "http")]).1);
+        assert!(!asks(&[from, (X_FORWARDED_PROTO, "https")]).1);
+    }
+}

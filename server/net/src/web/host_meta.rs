@@ -1,0 +1,66 @@
+//! XEP-0156: the host-meta documents in which browsers discover the WebSocket and BOSH endpoints.
+
+use axum::Router;
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode, Uri, header};
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::get;
+use eider_config::{Config, ConfigWatch};
+use serde_json::json;
+
+use super::{asked_domain, bosh, host_at, websocket};
+
+/// Where the file lies that names the ways: as XML, and as JSON (RFC 6415).
+pub const XML: &str = "/.well-known/host-meta";
+/// The path of the same document as [`XML`], in JSON.
+pub const JSON: &str = "/.well-known/host-meta.json";
+
+/// The ways there are: what each is called, the scheme of its address, and its path.
+const WAYS: [(&str, &str, &str); 2] = [
+    ("urn:xmpp:alt-connections:websocket", "wss", websocket::PATH),
+    ("urn:xmpp:alt-connections:xbosh", "https", bosh::PATH),
+];
+
+/// The file in both forms.
+pub fn routes(config: ConfigWatch) -> Router {
+    Router::new()
+        .route(XML, get(serve))
+        .route(JSON, get(serve))
+        .with_state(config)
+}
+
+async fn serve(State(config): State<ConfigWatch>, headers: HeaderMap, address: Uri) -> Response {
+    let config = config.borrow().clone();
+    // At the public name too, so that a host's website can redirect there.
+    let public = config.public_name.as_deref().map(eider_tls::ascii);
+    let is_ours =
+        |domain: &String| host_at(&config, domain).is_some() || public.as_ref() == Some(domain);
+    let domain = asked_domain(&headers).filter(is_ours);
+    let Some(host) = domain else {
+        return StatusCode::NOT_FOUND.into_response();
+    };
+    let kind = match address.path() {
+        JSON => "application/json",
+        _ => "application/xrd+xml",
+    };
+    let text = file(&config, &host, address.path());
+    ([(header::CONTENT_TYPE, kind)], text).into_response()
+}
+
+/// The ways to a host, which stands there in ASCII form: name and address of each.
+pub fn ways(config: &Config, host: &str) -> [(&'static str, String); 2] {
+    let authority = config.web_authority(host);
+    WAYS.map(|(rel, scheme, path)| (rel, format!("{scheme}://{authority}{path}")))
+}
+
+/// The file of a host at one of the two paths, in one line.
+pub fn file(config: &Config, host: &str, path: &str) -> String {
+    let ways = ways(config, host);
+    if path == JSON {
+        let links = ways.map(|(rel, href)| json!({ "rel": rel, "href": href }));
+        return json!({ "links": links }).to_string();
+    }
+    let links = ways.map(|(rel, href)| format!("<Link rel='{rel}' href='{href}'/>"));
+    let links = links.concat();
+    format!("<XRD xmlns='http://docs.oasis-open.org/ns/xri/xrd-1.0'>{links}</XRD>\n")
+}

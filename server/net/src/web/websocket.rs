@@ -1,0 +1,464 @@
+//! RFC 7395: XMPP over WebSocket. Performs the handshake, and converts between WebSocket messages and a byte stream.
+
+pub mod frames;
+
+use std::cell::RefCell;
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use axum::extract::State;
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::get;
+use axum::{Extension, Router};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use eider_config::ConfigWatch;
+use eider_xmpp::carried::{FRAMED_CLOSE, Incoming, Outgoing, Written, write_open};
+use eider_xmpp::error::StreamError;
+use eider_xmpp::stream::{StreamHeader, stream_error};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::time::{Instant, Sleep};
+
+use self::frames::{Event, Fault, Opcode, Reader};
+use super::{Switch, cors};
+use crate::stream::Bytes;
+
+/// Where it is.
+pub const PATH: &str = "/ws";
+/// What both sides have to name (RFC 7395 §3.1).
+const PROTOCOL: &str = "xmpp";
+/// RFC 6455 §1.3.
+const GUID: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
+/// One read or write takes at most this, a TLS record's worth.
+const PIECE_BYTES: usize = 16 * 1024;
+/// Proxies cut connections that are silent for a minute.
+const SILENCE: Duration = Duration::from_secs(45);
+
+/// Codes of RFC 6455 §7.4.1: all is said; the server ends and the client may come back; what came was no XMPP.
+const NORMAL: u16 = 1000;
+const GOING_AWAY: u16 = 1001;
+const NOT_ACCEPTED: u16 = 1008;
+
+thread_local! {
+    /// Reads land here, so that an idle connection has no buffer.
+    static READ: RefCell<Box<[u8; PIECE_BYTES]>> = RefCell::new(Box::new([0; PIECE_BYTES]));
+    /// What was read, as a stream.
+    static STREAM: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
+    /// What is to be written, in frames.
+    static FRAMES: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
+}
+
+/// The WebSocket of XMPP clients.
+pub fn routes(config: ConfigWatch) -> Router {
+    // Web clients that were set up for Prosody use the other paths.
+    let paths = [PATH, "/xmpp-websocket", "/xmpp-websocket/"].into_iter();
+    let router = paths.fold(Router::new(), |router, path| {
+        router.route(path, get(shake_hands))
+    });
+    router.with_state(config)
+}
+
+/// RFC 6455 §4.2.
+async fn shake_hands(
+    State(config): State<ConfigWatch>,
+    Extension(switch): Extension<Switch>,
+    headers: HeaderMap,
+) -> Response {
+    let lists = |name, value: &str| {
+        let lines = headers.get_all(name).iter();
+        let mut words = lines
+            .filter_map(|line| line.to_str().ok())
+            .flat_map(|line| line.split(','));
+        words.any(|word| word.trim().eq_ignore_ascii_case(value))
+    };
+    let refused = |status: StatusCode, why: &'static str| (status, why).into_response();
+    if !lists(header::UPGRADE, "websocket") || !lists(header::CONNECTION, "upgrade") {
+        let mut answer = refused(
+            StatusCode::UPGRADE_REQUIRED,
+            "This URL is an XMPP WebSocket endpoint. Connect with an XMPP client.\n",
+        );
+        let upgrade = HeaderValue::from_static("websocket");
+        answer.headers_mut().insert(header::UPGRADE, upgrade);
+        return answer;
+    }
+    if !lists(header::SEC_WEBSOCKET_VERSION, "13") {
+        let mut answer = refused(
+            StatusCode::UPGRADE_REQUIRED,
+            "Sec-WebSocket-Version must be 13.\n",
+        );
+        let version = HeaderValue::from_static("13");
+        answer
+            .headers_mut()
+            .insert(header::SEC_WEBSOCKET_VERSION, version);
+        return answer;
+    }
+    if !lists(header::SEC_WEBSOCKET_PROTOCOL, PROTOCOL) {
+        return refused(
+            StatusCode::BAD_REQUEST,
+            "Sec-WebSocket-Protocol must include xmpp.\n",
+        );
+    }
+    let Some(key) = headers.get(header::SEC_WEBSOCKET_KEY) else {
+        return refused(StatusCode::BAD_REQUEST, "Sec-WebSocket-Key is missing.\n");
+    };
+    if !cors::allows(&config.borrow().web, headers.get(header::ORIGIN)) {
+        return refused(
+            StatusCode::FORBIDDEN,
+            "This page's origin is not listed in web.allowed_origins.\n",
+        );
+    }
+    if !switch.client.has_tls {
+        return refused(
+            StatusCode::FORBIDDEN,
+            "TLS is required. Use a wss:// URL.\n",
+        );
+    }
+    let accept = digest(
+        &SHA1_FOR_LEGACY_USE_ONLY,
+        &[key.as_bytes(), GUID.as_bytes()].concat(),
+    );
+    switch.ask();
+    let said = [
+        (header::UPGRADE, "websocket"),
+        (header::CONNECTION, "upgrade"),
+        (header::SEC_WEBSOCKET_PROTOCOL, PROTOCOL),
+        (header::SEC_WEBSOCKET_ACCEPT, &STANDARD.encode(accept)),
+    ];
+    (StatusCode::SWITCHING_PROTOCOLS, said).into_response()
+}
+
+/// A client's stream within the messages of its WebSocket: XML as of RFC 6120, both ways.
+#[derive(Debug)]
+pub struct WebSocket<S> {
+    socket: S,
+    frames: Reader,
+    incoming: Incoming,
+    /// Read from the client, and not asked for yet.
+    ready: Vec<u8>,
+    outgoing: Outgoing,
+    /// Not taken by the socket yet.
+    pending: Vec<u8>,
+    /// Whether the last frame written leaves its message open.
+    continues: bool,
+    /// What went out last that began or ended a stream.
+    stream: Stream,
+    /// Whether the frame went out that ends the connection.
+    has_ended: bool,
+    end: Option<CloseReason>,
+    /// Behind a proxy.
+    silence: Option<Silence>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Stream {
+    None,
+    Open,
+    Closed,
+}
+
+/// Why nothing more is read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum CloseReason {
+    /// The client has said that it ends.
+    Left,
+    /// What it sent is no stream.
+    Failed,
+}
+
+/// Since when a connection was not used, and when that is looked at.
+#[derive(Debug)]
+struct Silence {
+    since: Instant,
+    timer: Pin<Box<Sleep>>,
+}
+
+/// Why a client's bytes are no stream.
+enum InputError {
+    Frame(Fault),
+    Stream(StreamError),
+}
+
+impl From<Fault> for InputError {
+    fn from(fault: Fault) -> Self {
+        InputError::Frame(fault)
+    }
+}
+
+impl<S: Bytes> WebSocket<S> {
+    /// Behind the handshake, with which `early` was read.
+    pub fn new(socket: S, early: &[u8], via_proxy: bool) -> Self {
+        let silence = || Silence {
+            since: Instant::now(),
+            timer: Box::pin(tokio::time::sleep(SILENCE)),
+        };
+        let mut new = WebSocket {
+            socket,
+            frames: Reader::default(),
+            incoming: Incoming::default(),
+            ready: Vec::new(),
+            outgoing: Outgoing::default(),
+            pending: Vec::new(),
+            continues: false,
+            stream: Stream::None,
+            has_ended: false,
+            end: None,
+            silence: via_proxy.then(silence),
+        };
+        let mut stream = Vec::new();
+        new.receive(&mut early.to_vec(), &mut stream);
+        new.ready = stream;
+        new
+    }
+
+    /// Appends what the client's bytes come to.
+    fn receive(&mut self, bytes: &mut [u8], stream: &mut Vec<u8>) {
+        let (incoming, pending) = (&mut self.incoming, &mut self.pending);
+        let (has_ended, end) = (&mut self.has_ended, &mut self.end);
+        let read = self.frames.read(bytes, |event| {
+            match event {
+                Event::Text { piece, last } => {
+                    let taken = incoming.take(piece, last, stream);
+                    return taken.map_err(InputError::Stream);
+                }
+                // Who does not read gets no more answers (RFC 6455 §5.5.3).
+                Event::Ping(said) if pending.len() < PIECE_BYTES => {
+                    frames::frame(pending, Opcode::Pong, said);
+                }
+                Event::Close(said) => {
+                    *end = Some(CloseReason::Left);
+                    if !std::mem::replace(has_ended, true) {
+                        frames::frame(pending, Opcode::Close, &said[..said.len().min(2)]);
+                    }
+                }
+                Event::Ping(_) | Event::Pong => {}
+            }
+            // A sign of life: in a stream that is a space.
+            if incoming.is_between() && *end != Some(CloseReason::Left) {
+                stream.push(b' ');
+            }
+            Ok(())
+        });
+        match read {
+            Ok(()) => {}
+            Err(InputError::Frame(fault)) => self.fail(None, fault),
+            Err(InputError::Stream(error)) => {
+                let fault = Fault {
+                    code: NOT_ACCEPTED,
+                    reason: "invalid XMPP",
+                };
+                self.fail(Some(error), fault);
+            }
+        }
+    }
+
+    /// Tells the client why it ends.
+    fn fail(&mut self, error: Option<StreamError>, fault: Fault) {
+        tracing::debug!(
+            error = error.as_ref().map(tracing::field::display),
+            "WebSocket ends: {fault}"
+        );
+        let mut frames = std::mem::take(&mut self.pending);
+        if let Some(error) = error.filter(|_| self.outgoing.is_between()) {
+            if self.stream == Stream::None {
+                let mut open = String::new();
+                write_open(&mut open, &StreamHeader::default());
+                frames::frame(&mut frames, Opcode::Text, open.as_bytes());
+            }
+            self.put(stream_error(&error).as_bytes(), &mut frames);
+        }
+        if !std::mem::replace(&mut self.has_ended, true) {
+            frames::close(&mut frames, fault.code, fault.reason);
+        }
+        self.pending = frames;
+        self.end = Some(CloseReason::Failed);
+    }
+
+    /// Appends a piece of the stream as frames.
+    fn put(&mut self, bytes: &[u8], frames: &mut Vec<u8>) {
+        let (continues, stream) = (&mut self.continues, &mut self.stream);
+        self.outgoing.cut(bytes, |written| match written {
+            Written::Element {
+                name,
+                declared,
+                rest,
+                ends,
+            } => {
+                let opcode = match std::mem::replace(continues, !ends) {
+                    true => Opcode::Continuation,
+                    false => Opcode::Text,
+                };
+                let parts = [name, declared.as_bytes(), rest];
+                frames::header(
+                    frames,
+                    opcode,
+                    ends,
+                    parts.iter().map(|part| part.len()).sum(),
+                );
+                parts.iter().for_each(|part| frames.extend_from_slice(part));
+            }
+            Written::Space => frames::frame(frames, Opcode::Ping, b""),
+            Written::Open(header) => {
+                let mut open = String::new();
+                write_open(&mut open, &header);
+                frames::frame(frames, Opcode::Text, open.as_bytes());
+                *stream = Stream::Open;
+            }
+            Written::Close => {
+                frames::frame(frames, Opcode::Text, FRAMED_CLOSE.as_bytes());
+                *stream = Stream::Closed;
+            }
+        });
+    }
+
+    /// Writes what waits.
+    fn poll_pending(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.pending.is_empty() {
+            return Poll::Ready(Ok(()));
+        }
+        let frames = std::mem::take(&mut self.pending);
+        let written = self.poll_frames(cx, &frames);
+        self.pending
+            .is_empty()
+            .then_some(written)
+            .map_or(Poll::Pending, Poll::Ready)
+    }
+
+    /// Writes as much as the socket takes, and keeps the rest.
+    fn poll_frames(&mut self, cx: &mut Context<'_>, mut frames: &[u8]) -> io::Result<()> {
+        while !frames.is_empty() {
+            match Pin::new(&mut self.socket).poll_write(cx, frames) {
+                Poll::Ready(Ok(0)) => return Err(io::ErrorKind::WriteZero.into()),
+                Poll::Ready(written) => frames = &frames[written?..],
+                Poll::Pending => {
+                    self.pending = frames.to_vec();
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends what answers the client by itself, and a sign of life where a proxy would miss one.
+    fn poll_aside(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
+        if let Some(silence) = &mut self.silence {
+            while silence.timer.as_mut().poll(cx).is_ready() {
+                let mut next = silence.since + SILENCE;
+                if next <= Instant::now() {
+                    frames::frame(&mut self.pending, Opcode::Ping, b"");
+                    silence.since = Instant::now();
+                    next = silence.since + SILENCE;
+                }
+                silence.timer.as_mut().reset(next);
+            }
+        }
+        if !self.pending.is_empty()
+            && let Poll::Ready(written) = self.poll_pending(cx)
+        {
+            written?;
+            if let Poll::Ready(flushed) = Pin::new(&mut self.socket).poll_flush(cx) {
+                flushed?;
+            }
+        }
+        Ok(())
+    }
+
+    fn is_used(&mut self) {
+        if let Some(silence) = &mut self.silence {
+            silence.since = Instant::now();
+        }
+    }
+}
+
+impl<S: Bytes> AsyncRead for WebSocket<S> {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let this = self.get_mut();
+        loop {
+            this.poll_aside(cx)?;
+            if !this.ready.is_empty() {
+                let stream = std::mem::take(&mut this.ready);
+                this.ready = give(buf, &stream);
+                return Poll::Ready(Ok(()));
+            }
+            match this.end {
+                Some(CloseReason::Left) => return Poll::Ready(Ok(())),
+                Some(CloseReason::Failed) => {
+                    ready!(Pin::new(&mut *this).poll_shutdown(cx))?;
+                    return Poll::Ready(Err(io::ErrorKind::InvalidData.into()));
+                }
+                None => {}
+            }
+            let read = READ.with_borrow_mut(|read| {
+                let mut raw = ReadBuf::new(&mut read[..]);
+                ready!(Pin::new(&mut this.socket).poll_read(cx, &mut raw))?;
+                let length = raw.filled().len();
+                this.is_used();
+                STREAM.with_borrow_mut(|stream| {
+                    stream.clear();
+                    this.receive(&mut read[..length], stream);
+                    this.ready = give(buf, stream);
+                });
+                Poll::Ready(io::Result::Ok(length))
+            });
+            if ready!(read)? == 0 || !buf.filled().is_empty() {
+                return Poll::Ready(Ok(()));
+            }
+        }
+    }
+}
+
+/// Gives as much as there is room for; what is left.
+fn give(buf: &mut ReadBuf<'_>, stream: &[u8]) -> Vec<u8> {
+    let (given, left) = stream.split_at(stream.len().min(buf.remaining()));
+    buf.put_slice(given);
+    left.to_vec()
+}
+
+impl<S: Bytes> AsyncWrite for WebSocket<S> {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        let this = self.get_mut();
+        ready!(this.poll_pending(cx))?;
+        if this.has_ended {
+            return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
+        }
+        let taken = &bytes[..bytes.len().min(PIECE_BYTES)];
+        this.is_used();
+        FRAMES.with_borrow_mut(|frames| {
+            frames.clear();
+            this.put(taken, frames);
+            this.poll_frames(cx, frames)
+        })?;
+        Poll::Ready(Ok(taken.len()))
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let this = self.get_mut();
+        ready!(this.poll_pending(cx))?;
+        Pin::new(&mut this.socket).poll_flush(cx)
+    }
+
+    /// Without a closing tag before it, the client may come back to its session.
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let this = self.get_mut();
+        if !std::mem::replace(&mut this.has_ended, true) {
+            let code = match this.stream {
+                Stream::Closed => NORMAL,
+                Stream::None | Stream::Open => GOING_AWAY,
+            };
+            frames::close(&mut this.pending, code, "");
+        }
+        ready!(this.poll_pending(cx))?;
+        Pin::new(&mut this.socket).poll_shutdown(cx)
+    }
+}

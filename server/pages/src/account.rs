@@ -1,0 +1,466 @@
+//! The account page, on which users change their password, manage devices and their passwords, and invite others.
+
+use std::sync::Arc;
+
+use axum::extract::{RawQuery, State};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use eider_base::clock;
+use eider_config::sources::OfferScram;
+use eider_config::{Config, Feature, Host};
+use eider_core::account::changes;
+use eider_core::account::changes::{Account, Change};
+use eider_core::account::clients::{Clients, DEVICE_PASSWORDS_MAX};
+use eider_net::stream::{WebLogin, WebRefusal};
+use eider_net::web::host_for;
+use eider_sources::oidc::PendingSignIn;
+use eider_storage::LoginRecord;
+use eider_xmpp::jid::BareJid;
+
+use crate::html::{Html, html};
+use crate::language::Texts;
+use crate::layout::{Problem, page, section};
+use crate::request::{Form, Visitor};
+use crate::ticket::Ticket;
+use crate::{Pages, device_passwords, devices, download, invite, layout, sign_in, user_search};
+
+/// A request from a user who is logged in.
+struct Session<'a> {
+    pages: &'a Pages,
+    visitor: &'a Visitor,
+    config: Arc<Config>,
+    account: BareJid,
+    record: LoginRecord,
+    ticket: String,
+}
+
+/// Shows the login page, begins a sign-in at a provider, or completes one.
+pub async fn show(
+    State(pages): State<Arc<Pages>>,
+    visitor: Visitor,
+    headers: HeaderMap,
+    RawQuery(query): RawQuery,
+) -> Response {
+    let (texts, config) = (visitor.texts, pages.config());
+    let query = Form::parse(query.unwrap_or_default().as_bytes());
+    let named = config.host(query.get("sign_in"));
+    if let Some(host) = named.filter(|host| sign_in::has_provider(host)) {
+        let begun = sign_in::begin(&pages, texts, &host.name).await;
+        return begun
+            .unwrap_or_else(|problem| login_page(texts, &config, Some(host), "", Some(problem)));
+    }
+    let host = config
+        .host(query.get("host"))
+        .or(host_for(&config, &headers));
+    if query.get("state").is_empty() {
+        return login_page(texts, &config, host, "", None);
+    }
+    let Some(pending) = sign_in::pending(&pages, &headers, query.get("state")) else {
+        let expired = Problem::new(StatusCode::FORBIDDEN, &texts.login_expired);
+        return login_page(texts, &config, host, "", Some(expired));
+    };
+    let mut response = match Session::sign_in(&pages, &visitor, &pending, &query).await {
+        Ok(session) => session.overview(Ok(Html::default())).await,
+        Err(problem) => login_page(
+            texts,
+            &config,
+            config.host(&pending.host),
+            "",
+            Some(problem),
+        ),
+    };
+    sign_in::set_cookie(&mut response, "");
+    response
+}
+
+pub async fn submit(
+    State(pages): State<Arc<Pages>>,
+    visitor: Visitor,
+    headers: HeaderMap,
+    form: Form,
+) -> Response {
+    let (texts, action) = (visitor.texts, form.get("action"));
+    let session = match action {
+        "login" => Session::log_in(&pages, &visitor, &headers, &form).await,
+        _ => Session::resume(&pages, &visitor, form.get("ticket")).await,
+    };
+    let session = match session {
+        Ok(session) => session,
+        Err(problem) => {
+            let (config, address) = (pages.config(), form.get("address"));
+            let typed = BareJid::parse(address.trim()).ok();
+            let host = typed.and_then(|jid| config.host(jid.domain()));
+            let host = host.or(host_for(&config, &headers));
+            return login_page(texts, &config, host, address, Some(problem));
+        }
+    };
+    let done = match action {
+        "invite" => session.invite().await,
+        "search" => {
+            let set = user_search::set(&pages, &session.account, form.get("listed")).await;
+            set.map_err(|error| Problem::unavailable(texts, &error))
+        }
+        "download" => match download::start(&pages, &visitor, &session.account).await {
+            Ok(file) => return file,
+            Err(problem) => Err(problem),
+        },
+        "revoke" => session.revoke(form.get("client")).await,
+        "add_password" => session.add_password(form.get("name")).await,
+        "password" => match session.change_password(&form).await {
+            Ok(()) => return password_changed(texts, &session.account),
+            Err(problem) => Err(problem),
+        },
+        _ => Ok(Html::default()),
+    };
+    session.overview(done).await
+}
+
+/// On a host with a provider, only local accounts and those of other hosts have a use for the form.
+fn login_page(
+    texts: &Texts,
+    config: &Config,
+    host: Option<&Host>,
+    address: &str,
+    problem: Option<Problem>,
+) -> Response {
+    let provided = host.filter(|host| sign_in::has_provider(host));
+    let is_all = provided
+        .is_some_and(|host| host.source.local_accounts.is_empty() && config.hosts.len() == 1);
+    let button = provided.map(|host| sign_in::button(texts, config, &host.name));
+    let form = (!is_all).then(|| login_form(texts, address));
+    page(
+        texts,
+        &texts.account,
+        problem,
+        button.into_iter().chain(form).collect(),
+    )
+}
+
+/// The new password has invalidated the ticket, so the user has to log in again.
+fn password_changed(texts: &Texts, account: &BareJid) -> Response {
+    let body = html!(
+        "<p>{note}</p>{form}",
+        note = texts.log_in_again,
+        form = login_form(texts, account.as_str()),
+    );
+    page(texts, &texts.password_changed, None, body)
+}
+
+fn login_form(texts: &Texts, address: &str) -> Html {
+    html!(
+        "<section><form method='post'><label>{label}<input name='address' value='{address}' inputmode='email' \
+         autocomplete='username' autocapitalize='none' spellcheck='false' required></label>\
+         <label>{password}<input type='password' name='password' autocomplete='current-password' required></label>\
+         <input type='hidden' name='action' value='login'><button>{log_in}</button></form></section>\
+         <footer>{forgot}</footer>",
+        label = texts.address,
+        address = address,
+        password = texts.password,
+        log_in = texts.log_in,
+        forgot = texts.forgot_password,
+    )
+}
+
+fn explain(texts: &Texts, refusal: WebRefusal) -> Problem {
+    match refusal {
+        WebRefusal::Wrong => Problem::new(StatusCode::FORBIDDEN, &texts.wrong_password),
+        WebRefusal::Throttled { seconds } => Problem::new(
+            StatusCode::TOO_MANY_REQUESTS,
+            texts.throttled.with("number", seconds),
+        ),
+        WebRefusal::Forbidden(_) => Problem::new(StatusCode::FORBIDDEN, &texts.login_forbidden),
+        WebRefusal::Unavailable(error) => Problem::unavailable(texts, &error),
+    }
+}
+
+fn login<'a>(pages: &'a Pages, visitor: &Visitor, account: &'a BareJid) -> WebLogin<'a> {
+    WebLogin {
+        parts: &pages.parts.streams,
+        account,
+        peer: visitor.address,
+    }
+}
+
+impl<'a> Session<'a> {
+    /// Checks the address and the password from the login form. A user name alone belongs to the host that the page is for.
+    async fn log_in(
+        pages: &'a Pages,
+        visitor: &'a Visitor,
+        headers: &HeaderMap,
+        form: &Form,
+    ) -> Result<Session<'a>, Problem> {
+        let (config, address) = (pages.config(), form.get("address").trim());
+        let account = match host_for(&config, headers) {
+            Some(host) if !address.contains('@') => BareJid::new(Some(address), &host.name),
+            _ => BareJid::parse(address),
+        };
+        let account = account.map_err(|_| explain(visitor.texts, WebRefusal::Wrong))?;
+        let checked = login(pages, visitor, &account)
+            .verify(form.get("password"))
+            .await;
+        let record = checked.map_err(|refusal| explain(visitor.texts, refusal))?;
+        Ok(Session::new(pages, visitor, account, record))
+    }
+
+    /// Checks the response of a provider.
+    async fn sign_in(
+        pages: &'a Pages,
+        visitor: &'a Visitor,
+        pending: &PendingSignIn,
+        query: &Form,
+    ) -> Result<Session<'a>, Problem> {
+        let vouched = sign_in::finish(pages, visitor, pending, query).await?;
+        let admitted = login(pages, visitor, &vouched.account)
+            .sign_in(&vouched)
+            .await;
+        let record = admitted.map_err(|refusal| explain(visitor.texts, refusal))?;
+        Ok(Session::new(pages, visitor, vouched.account, record))
+    }
+
+    fn new(
+        pages: &'a Pages,
+        visitor: &'a Visitor,
+        account: BareJid,
+        record: LoginRecord,
+    ) -> Session<'a> {
+        let ticket = Ticket::new(&account, &record);
+        Session {
+            pages,
+            visitor,
+            config: pages.config(),
+            account,
+            record,
+            ticket: pages.tickets.seal(&ticket, clock::timestamp()),
+        }
+    }
+
+    /// Checks a ticket, and that its account could still log in with the same password.
+    async fn resume(
+        pages: &'a Pages,
+        visitor: &'a Visitor,
+        text: &str,
+    ) -> Result<Session<'a>, Problem> {
+        let expired = || Problem::new(StatusCode::FORBIDDEN, &visitor.texts.login_expired);
+        let ticket: Option<Ticket> = pages.tickets.unseal(text, clock::timestamp());
+        let ticket = ticket.ok_or_else(expired)?;
+        let found = login(pages, visitor, &ticket.account).recheck().await;
+        match found {
+            Ok(record) if ticket.fits(&record) => Ok(Session {
+                pages,
+                visitor,
+                config: pages.config(),
+                account: ticket.account,
+                record,
+                ticket: text.to_owned(),
+            }),
+            Ok(_) | Err(WebRefusal::Wrong) => Err(expired()),
+            Err(refusal) => Err(explain(visitor.texts, refusal)),
+        }
+    }
+
+    /// The same switch lets clients change passwords (XEP-0077 §3.3).
+    fn may_change_password(&self) -> bool {
+        let host = self.config.host(self.account.domain());
+        host.is_some_and(|host| host.has(Feature::Registration)) && !self.is_from_source()
+    }
+
+    /// Asks for the current password again, so that a page left open is not enough to take over the account.
+    async fn change_password(&self, form: &Form) -> Result<(), Problem> {
+        let texts = self.visitor.texts;
+        if !self.may_change_password() {
+            return Err(Problem::new(StatusCode::FORBIDDEN, &texts.not_allowed));
+        }
+        let password = form.new_password(texts)?;
+        let minimum = self.config.registration.password_min_characters;
+        if password.chars().count() < minimum as usize {
+            return Err(Problem::input(texts.short_password.with("number", minimum)));
+        }
+        let login = login(self.pages, self.visitor, &self.account);
+        let checked = login.verify(form.get("password")).await;
+        checked.map_err(|refusal| match refusal {
+            WebRefusal::Wrong => Problem::new(StatusCode::FORBIDDEN, &texts.wrong_current_password),
+            refusal => explain(texts, refusal),
+        })?;
+        let account = Account::of(&self.account);
+        let (changes, change) = (
+            &self.pages.parts.changes,
+            Change::Password(password.to_owned()),
+        );
+        match changes
+            .change(self.config.clone(), account, change, None)
+            .await
+        {
+            Ok(_) => {
+                tracing::info!(account = %self.account, peer = %self.visitor.address, "password changed on the account page");
+                Ok(())
+            }
+            Err(changes::Error::Password(_)) => Err(Problem::input(&texts.bad_password)),
+            Err(error) => Err(Problem::unavailable(texts, &error)),
+        }
+    }
+
+    /// Creates an invitation, and returns the section that shows it.
+    async fn invite(&self) -> Result<Html, Problem> {
+        let texts = self.visitor.texts;
+        let (invitations, peer) = (&self.pages.parts.invitations, self.visitor.address.ip());
+        let created = invitations.invite(&self.account, Some(peer)).await;
+        let invitation = created.map_err(|error| invite::explain(texts, error))?;
+        let link = invitation.link.unwrap_or(invitation.uri);
+        Ok(html!(
+            "<section><p>{send}</p><p class='copy'>{link}</p>{code}<p><small>{validity}</small></p></section>",
+            send = texts.send_link,
+            link = link,
+            code = layout::qr_code(&texts.qr_code, &link),
+            validity = texts
+                .valid_until
+                .with("time", layout::time(invitation.expires)),
+        ))
+    }
+
+    /// Revokes a client, and returns the confirmation. A client that is already gone is no error, so the form can be resent.
+    async fn revoke(&self, id: &str) -> Result<Html, Problem> {
+        let (texts, clients) = (self.visitor.texts, Clients::new(&self.pages.parts.changes));
+        let revoked = clients.revoke(&self.account, id).await;
+        let text = match revoked.map_err(|error| Problem::unavailable(texts, &error))? {
+            Some(client) if client.is_password => &texts.device_password_revoked,
+            Some(_) if !self.record.device_passwords.is_empty() => &texts.devices_hint_passwords,
+            Some(client) if client.has_token => &texts.device_revoked,
+            Some(_) => &texts.device_has_password,
+            None => &texts.device_gone,
+        };
+        Ok(html!(
+            "<section role='status'><p>{text}</p></section>",
+            text = text
+        ))
+    }
+
+    /// Whether the host's source has the account's password.
+    fn is_from_source(&self) -> bool {
+        let (host, name) = (
+            self.config.host(self.account.domain()),
+            self.account.localpart(),
+        );
+        host.is_some_and(|host| host.is_from_source(name.unwrap_or_default()))
+    }
+
+    /// A source with SCRAM keys chooses the salts, so there can be no device passwords beside them.
+    fn may_add_password(&self) -> bool {
+        let source = self
+            .pages
+            .parts
+            .streams
+            .accounts
+            .sources()
+            .of(self.account.domain());
+        !self.is_from_source() || source.is_some_and(|source| source.scram_hashes().is_empty())
+    }
+
+    /// Creates a device password, and returns the section that shows it.
+    async fn add_password(&self, name: &str) -> Result<Html, Problem> {
+        let texts = self.visitor.texts;
+        if !self.may_add_password() {
+            return Err(Problem::new(StatusCode::FORBIDDEN, &texts.not_allowed));
+        }
+        let name = device_passwords::name(name);
+        let name = name.ok_or_else(|| Problem::input(&texts.no_device_name))?;
+        let login = login(self.pages, self.visitor, &self.account);
+        let generated = login.device_password(&self.record, name).await;
+        let (text, stored) = generated.map_err(|refusal| explain(texts, refusal))?;
+        let clients = Clients::new(&self.pages.parts.changes);
+        let added = clients.add_password(self.record.id, &stored).await;
+        if !added.map_err(|error| Problem::unavailable(texts, &error))? {
+            let full = &texts.too_many_device_passwords;
+            return Err(Problem::input(full.with("number", DEVICE_PASSWORDS_MAX)));
+        }
+        tracing::info!(account = %self.account, peer = %self.visitor.address, "device password created");
+        Ok(device_passwords::created(texts, &self.account, &text))
+    }
+
+    /// The sections that list the account's device passwords and clients.
+    async fn devices(&self) -> Result<Html, Problem> {
+        let (texts, clients) = (self.visitor.texts, Clients::new(&self.pages.parts.changes));
+        let listed = clients.list(&self.account).await;
+        let listed = listed.map_err(|error| Problem::unavailable(texts, &error))?;
+        let (passwords, others): (Vec<_>, Vec<_>) =
+            listed.into_iter().partition(|one| one.is_password);
+        let hint = if passwords.is_empty() {
+            &texts.devices_hint
+        } else {
+            &texts.devices_hint_passwords
+        };
+        let form = |fields: Html| self.form("revoke", fields, &texts.revoke_device);
+        let mut sections = vec![devices::list(texts, &others, hint, form)];
+        if self.may_add_password() || !passwords.is_empty() {
+            // From its first device password on, an account of a directory is offered SCRAM.
+            let host = self.config.host(self.account.domain());
+            let is_switch = |host: &Host| {
+                !sign_in::has_provider(host) && host.source.offer_scram == OfferScram::Auto
+            };
+            let warns =
+                passwords.is_empty() && self.is_from_source() && host.is_some_and(is_switch);
+            let fields = device_passwords::fields(texts, warns);
+            let create = self.form("add_password", fields, &texts.create_device_password);
+            let form = |fields: Html| self.form("revoke", fields, &texts.revoke_password);
+            sections.push(device_passwords::list(texts, &passwords, form, create));
+        }
+        Ok(Html::from_iter(sections))
+    }
+
+    /// A form that carries the ticket.
+    fn form(&self, action: &str, fields: Html, button: impl AsRef<str>) -> Html {
+        html!(
+            "<form method='post'><input type='hidden' name='ticket' value='{ticket}'>\
+             <input type='hidden' name='action' value='{action}'>{fields}<button>{button}</button></form>",
+            ticket = self.ticket,
+            action = action,
+            fields = fields,
+            button = button.as_ref(),
+        )
+    }
+
+    /// The page with everything that the user may do, below the outcome of the last action.
+    async fn overview(&self, outcome: Result<Html, Problem>) -> Response {
+        let texts = self.visitor.texts;
+        let (mut parts, mut problem) = match outcome {
+            Ok(result) => (vec![result], None),
+            Err(problem) => (Vec::new(), Some(problem)),
+        };
+        let (invitations, peer) = (&self.pages.parts.invitations, self.visitor.address.ip());
+        if invitations.may_invite(&self.account, Some(peer)) {
+            let hint = html!("<p>{hint}</p>", hint = texts.invite_hint);
+            let form = self.form("invite", hint, &texts.create_invitation);
+            parts.push(section(&texts.invite, form));
+        }
+        match self.devices().await {
+            Ok(devices) => parts.push(devices),
+            Err(failure) => problem = problem.or(Some(failure)),
+        }
+        let form = |fields: Html, button: &str| self.form("search", fields, button);
+        match user_search::show(self.pages, texts, &self.account, form).await {
+            Ok(setting) => parts.push(setting),
+            Err(error) => problem = problem.or(Some(Problem::unavailable(texts, &error))),
+        }
+        if self.may_change_password() {
+            // The hidden address tells password managers which entry to update.
+            let fields = html!(
+                "<input name='address' value='{account}' autocomplete='username' hidden>\
+                 <label>{current}<input type='password' name='password' autocomplete='current-password' required></label>{new}",
+                account = self.account.as_str(),
+                current = texts.current_password,
+                new = layout::new_password_fields(texts, &self.config),
+            );
+            let form = self.form("password", fields, &texts.change_password);
+            parts.push(section(&texts.password, form));
+        }
+        let hint = html!("<p>{hint}</p>", hint = texts.download_hint);
+        let form = self.form("download", hint, &texts.download);
+        parts.push(section(&texts.your_data, form));
+        parts.push(html!("<footer>{text}</footer>", text = texts.close_page));
+        page(
+            texts,
+            self.account.as_str(),
+            problem,
+            Html::from_iter(parts),
+        )
+    }
+}

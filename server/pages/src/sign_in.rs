@@ -1,0 +1,114 @@
+//! The sign-in to the account page through a host's OpenID Connect provider.
+//!
+//! A sealed cookie ties the provider's response to the browser that began the sign-in. No member keeps any state.
+
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use eider_base::clock;
+use eider_config::sources::SourceKind;
+use eider_config::{Config, Host};
+use eider_sources::Fault;
+use eider_sources::oidc::{PendingSignIn, Rejected, Vouched};
+
+use crate::Pages;
+use crate::html::{Html, html};
+use crate::language::Texts;
+use crate::layout::Problem;
+use crate::request::{Form, Visitor};
+
+/// With this prefix, browsers let no other domain set it.
+const COOKIE: &str = "__Host-eider-sign-in";
+/// Finishing a sign-in takes up to this many requests to the provider.
+const REQUESTS: u32 = 4;
+
+pub fn has_provider(host: &Host) -> bool {
+    host.source.kind == Some(SourceKind::Oidc)
+}
+
+/// The redirect URI.
+fn page_url(config: &Config, host: &str) -> String {
+    format!("https://{}/account", config.web_authority(host))
+}
+
+/// The link that begins a sign-in. It is absolute, because the cookie must be set where the provider sends the browser back to.
+pub fn button(texts: &Texts, config: &Config, host: &str) -> Html {
+    html!(
+        "<section><p>{hint}</p><a class='button' href='{page}?sign_in={host}'>{text}</a></section>",
+        hint = texts.sign_in_hint.with("host", host),
+        page = page_url(config, host),
+        host = form_urlencoded::byte_serialize(host.as_bytes()).collect::<String>(),
+        text = texts.sign_in,
+    )
+}
+
+/// Sets the cookie, or deletes it if `value` is empty.
+pub fn set_cookie(response: &mut Response, value: &str) {
+    let seconds = if value.is_empty() { 0 } else { 900 };
+    let cookie =
+        format!("{COOKIE}={value}; Max-Age={seconds}; Path=/; Secure; HttpOnly; SameSite=Lax");
+    let cookie = HeaderValue::try_from(cookie).expect("the value is base64");
+    response.headers_mut().append(header::SET_COOKIE, cookie);
+}
+
+/// Sends the browser to the provider.
+pub async fn begin(pages: &Pages, texts: &Texts, host: &str) -> Result<Response, Problem> {
+    let (streams, page) = (&pages.parts.streams, page_url(&pages.config(), host));
+    let source = streams.accounts.sources().of(host);
+    let oidc = source.as_ref().and_then(|source| source.oidc());
+    let oidc = oidc.ok_or_else(|| Problem::unavailable(texts, &"the source cannot be opened"))?;
+    let begun = oidc.begin_sign_in(&page, &*streams.random).await;
+    let (url, pending) = begun.map_err(|error| Problem::unavailable(texts, &error))?;
+    let mut response = (StatusCode::SEE_OTHER, [(header::LOCATION, url)]).into_response();
+    let sealed = pages.tickets.seal(&pending, clock::timestamp());
+    set_cookie(&mut response, &sealed);
+    Ok(response)
+}
+
+/// The sign-in that this browser has begun, if `state` belongs to it.
+pub fn pending(pages: &Pages, headers: &HeaderMap, state: &str) -> Option<PendingSignIn> {
+    let lines = headers.get_all(header::COOKIE).into_iter();
+    let lines = lines.filter_map(|line| line.to_str().ok());
+    let mut cookies = lines.flat_map(|line| line.split(';'));
+    let value = cookies.find_map(|one| one.trim().strip_prefix(COOKIE)?.strip_prefix('='))?;
+    let pending: PendingSignIn = pages.tickets.unseal(value, clock::timestamp())?;
+    (pending.state == state).then_some(pending)
+}
+
+/// Checks the provider's response.
+pub async fn finish(
+    pages: &Pages,
+    visitor: &Visitor,
+    pending: &PendingSignIn,
+    query: &Form,
+) -> Result<Vouched, Problem> {
+    let texts = visitor.texts;
+    let refused = |reason: &str| {
+        let reason: String = reason.chars().take(200).collect();
+        tracing::info!(peer = %visitor.address, host = pending.host, reason, "sign-in refused");
+        Problem::new(StatusCode::FORBIDDEN, &texts.sign_in_failed)
+    };
+    let code = query.get("code");
+    if code.is_empty() {
+        let (error, text) = (query.get("error"), query.get("error_description"));
+        return Err(refused(&format!("the provider answered {error}: {text}")));
+    }
+    let source = pages.parts.streams.accounts.sources().of(&pending.host);
+    let source = source.ok_or_else(|| refused("the host has no source"))?;
+    let oidc = source
+        .oidc()
+        .ok_or_else(|| refused("the host has no provider"))?;
+    let page = page_url(&pages.config(), &pending.host);
+    let finishing = async {
+        match oidc
+            .finish_sign_in(pending, &page, code, query.get("iss"))
+            .await
+        {
+            Ok(vouched) => Ok(Ok(vouched)),
+            Err(Rejected::Invalid(reason)) => Ok(Err(reason)),
+            Err(Rejected::Fault(reason)) => Err(Fault(reason)),
+        }
+    };
+    let finished = source.ask(REQUESTS, move |_| finishing).await;
+    let finished = finished.map_err(|fault| Problem::unavailable(texts, &fault))?;
+    finished.map_err(|reason| refused(&reason))
+}

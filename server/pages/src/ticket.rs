@@ -1,0 +1,88 @@
+//! The proof of a login to the account page. It travels in a hidden form field, because a cookie would also be sent with the
+//! requests of `/chat`, which shares the origin.
+
+use aws_lc_rs::rand::SecureRandom;
+use base64::Engine as _;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use eider_base::random;
+use eider_config::Config;
+use eider_net::stream::{is_same_password, password_fingerprint};
+use eider_storage::{LoginRecord, Timestamp};
+use eider_tls::Seal;
+use eider_xmpp::jid::BareJid;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+const LIFETIME_SECONDS: u64 = 15 * 60;
+const PURPOSE: &str = "eider account page";
+
+/// The content of a ticket. All members must be able to read it, so new fields need a default.
+#[derive(Serialize, Deserialize)]
+pub struct Ticket {
+    pub account: BareJid,
+    /// Tells the account from a later one of the same name.
+    id: i64,
+    /// The fingerprint of the password at the login.
+    fingerprint: i64,
+}
+
+impl Ticket {
+    /// The ticket for a login.
+    pub fn new(account: &BareJid, login: &LoginRecord) -> Ticket {
+        Ticket {
+            account: account.clone(),
+            id: login.id.0,
+            fingerprint: password_fingerprint(&login.credentials),
+        }
+    }
+
+    /// Whether the account and its password are still those of the login.
+    pub fn fits(&self, login: &LoginRecord) -> bool {
+        login.id.0 == self.id && is_same_password(&login.credentials, self.fingerprint)
+    }
+}
+
+/// Encrypts and decrypts tickets. The key is not in the database, so a backup logs nobody in.
+pub struct Tickets(Seal);
+
+impl Tickets {
+    /// Members derive the key from the join secret. A single server generates one at each start.
+    pub fn new(config: &Config, source: &dyn SecureRandom) -> Tickets {
+        Tickets(match config.cluster.is_on() {
+            true => Seal::new(config.cluster.secret(), PURPOSE),
+            false => Seal::new(random::token::<32>(source).as_bytes(), PURPOSE),
+        })
+    }
+
+    /// Encrypts a ticket, or the state of a sign-in, with the time.
+    pub fn seal(&self, content: &impl Serialize, now: Timestamp) -> String {
+        let json = serde_json::to_string(&(now.0, content)).expect("texts and numbers");
+        BASE64_URL_SAFE_NO_PAD.encode(self.0.seal(&json))
+    }
+
+    /// Reads it, unless it has expired or was not sealed with this key.
+    pub fn unseal<T: DeserializeOwned>(&self, text: &str, now: Timestamp) -> Option<T> {
+        let json = self.0.open(&BASE64_URL_SAFE_NO_PAD.decode(text).ok()?)?;
+        let (issued, content): (i64, T) = serde_json::from_str(&json).ok()?;
+        (issued > now.minus_seconds(LIFETIME_SECONDS).0).then_some(content)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aws_lc_rs::rand::SystemRandom;
+
+    use super::*;
+
+    #[test]
+    fn a_ticket_is_valid_for_fifteen_minutes_under_its_own_key() {
+        let tickets = || Tickets::new(&Config::default(), &SystemRandom::new());
+        let (ours, others) = (tickets(), tickets());
+        let minute = |minute: i64| Timestamp(minute * 60_000_000);
+        let text = ours.seal(&7, minute(100));
+        assert_eq!(ours.unseal::<u8>(&text, minute(114)), Some(7));
+        assert_eq!(ours.unseal::<u8>(&text, minute(115)), None);
+        assert_eq!(others.unseal::<u8>(&text, minute(100)), None);
+        assert_eq!(ours.unseal::<u8>("", minute(100)), None);
+    }
+}

@@ -1,0 +1,58 @@
+//! The ownership rules and limits of a service. This is the only place that distinguishes an account's nodes (PEP) from those of
+//! a standalone pubsub service.
+
+use eider_xmpp::jid::{BareJid, Jid};
+
+use crate::config::{Limits, NodeConfig};
+
+/// The rights and limits that apply to one request.
+#[derive(Debug, Clone)]
+pub struct Authority {
+    /// The only owner of all nodes (XEP-0163 §2.2). With `None`, each node has its own owners, initially its creator.
+    pub sole_owner: Option<BareJid>,
+    /// Administrators, who have owner rights on every node.
+    pub admins: Vec<BareJid>,
+    /// Whether the requester may create nodes.
+    pub may_create: bool,
+    /// The host whose accounts the requester may subscribe to nodes that it owns.
+    pub manages: Option<String>,
+    /// The configuration of a new node.
+    pub defaults: NodeConfig,
+    /// The limits, which owners cannot raise.
+    pub limits: Limits,
+}
+
+impl Authority {
+    /// The rules for a request by `from` to an account's PEP service.
+    pub fn of_account(account: &BareJid, from: &Jid, limits: Limits) -> Authority {
+        Authority {
+            sole_owner: Some(account.clone()),
+            admins: Vec::new(),
+            may_create: from.bare() == *account,
+            manages: None,
+            defaults: NodeConfig::default(),
+            limits,
+        }
+    }
+
+    /// Whether the entity has owner rights regardless of affiliations.
+    pub fn is_owner(&self, entity: &BareJid) -> bool {
+        self.sole_owner.as_ref() == Some(entity) || self.admins.contains(entity)
+    }
+
+    /// Translates the name of a PEP limit to the one that applies to this service.
+    pub fn limit(&self, of_accounts: &'static str) -> &'static str {
+        match of_accounts {
+            "pep_items" if self.is_standalone() => "pubsub_items",
+            "pep_nodes" if self.is_standalone() => "pubsub_per_account",
+            "pep_bytes" if self.is_standalone() => "pubsub_bytes",
+            "pep_subscriptions" if self.is_standalone() => "pubsub_subscriptions",
+            other => other,
+        }
+    }
+
+    /// Whether this is a standalone service. Its subscriptions have ids, and are notified in pages because there can be many.
+    pub fn is_standalone(&self) -> bool {
+        self.sole_owner.is_none()
+    }
+}

@@ -1,0 +1,329 @@
+//! XEP-0060: dispatches each request to its handler. Also has the lookups that handlers share: a node, and the requester's rights
+//! on it.
+
+use bytes::Bytes;
+use eider_storage::{PubsubNode, PubsubRelation};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::StanzaError;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::pubsub::{Change, Error, Request};
+use futures_util::future::BoxFuture;
+
+use crate::access::{Affiliation, Standing, SubscriptionState};
+use crate::config::NodeConfig;
+use crate::nodes::default_configuration;
+use crate::{Answer, Call, Contact, Engine, Problem, Queued};
+
+/// The maximum length of node names and item ids, in bytes (as for resources, RFC 7622 §3.4).
+const MAX_NAME_BYTES: usize = 1023;
+
+/// A node as read from storage.
+pub(crate) struct Node {
+    /// Writes use this id, because another node may have taken the name by then.
+    pub id: i64,
+    pub name: String,
+    pub config: NodeConfig,
+    /// Lets storage detect concurrent changes of the configuration.
+    pub version: i64,
+    pub created_at: eider_storage::Timestamp,
+    /// The number of subscriptions.
+    pub subscriptions: u64,
+    /// The id of the parent collection.
+    pub collection: Option<i64>,
+}
+
+impl Node {
+    pub(crate) fn read(stored: PubsubNode) -> Result<Node, Problem> {
+        let config = serde_json::from_slice(&stored.config).map_err(|error| {
+            eider_storage::Error::Corrupt(format!("configuration of a pubsub node: {error}"))
+        })?;
+        Ok(Node {
+            id: stored.id,
+            name: stored.node,
+            config,
+            version: stored.version,
+            created_at: stored.created_at,
+            subscriptions: stored.subscriptions,
+            collection: stored.collection,
+        })
+    }
+}
+
+/// A configuration as storage keeps it.
+pub(crate) fn stored(config: &NodeConfig) -> Vec<u8> {
+    serde_json::to_vec(config).expect("a configuration has only plain fields")
+}
+
+/// A subscription or affiliation row without options.
+pub(crate) fn relation(node: &str, jid: &str, state: &str) -> PubsubRelation {
+    PubsubRelation {
+        node: node.to_owned(),
+        jid: jid.to_owned(),
+        subid: String::new(),
+        state: state.to_owned(),
+        options: Bytes::new(),
+        ends_at: None,
+    }
+}
+
+/// §8.8.2, §8.9.2: parses all changes of an owner's request, before any is applied.
+pub(crate) fn wanted<T>(
+    changes: &[Change],
+    read: impl Fn(&str) -> Option<T>,
+) -> Result<Vec<(Jid, T)>, Problem> {
+    let wanted = changes.iter().map(|change| {
+        let jid = Jid::parse(&change.jid).map_err(|_| Problem::NotAcceptable)?;
+        let value = read(&change.value).ok_or(Problem::NotAcceptable)?;
+        Ok((jid, value))
+    });
+    wanted.collect()
+}
+
+/// Checks the length of a node name or item id.
+pub(crate) fn checked_name(name: &str) -> Result<(), Problem> {
+    if name.len() > MAX_NAME_BYTES {
+        return Err(Problem::Malformed("the node name or item id is too long"));
+    }
+    Ok(())
+}
+
+fn queued_by(request: &Request) -> Queued {
+    match request {
+        Request::Publish { node, .. } | Request::Retract { node, .. } | Request::Purge { node } => {
+            Queued::At(node.clone())
+        }
+        Request::Create { form: Some(_), .. }
+        | Request::Configure { form: Some(_), .. }
+        | Request::Delete { .. } => Queued::Anywhere,
+        _ => Queued::Nowhere,
+    }
+}
+
+impl From<Error> for Problem {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Malformed => Problem::Malformed("not a pubsub request"),
+            Error::FormRequired => Problem::Malformed("the form is missing"),
+            Error::NodeRequired => Problem::NodeRequired,
+            Error::ItemRequired => Problem::ItemRequired,
+        }
+    }
+}
+
+impl Engine {
+    /// Answers an iq whose payload is `<pubsub/>` in either of its namespaces. The future is boxed, so that the handlers are
+    /// not compiled into each caller.
+    pub fn handle<'a>(
+        &'a self,
+        call: &'a Call<'_>,
+        pubsub: &'a Element,
+    ) -> BoxFuture<'a, Result<Answer, StanzaError>> {
+        Box::pin(self.parse_and_dispatch(call, pubsub))
+    }
+
+    async fn parse_and_dispatch(
+        &self,
+        call: &Call<'_>,
+        pubsub: &Element,
+    ) -> Result<Answer, StanzaError> {
+        let answer = match Request::parse(pubsub, call.set) {
+            Ok(request) => {
+                let queued = queued_by(&request);
+                let answer = self.dispatch(call, request).await;
+                answer.map(|answer| Answer { queued, ..answer })
+            }
+            Err(error) => Err(error.into()),
+        };
+        answer.map_err(|problem| {
+            if let Problem::Storage(error) = &problem {
+                tracing::warn!(service = %call.service, %error, "pubsub request failed");
+            }
+            let mut error = problem.to_error();
+            error.limit = error.limit.map(|limit| call.authority.limit(limit));
+            error
+        })
+    }
+
+    async fn dispatch(&self, call: &Call<'_>, request: Request) -> Result<Answer, Problem> {
+        match request {
+            Request::Items(items) => self.items(call, &items).await,
+            Request::Publish {
+                node,
+                item,
+                options,
+            } => self.publish(call, &node, item, options.as_ref()).await,
+            Request::Retract { node, ids, notify } => self.retract(call, &node, &ids, notify).await,
+            Request::Purge { node } => self.purge(call, &node).await,
+            Request::Create { node, form } => self.create(call, node, form.as_ref()).await,
+            Request::Configure { node, form: None } => self.configuration(call, &node).await,
+            Request::Configure {
+                node,
+                form: Some(form),
+            } => self.configure(call, &node, &form).await,
+            Request::DefaultConfiguration { node_type } => {
+                let groups = self.audience.groups(&call.from.bare()).await?;
+                default_configuration(call, node_type.as_deref(), &groups)
+            }
+            Request::Delete { node, redirect } => self.delete(call, &node, redirect).await,
+            Request::Subscribe { node, jid, options } => {
+                self.subscribe(call, &node, jid.as_deref(), options.as_ref())
+                    .await
+            }
+            Request::Unsubscribe { node, jid, subid } => {
+                self.unsubscribe(call, &node, jid.as_deref(), subid.as_deref())
+                    .await
+            }
+            Request::Options {
+                node,
+                jid,
+                subid,
+                form,
+            } => {
+                let subscriber = (jid.as_deref(), subid.as_deref());
+                self.options(call, &node, subscriber, form.as_ref()).await
+            }
+            Request::DefaultOptions => Ok(self.default_options()),
+            Request::Subscriptions { node } => self.subscriptions(call, node.as_deref()).await,
+            Request::Affiliations { node } => self.affiliations(call, node.as_deref()).await,
+            Request::NodeSubscriptions {
+                node,
+                changes: None,
+                set,
+            } => self.node_subscriptions(call, &node, set.as_ref()).await,
+            Request::NodeSubscriptions {
+                node,
+                changes: Some(changes),
+                ..
+            } => self.change_subscriptions(call, &node, &changes).await,
+            Request::NodeAffiliations {
+                node,
+                changes: None,
+            } => self.node_affiliations(call, &node).await,
+            Request::NodeAffiliations {
+                node,
+                changes: Some(changes),
+            } => self.change_affiliations(call, &node, &changes).await,
+        }
+    }
+
+    /// Reads the node, if it exists.
+    pub(crate) async fn find(
+        &self,
+        service: &BareJid,
+        name: &str,
+    ) -> Result<Option<Node>, Problem> {
+        let found = self.storage.pubsub_node(service.as_str(), name).await?;
+        found.map(Node::read).transpose()
+    }
+
+    /// Whether there is such a node.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn has_node(
+        &self,
+        service: &BareJid,
+        name: &str,
+    ) -> Result<bool, eider_storage::Error> {
+        let found = self.storage.pubsub_node(service.as_str(), name).await?;
+        Ok(found.is_some())
+    }
+
+    /// The node, which must exist.
+    pub(crate) async fn existing(&self, service: &BareJid, name: &str) -> Result<Node, Problem> {
+        self.find(service, name).await?.ok_or(Problem::NotFound)
+    }
+
+    /// Reads the node and the requester's rights on it.
+    pub(crate) async fn node(
+        &self,
+        call: &Call<'_>,
+        name: &str,
+    ) -> Result<(Node, Standing), Problem> {
+        let node = self.existing(call.service, name).await?;
+        let standing = self.standing(call, &node, call.from).await?;
+        Ok((node, standing))
+    }
+
+    /// Reads the node. Fails unless the requester has owner rights.
+    pub(crate) async fn owned(&self, call: &Call<'_>, name: &str) -> Result<Node, Problem> {
+        let (node, standing) = self.node(call, name).await?;
+        standing.may_own()?;
+        Ok(node)
+    }
+
+    /// Reads an entity's affiliation, subscriptions and roster state for a node.
+    pub(crate) async fn standing(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+        entity: &Jid,
+    ) -> Result<Standing, Problem> {
+        let bare = entity.bare();
+        if call.authority.is_owner(&bare) {
+            return Ok(Standing::owner());
+        }
+        let contact = match &call.authority.sole_owner {
+            Some(owner) => self.audience.contact(owner, &bare).await?,
+            None if node.config.uses_roster() => {
+                let mut owners = self.owners(call, &node.name).await?;
+                owners.extend(call.authority.admins.iter().cloned());
+                self.contact_of(&owners, &node.config, &bare).await?
+            }
+            None => Contact::stranger(&bare),
+        };
+        let affiliations = self.storage.pubsub_affiliations(
+            call.service.as_str(),
+            Some(&node.name),
+            Some(bare.as_str()),
+        );
+        let affiliation = affiliations
+            .await?
+            .first()
+            .map_or(Affiliation::None, |found| {
+                Affiliation::from_word(&found.state).unwrap_or(Affiliation::None)
+            });
+        let (mut subscription, mut subids) = (SubscriptionState::None, Vec::new());
+        let resource = Some(entity).filter(|jid| !jid.is_bare());
+        for jid in [Some(&bare.to_jid()), resource].into_iter().flatten() {
+            for found in self.subscriptions_at(call, &node.name, jid).await? {
+                let state = SubscriptionState::from_word(&found.state);
+                if let Some(state) = state.filter(|_| subscription != SubscriptionState::Subscribed)
+                {
+                    subscription = state;
+                }
+                subids.push(found.subid);
+            }
+        }
+        subids.retain(|id| !id.is_empty());
+        Ok(Standing {
+            affiliation,
+            sees_presence: contact.sees_presence,
+            groups: contact.groups,
+            subscription,
+            blocked: contact.blocked,
+            subids,
+        })
+    }
+
+    /// Looks an entity up in the roster that controls access, if any. Other owners' rosters are never used: a user who was made
+    /// an owner has not agreed to reveal their contacts.
+    pub(crate) async fn contact_of(
+        &self,
+        owners: &[BareJid],
+        config: &NodeConfig,
+        entity: &BareJid,
+    ) -> Result<Contact, Problem> {
+        let asked = config.roster_of.as_deref().filter(|_| config.uses_roster());
+        let asked = owners.iter().find(|owner| asked == Some(owner.as_str()));
+        let found = match asked {
+            Some(owner) => self.audience.contact(owner, entity).await?,
+            None => Contact::stranger(entity),
+        };
+        Ok(if found.blocked {
+            Contact::stranger(entity)
+        } else {
+            found
+        })
+    }
+}

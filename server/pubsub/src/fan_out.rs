@@ -1,0 +1,425 @@
+//! XEP-0060 §7.1.2: notifies the subscribers of a standalone service, where a node can have any number of them.
+//!
+//! A node's events are sent in order, one page of subscribers at a time, so a crash at worst repeats one page. Access is checked
+//! again for each subscriber, and a subscription that is no longer allowed is removed.
+
+use std::collections::BTreeSet;
+
+use eider_storage::{PubsubEvent, PubsubRelation, PubsubUntold, Timestamp};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::stanza::Stanza;
+use eider_xmpp::{datetime, ns};
+use futures_util::future::BoxFuture;
+use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
+
+use crate::access::{Affiliation, Standing, SubscriptionState};
+use crate::config::{Amount, NodeConfig, NotificationType};
+use crate::progress::Progress;
+use crate::recipients::{Addressee, PAGE, Recipient, Subject};
+use crate::subscriptions::{Options, has_ended, is_same, state_message};
+use crate::{Engine, Problem};
+
+/// Subscribers that are checked at once, so that changes of their subscriptions share commits.
+const AT_ONCE: usize = 256;
+/// The maximum attempts to notify a subscriber. The count restarts if the database is unavailable after the last one.
+const ATTEMPTS_MAX: usize = 600;
+
+/// Delivers notifications to subscribers.
+pub trait Carrier: Send + Sync {
+    /// Delivers a message without `to` to subscribers, with `only_online` only to those who are online. Completes when each copy
+    /// is stored, delivered or given up. Returns the indices of those whose copy cannot be accepted now, but may be later.
+    fn carry<'a>(
+        &'a self,
+        to: &'a [Addressee],
+        message: &'a Stanza,
+        only_online: bool,
+    ) -> BoxFuture<'a, Vec<usize>>;
+
+    /// Waits before a retry. Returns false if there must be none, because the server is stopping or the node is moving.
+    fn pause(&self) -> BoxFuture<'_, bool>;
+
+    /// The service's administrators, who have owner rights on every node.
+    fn admins(&self, service: &str) -> Vec<BareJid>;
+}
+
+/// A message as it is stored for subscribers.
+pub(crate) fn stored(message: &Element) -> Vec<u8> {
+    Stanza::from_element(message).into_bytes().to_vec()
+}
+
+/// XEP-0079 §3.3.2: the rule that expires a notification with its item. `None` if items do not expire, or for headlines.
+pub(crate) fn expiry(config: &NodeConfig, now: Timestamp) -> Option<Element> {
+    let Amount::Of(seconds) = config.item_expire else {
+        return None;
+    };
+    if config.notification_type != NotificationType::Normal {
+        return None;
+    }
+    let end = now.0.saturating_add(i64::from(seconds) * 1_000_000);
+    let rule = Element::new("rule", ns::AMP)
+        .with_attr("action", "drop")
+        .with_attr("condition", "expire-at")
+        .with_attr("value", datetime::format_millis(end));
+    Some(Element::new("amp", ns::AMP).with_child(rule))
+}
+
+/// A stored event, with the data needed to check its recipients.
+struct Event<'a> {
+    event: &'a PubsubEvent,
+    /// Its owners include the administrators.
+    subject: Subject,
+    admins: Vec<BareJid>,
+    message: Option<Stanza>,
+    /// It is about items, not about a node.
+    is_of_items: bool,
+    /// The node is deleted.
+    is_deletion: bool,
+    /// A subscriber without an affiliation keeps its subscription, whoever it is.
+    admits_all: bool,
+    now: Timestamp,
+}
+
+impl Event<'_> {
+    /// Whether a subscriber needs no check of its own, as is true for most: it has one ordinary subscription to the node itself.
+    fn is_plain(&self, own: &[Recipient], jid: &Jid) -> bool {
+        let [only] = own else { return false };
+        let subscription = &only.subscription;
+        self.admits_all
+            && only.steps == 0
+            && subscription.state == SubscriptionState::Subscribed.as_str()
+            && subscription.options.is_empty()
+            && !has_ended(subscription, self.now)
+            && !self.subject.affiliations.contains_key(jid.bare_str())
+    }
+}
+
+/// The value of [`Event::admits_all`] for a node.
+fn admits_all(config: &NodeConfig) -> bool {
+    let subscription = SubscriptionState::Subscribed;
+    let stranger = Standing {
+        subscription,
+        ..Standing::stranger()
+    };
+    !config.uses_roster() && stranger.current_state(config, subscription) == subscription
+}
+
+impl Engine {
+    /// The nodes with pending notifications whose numbers are above `after`.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn pending_nodes(
+        &self,
+        after: i64,
+        most: u32,
+    ) -> Result<Vec<PubsubUntold>, eider_storage::Error> {
+        self.storage.pubsub_untold(after, most).await
+    }
+
+    /// Notifies the next page of a node's subscribers. Returns false if no event is pending, or if the page was interrupted.
+    pub async fn notify_page(
+        &self,
+        node: i64,
+        carrier: &dyn Carrier,
+        now: Timestamp,
+        token: &(dyn Fn() -> String + Send + Sync),
+    ) -> Result<bool, Problem> {
+        let Some(event) = self.storage.pubsub_event(node).await? else {
+            return Ok(false);
+        };
+        let message = Stanza::parse_stored(event.message.clone()).ok();
+        let Some(mut subject) = self.subject(&event, message.as_ref()).await? else {
+            store_progress(carrier, || self.storage.pubsub_told(node, event.seq, None)).await;
+            return Ok(true);
+        };
+        let progress = Progress::parse(&event.told);
+        let mut page = self.recipients_page(&subject, progress.up_to).await?;
+        let is_last = page.len() < PAGE as usize;
+        // A JID's subscriptions must be on one page, so leave the last JID for the next page.
+        if let (false, Some(last)) = (is_last, page.last().map(|last| last.jid().to_owned()))
+            && page[0].jid() != last
+        {
+            page.retain(|one| one.jid() != last);
+        }
+        let admins = carrier.admins(&event.service);
+        subject.owners.extend(admins.iter().cloned());
+        let has_event = |names: &[&str]| {
+            message
+                .as_ref()
+                .is_some_and(|message| has_event(message, names))
+        };
+        let what = Event {
+            admits_all: admits_all(&subject.config),
+            subject,
+            admins,
+            is_of_items: has_event(&["items", "purge"]),
+            is_deletion: has_event(&["delete"]),
+            message,
+            now,
+            event: &event,
+        };
+        let left = self
+            .notify_with_retries(&what, &page, &progress, carrier, token)
+            .await;
+        let told = progress.after(page.iter().map(Recipient::jid), &left);
+        let is_done = is_last && left.is_empty();
+        if is_done || told != event.told {
+            let up_to = (!is_done).then_some(told.as_str());
+            let store = || self.storage.pubsub_told(node, event.seq, up_to);
+            store_progress(carrier, store).await;
+        }
+        Ok(left.is_empty())
+    }
+
+    /// Notifies a page, with retries. Returns the subscribers who are left if the server stops or the node moves.
+    async fn notify_with_retries<'p>(
+        &self,
+        what: &Event<'_>,
+        page: &'p [Recipient],
+        progress: &Progress<'_>,
+        carrier: &dyn Carrier,
+        token: &(dyn Fn() -> String + Send + Sync),
+    ) -> BTreeSet<&'p str> {
+        let mut left: Vec<&'p [Recipient]> = page.chunk_by(|a, b| a.jid() == b.jid()).collect();
+        left.retain(|own| !progress.includes(own[0].jid()));
+        let mut attempts = 0;
+        while attempts < ATTEMPTS_MAX {
+            let failed = self.notify_once(what, &left, carrier, token).await;
+            left = failed.into_iter().map(|index| left[index]).collect();
+            if left.is_empty() || !carrier.pause().await {
+                return left.into_iter().map(|own| own[0].jid()).collect();
+            }
+            attempts += 1;
+            if attempts == ATTEMPTS_MAX && !self.is_writable(what.event).await {
+                attempts = 0;
+            }
+        }
+        let service = &what.event.service;
+        tracing::error!(
+            service,
+            count = left.len(),
+            "gave up notifying pubsub subscribers"
+        );
+        BTreeSet::new()
+    }
+
+    /// Tests whether the database accepts writes, by storing the unchanged progress.
+    async fn is_writable(&self, event: &PubsubEvent) -> bool {
+        let told = Some(event.told.as_str());
+        let same = self.storage.pubsub_told(event.node.id, event.seq, told);
+        same.await.is_ok()
+    }
+
+    /// Notifies these subscribers, each given by its subscriptions. Returns the indices of those that are worth another try.
+    async fn notify_once(
+        &self,
+        what: &Event<'_>,
+        subscribers: &[&[Recipient]],
+        carrier: &dyn Carrier,
+        token: &(dyn Fn() -> String + Send + Sync),
+    ) -> Vec<usize> {
+        let (mut to, mut indices) = (Vec::with_capacity(subscribers.len()), Vec::new());
+        let (mut unchecked, mut failed) = (Vec::new(), Vec::new());
+        for (index, own) in subscribers.iter().enumerate() {
+            match Jid::parse(own[0].jid()) {
+                Ok(jid) if what.is_plain(own, &jid) => {
+                    to.push(Addressee::new(jid));
+                    indices.push(index);
+                }
+                Ok(jid) => unchecked.push((index, jid)),
+                Err(_) => {}
+            }
+        }
+        let outcomes = Mutex::new(Vec::new());
+        let checked = &outcomes;
+        stream::iter(unchecked)
+            .for_each_concurrent(AT_ONCE, |(index, jid)| async move {
+                let outcome = self.check(what, subscribers[index], jid, carrier, token);
+                let outcome = outcome.await;
+                checked.lock().push((index, outcome));
+            })
+            .await;
+        for (index, outcome) in outcomes.into_inner() {
+            match outcome {
+                Ok(Some(addressee)) => {
+                    to.push(addressee);
+                    indices.push(index);
+                }
+                Ok(None) => {}
+                Err(Problem::Storage(error)) if error.is_transient() => failed.push(index),
+                Err(error) => {
+                    tracing::warn!(service = what.event.service, %error, "cannot notify a pubsub subscriber; skipping it");
+                }
+            }
+        }
+        if let Some(message) = &what.message {
+            let only_online = what.subject.config.presence_based_delivery;
+            let refused = carrier.carry(&to, message, only_online).await;
+            failed.extend(refused.into_iter().map(|at| indices[at]));
+        }
+        failed
+    }
+
+    /// Checks the subscriptions of one JID. If any wants the event, the JID gets it once for all of them (§6.1.6).
+    async fn check(
+        &self,
+        what: &Event<'_>,
+        own: &[Recipient],
+        jid: Jid,
+        carrier: &dyn Carrier,
+        token: &(dyn Fn() -> String + Send + Sync),
+    ) -> Result<Option<Addressee>, Problem> {
+        let mut wanted: Vec<&Recipient> = Vec::new();
+        for recipient in own {
+            let is_notified = match recipient.steps {
+                0 => {
+                    self.is_notified_directly(what, recipient, &jid, carrier, token)
+                        .await?
+                }
+                _ => {
+                    self.is_notified_by_collection(what, recipient, &jid.bare())
+                        .await?
+                }
+            };
+            let is_repeated = wanted
+                .iter()
+                .any(|one| is_same(&one.subscription, &recipient.subscription));
+            wanted.extend((is_notified && !is_repeated).then_some(recipient));
+        }
+        Ok((!wanted.is_empty()).then(|| Addressee::by(jid, &wanted)))
+    }
+
+    /// Updates the state of a subscription to the node itself. Returns whether the subscription gets the event.
+    async fn is_notified_directly(
+        &self,
+        what: &Event<'_>,
+        recipient: &Recipient,
+        jid: &Jid,
+        carrier: &dyn Carrier,
+        token: &(dyn Fn() -> String + Send + Sync),
+    ) -> Result<bool, Problem> {
+        let subscription = &recipient.subscription;
+        let state = self.state_of(what, recipient, &jid.bare()).await?;
+        if subscription.state != state.as_str() {
+            let id = token();
+            self.change(what, subscription, state, jid, carrier, &id)
+                .await?;
+        }
+        Ok(match state {
+            SubscriptionState::Subscribed => Options::of(subscription).deliver,
+            // §8.4.2: applicants are notified when the node is deleted.
+            SubscriptionState::Pending => what.is_deletion,
+            SubscriptionState::None | SubscriptionState::Unconfigured => false,
+        })
+    }
+
+    /// XEP-0248 §6.1: whether a subscription to a collection above the node gets the event. It grants no access to the node.
+    async fn is_notified_by_collection(
+        &self,
+        what: &Event<'_>,
+        recipient: &Recipient,
+        entity: &BareJid,
+    ) -> Result<bool, Problem> {
+        let subscription = &recipient.subscription;
+        let options = Options::of(subscription);
+        if subscription.state != SubscriptionState::Subscribed.as_str()
+            || has_ended(subscription, what.now)
+            || !options.deliver
+            || !options.covers(what.is_of_items, recipient.steps)
+        {
+            return Ok(false);
+        }
+        let none = SubscriptionState::None;
+        let standing = self.standing_of(what, none, entity).await?;
+        Ok(standing.may_retrieve(&what.subject.config).is_ok())
+    }
+
+    /// The state that a subscription should have now. It may have expired, or the access rules may have changed.
+    async fn state_of(
+        &self,
+        what: &Event<'_>,
+        recipient: &Recipient,
+        entity: &BareJid,
+    ) -> Result<SubscriptionState, Problem> {
+        let subscription = &recipient.subscription;
+        let state = SubscriptionState::from_word(&subscription.state);
+        let state = state.unwrap_or(SubscriptionState::None);
+        if has_ended(subscription, what.now) {
+            return Ok(SubscriptionState::None);
+        }
+        let standing = self.standing_of(what, state, entity).await?;
+        Ok(standing.current_state(&what.subject.config, state))
+    }
+
+    /// A subscriber's rights on the node that the event is about.
+    async fn standing_of(
+        &self,
+        what: &Event<'_>,
+        subscription: SubscriptionState,
+        entity: &BareJid,
+    ) -> Result<Standing, Problem> {
+        if what.admins.contains(entity) {
+            return Ok(Standing::owner());
+        }
+        let subject = &what.subject;
+        let contact = self.contact_of(&subject.owners, &subject.config, entity);
+        let contact = contact.await?;
+        let affiliation = subject.affiliations.get(entity.as_str());
+        let affiliation = affiliation.and_then(|word| Affiliation::from_word(word));
+        Ok(Standing {
+            affiliation: affiliation.unwrap_or(Affiliation::None),
+            sees_presence: contact.sees_presence,
+            groups: contact.groups,
+            subscription,
+            ..Standing::stranger()
+        })
+    }
+
+    /// Stores a subscription's new state, and notifies the subscriber (§12.14). A deleted node's subscriptions all end anyway.
+    async fn change(
+        &self,
+        what: &Event<'_>,
+        subscription: &PubsubRelation,
+        state: SubscriptionState,
+        jid: &Jid,
+        carrier: &dyn Carrier,
+        id: &str,
+    ) -> Result<(), Problem> {
+        let Ok(service) = BareJid::parse(&what.event.service) else {
+            return Ok(());
+        };
+        let node = what.event.node.id;
+        let changed = self.store_state(&service, node, subscription, state);
+        if let Some(changed) = changed.await? {
+            let message = Stanza::from_element(&state_message(&service, id, &changed));
+            let to = [Addressee::new(jid.clone())];
+            carrier.carry(&to, &message, true).await;
+        }
+        Ok(())
+    }
+}
+
+/// Stores an event's progress. It retries until the server stops or the node moves, so that the page is not sent again.
+pub(crate) async fn store_progress<'s>(
+    carrier: &dyn Carrier,
+    store: impl Fn() -> BoxFuture<'s, Result<(), eider_storage::Error>>,
+) {
+    let mut is_known = false;
+    while let Err(error) = store().await {
+        if !is_known {
+            tracing::warn!(%error, "cannot store the progress of pubsub notifications; retrying");
+            is_known = true;
+        }
+        if !carrier.pause().await {
+            return;
+        }
+    }
+}
+
+/// Whether the message's `<event/>` has a child with one of these names.
+fn has_event(message: &Stanza, names: &[&str]) -> bool {
+    let event = message.child("event", ns::PUBSUB_EVENT);
+    event.is_some_and(|event| names.iter().any(|name| event.has(name, ns::PUBSUB_EVENT)))
+}

@@ -1,0 +1,120 @@
+//! XEP-0060 §6.5: retrieving items.
+
+use std::collections::HashMap;
+use std::ops::Range;
+
+use eider_storage::{PubsubItemHead, Timestamp};
+use eider_xmpp::element::Element;
+use eider_xmpp::ns;
+use eider_xmpp::payload::pubsub::Items;
+use eider_xmpp::payload::rsm::{Position, Request};
+
+use crate::config::Amount;
+use crate::dispatch::Node;
+use crate::notify::item_element;
+use crate::paging::ALL;
+use crate::{Answer, Call, Engine, Problem, paging};
+
+/// The maximum size of the payloads in one answer. At least one item is always sent.
+const MAX_ANSWER_BYTES: u64 = 256 * 1024;
+
+impl Engine {
+    /// §6.5
+    pub(crate) async fn items(&self, call: &Call<'_>, request: &Items) -> Result<Answer, Problem> {
+        let (node, standing) = self.node(call, &request.node).await?;
+        standing.may_retrieve(&node.config)?;
+        match standing.check_subid(request.subid.as_deref()) {
+            // A client that has merely repeated its request does not know that it has several.
+            Err(Problem::SubidRequired) if self.subscribed_alike(call, &node.name).await? => {}
+            other => other?,
+        }
+        if !node.config.persist_items {
+            return Err(Problem::Unsupported("persistent-items"));
+        }
+        let service = call.service.as_str();
+        let mut asked = request.set.as_ref().map(paging::read).transpose()?;
+        let mut newest = request.max_items.filter(|_| request.ids.is_empty());
+        // A client that pages back from the newest items may repeat `max_items`, which is then the page size.
+        if let Some(page) = &mut asked
+            && matches!(page.position, Position::Before(_))
+        {
+            page.max = page.max.or(newest.take());
+        }
+        // Payloads are read later, for the returned page only. One extra item shows whether there are older ones.
+        let most = newest.map_or(ALL, |count| {
+            count.saturating_add(u32::from(asked.is_none()))
+        });
+        let mut found = self
+            .storage
+            .pubsub_item_heads(service, &node.name, most)
+            .await?;
+        if !request.ids.is_empty() {
+            let mut by_id: HashMap<String, PubsubItemHead> = found
+                .into_iter()
+                .map(|head| (head.id.clone(), head))
+                .collect();
+            found = request
+                .ids
+                .iter()
+                .filter_map(|id| by_id.remove(id))
+                .collect();
+        }
+        found.retain(|item| !has_expired(&node, item.at, call.now));
+        let mut unread = 0;
+        if asked.is_none() && found.len() == most as usize {
+            let count = self.storage.pubsub_item_count(node.id).await?;
+            unread = (count as usize).saturating_sub(found.len());
+        }
+        let page = asked.unwrap_or(Request {
+            max: newest,
+            position: newest.map_or(Position::First, |_| Position::Last),
+            until: None,
+        });
+        let range = fitting(&found, &page)?;
+        let (start, shown) = (unread + range.start, &found[range]);
+        let set = (request.set.is_some() || shown.len() < found.len())
+            .then(|| paging::result_set(shown, |item| &item.id, start, unread + found.len()));
+        let ids: Vec<String> = shown.iter().map(|head| head.id.clone()).collect();
+        let shown = self
+            .storage
+            .pubsub_items_by_id(service, &node.name, &ids)
+            .await?;
+        let content = shown
+            .iter()
+            .map(|item| item_element(item, &node.config, ns::PUBSUB));
+        let items = Element::new("items", ns::PUBSUB)
+            .with_attr("node", node.name.as_str())
+            .with_children(content);
+        let shown = [items].into_iter().chain(set);
+        Ok(Answer::showing(ns::PUBSUB, shown))
+    }
+}
+
+/// Whether an item published at `at` has expired.
+pub(crate) fn has_expired(node: &Node, at: Timestamp, now: Timestamp) -> bool {
+    match node.config.item_expire {
+        Amount::Max => false,
+        Amount::Of(seconds) => at < now.minus_seconds(u64::from(seconds)),
+    }
+}
+
+/// The requested page, shortened if its payloads exceed one answer.
+fn fitting(found: &[PubsubItemHead], page: &Request) -> Result<Range<usize>, Problem> {
+    let range = paging::range(found, |item| &item.id, page)?;
+    let sizes = found[range.clone()].iter().map(|item| &item.bytes);
+    let least = range.len().min(1);
+    Ok(if page.is_backwards() {
+        range.end - count_within(sizes.rev(), MAX_ANSWER_BYTES).max(least)..range.end
+    } else {
+        range.start..range.start + count_within(sizes, MAX_ANSWER_BYTES).max(least)
+    })
+}
+
+/// The length of the longest prefix whose sum is within the limit.
+fn count_within<'a>(sizes: impl Iterator<Item = &'a u64>, most: u64) -> usize {
+    let sums = sizes.scan(0u64, |sum, size| {
+        *sum = sum.saturating_add(*size);
+        Some(*sum)
+    });
+    sums.take_while(|sum| *sum <= most).count()
+}

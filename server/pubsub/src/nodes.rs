@@ -1,0 +1,273 @@
+//! XEP-0060 §8.1 to §8.4: creating, configuring and deleting nodes.
+
+use std::collections::BTreeSet;
+
+use eider_storage::{PubsubAlong, PubsubMove};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+
+use crate::collections::{CHILDREN, COLLECTION, Place};
+use crate::config::{AccessModel, NODE_TYPE, NodeConfig, SendLast};
+use crate::dispatch::{Node, checked_name, stored};
+use crate::notify::{event_message, last_item_message, message, push, queued};
+use crate::publish::retention;
+use crate::{Answer, Call, Engine, Problem, fan_out, form};
+
+impl Engine {
+    /// §8.1
+    pub(crate) async fn create(
+        &self,
+        call: &Call<'_>,
+        name: Option<String>,
+        form: Option<&Element>,
+    ) -> Result<Answer, Problem> {
+        if !call.authority.may_create {
+            return Err(Problem::Forbidden);
+        }
+        let fields = match form {
+            Some(form) => form::submission(form, ns::PUBSUB_NODE_CONFIG)?.unwrap_or_default(),
+            None => Vec::new(),
+        };
+        let config = call.authority.defaults.submit(&form::submitted(&fields))?;
+        let config = with_roster_owner(call, config);
+        let (name, instant) = match name {
+            Some(name) => (name, false),
+            None => ((call.token)(), true),
+        };
+        checked_name(&name)?;
+        self.create_node(call, &name, &config).await?;
+        self.place_new_node(call, &name, &fields).await?;
+        let created = Element::new("create", ns::PUBSUB).with_attr("node", name);
+        Ok(if instant {
+            Answer::showing(ns::PUBSUB, [created])
+        } else {
+            Answer::default()
+        })
+    }
+
+    /// XEP-0248 §7.2.1: gives a new node the parent and children in its form. Deletes the node if that fails.
+    async fn place_new_node(
+        &self,
+        call: &Call<'_>,
+        name: &str,
+        fields: &form::Fields,
+    ) -> Result<(), Problem> {
+        if !fields
+            .iter()
+            .any(|(var, _)| [COLLECTION, CHILDREN].contains(&&**var))
+        {
+            return Ok(());
+        }
+        let node = self.existing(call.service, name).await?;
+        let moved = match self.moves(call, &node, fields, "create").await {
+            Ok(moves) if moves.is_empty() => Ok(()),
+            Ok(moves) => self.write(call, &node, None, &moves).await,
+            Err(problem) => Err(problem),
+        };
+        if moved.is_err() {
+            let service = call.service.as_str();
+            self.storage.pubsub_delete(service, node.id, None).await?;
+        }
+        moved
+    }
+
+    /// Stores a node's configuration together with the moves between collections.
+    async fn write(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+        news: Option<&[u8]>,
+        moves: &[PubsubMove],
+    ) -> Result<(), Problem> {
+        let (service, bytes) = (call.service.as_str(), stored(&node.config));
+        let (version, keep) = (node.version, retention(call, &node.config));
+        let along = PubsubAlong { news, moves };
+        let written = self
+            .storage
+            .pubsub_configure(service, node.id, &bytes, version, keep, along);
+        match written.await {
+            Ok(_) => Ok(()),
+            // Somebody else configured the node between reading and writing.
+            Err(eider_storage::Error::Conflict(_)) => Err(Problem::NotAcceptable),
+            Err(eider_storage::Error::Impossible(_)) => Err(Problem::Place),
+            Err(eider_storage::Error::Full(_)) => Err(Problem::CollectionFull),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// XEP-0248 §7.1.3.1: an account has no collections.
+    pub(crate) fn checked_type(call: &Call<'_>, config: &NodeConfig) -> Result<(), Problem> {
+        if config.is_collection() && !call.authority.is_standalone() {
+            Err(Problem::Unsupported("collections"))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// §8.2.2
+    pub(crate) async fn configuration(
+        &self,
+        call: &Call<'_>,
+        name: &str,
+    ) -> Result<Answer, Problem> {
+        let node = self.owned(call, name).await?;
+        let place = self.place(call, &node).await?;
+        let groups = self.audience.groups(&call.from.bare()).await?;
+        let configure = Element::new("configure", ns::PUBSUB_OWNER)
+            .with_attr("node", name)
+            .with_child(form::configuration(&node.config, place.as_ref(), &groups));
+        Ok(Answer::showing(ns::PUBSUB_OWNER, [configure]))
+    }
+
+    /// §8.2.4
+    pub(crate) async fn configure(
+        &self,
+        call: &Call<'_>,
+        name: &str,
+        form: &Element,
+    ) -> Result<Answer, Problem> {
+        let before = self.owned(call, name).await?;
+        let Some(fields) = form::submission(form, ns::PUBSUB_NODE_CONFIG)? else {
+            return Ok(Answer::default());
+        };
+        let mut config = before.config.submit(&form::submitted(&fields))?;
+        Self::checked_type(call, &config)?;
+        if before.config.is_collection() && !config.is_collection() {
+            return Err(Problem::Place);
+        }
+        let access_changed = config.changes_access(&before.config);
+        if access_changed {
+            config = with_roster_owner(call, config);
+        }
+        let is_changed = config != before.config;
+        let node = Node { config, ..before };
+        let moves = self.moves(call, &node, &fields, "associate").await?;
+        if !is_changed && moves.is_empty() {
+            return Ok(Answer::default());
+        }
+        let config = &node.config;
+        let notification = config.notify_config.then(|| {
+            let mut changed =
+                Element::new("configuration", ns::PUBSUB_EVENT).with_attr("node", name);
+            if config.deliver_payloads {
+                changed.push(form::result(config));
+            }
+            message(call, config, changed)
+        });
+        // Queue an event even without a message: processing it removes subscribers who have lost access.
+        let news = queued(call, config, notification.as_ref())
+            .or_else(|| call.authority.is_standalone().then(Vec::new));
+        self.write(call, &node, news.as_deref(), &moves).await?;
+        let mut answer = Answer::default();
+        if access_changed {
+            self.recheck_all(call, &node, &mut answer).await?;
+        }
+        if let Some(notification) = notification {
+            push(
+                &mut answer,
+                self.recipients(call, &node).await?.all(),
+                notification,
+            );
+        }
+        if access_changed {
+            self.send_last_after_opening(call, &node, &mut answer)
+                .await?;
+        }
+        Ok(answer)
+    }
+
+    /// §12.2, fifth case: after a node was opened, sends its last item to those who now have access.
+    async fn send_last_after_opening(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+        answer: &mut Answer,
+    ) -> Result<(), Problem> {
+        let opened = matches!(
+            node.config.access_model,
+            AccessModel::Open | AccessModel::Presence | AccessModel::Roster
+        );
+        if !opened || node.config.send_last_published_item != SendLast::OnSubAndPresence {
+            return Ok(());
+        }
+        let newest = self
+            .storage
+            .pubsub_items(call.service.as_str(), &node.name, 1)
+            .await?;
+        let Some(item) = newest.first() else {
+            return Ok(());
+        };
+        let mut to = self.recipients(call, node).await?.all();
+        to.retain(|jid| jid.bare() != *call.service);
+        let notification = last_item_message(call.service, &(call.token)(), node, item);
+        push(answer, to, notification);
+        Ok(())
+    }
+
+    /// §8.4
+    pub(crate) async fn delete(
+        &self,
+        call: &Call<'_>,
+        name: &str,
+        redirect: Option<String>,
+    ) -> Result<Answer, Problem> {
+        let node = self.owned(call, name).await?;
+        let mut to = self.recipients(call, &node).await?.all();
+        to.extend(self.waiting(call, name).await?);
+        let notification = node.config.notify_delete.then(|| {
+            let redirect = redirect
+                .map(|uri| Element::new("redirect", ns::PUBSUB_EVENT).with_attr("uri", uri));
+            let deleted = Element::new("delete", ns::PUBSUB_EVENT)
+                .with_attr("node", name)
+                .with_children(redirect);
+            message(call, &node.config, deleted)
+        });
+        let news = queued(call, &node.config, notification.as_ref());
+        let deleted = self
+            .storage
+            .pubsub_delete(call.service.as_str(), node.id, news.as_deref());
+        if !deleted.await? {
+            return Err(Problem::NotFound);
+        }
+        let mut answer = Answer::default();
+        if let Some(notification) = notification {
+            push(&mut answer, to, notification);
+        }
+        Ok(answer)
+    }
+}
+
+/// On a standalone service, makes the requester's roster the one that controls access.
+pub(crate) fn with_roster_owner(call: &Call<'_>, config: NodeConfig) -> NodeConfig {
+    let requester = || call.from.bare_str().to_owned();
+    NodeConfig {
+        roster_of: call.authority.is_standalone().then(requester),
+        ..config
+    }
+}
+
+/// The stored headline that announces a node's deletion.
+pub fn farewell(service: &BareJid, id: &str, node: &str) -> Vec<u8> {
+    let deleted = Element::new("delete", ns::PUBSUB_EVENT).with_attr("node", node);
+    fan_out::stored(&event_message(service, id, "headline", deleted))
+}
+
+/// §8.3, and XEP-0248 §7.3 for collections.
+pub(crate) fn default_configuration(
+    call: &Call<'_>,
+    node_type: Option<&str>,
+    groups: &BTreeSet<String>,
+) -> Result<Answer, Problem> {
+    if !call.authority.may_create {
+        return Err(Problem::Forbidden);
+    }
+    let wanted = node_type.map(|word| (NODE_TYPE, vec![word]));
+    let wanted: Vec<_> = wanted.into_iter().collect();
+    let config = call.authority.defaults.submit(&wanted)?;
+    Engine::checked_type(call, &config)?;
+    let place = call.authority.is_standalone().then(Place::default);
+    let form = form::configuration(&config, place.as_ref(), groups);
+    let default = Element::new("default", ns::PUBSUB_OWNER).with_child(form);
+    Ok(Answer::showing(ns::PUBSUB_OWNER, [default]))
+}

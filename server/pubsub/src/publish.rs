@@ -1,0 +1,383 @@
+//! XEP-0060 §7 and §8.5: publishing, retracting and purging items.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use eider_storage::{PubsubItem, PubsubKeep, PubsubNews, PubsubTerms, Retraction};
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::pubsub::NewItem;
+
+use crate::access::Standing;
+use crate::config::{Amount, NodeConfig, NodeFull};
+use crate::dispatch::{Node, checked_name, stored};
+use crate::fan_out::expiry;
+use crate::nodes::with_roster_owner;
+use crate::notify::{
+    event_message, item_element, items_event, message, push, push_published, queued,
+};
+use crate::{Answer, Call, Engine, Problem, fan_out, form};
+
+/// Attempts to find or create the node, which another session may create concurrently.
+const CREATE_TRIES: usize = 2;
+
+impl Engine {
+    /// §7.1
+    pub(crate) async fn publish(
+        &self,
+        call: &Call<'_>,
+        name: &str,
+        item: Option<NewItem>,
+        options: Option<&Element>,
+    ) -> Result<Answer, Problem> {
+        checked_name(name)?;
+        let preconditions = form::preconditions(options)?;
+        let (node, standing) = self.publishable(call, name, &preconditions).await?;
+        standing.may_publish(&node.config)?;
+        let config = &node.config;
+        let payload = Self::checked_payload(call, config, item.as_ref())?;
+        let given_id = item.as_ref().and_then(|item| item.id.clone());
+        if let Some(id) = &given_id {
+            checked_name(id)?;
+        }
+        let mut result = Element::new("publish", ns::PUBSUB).with_attr("node", name);
+        let item = item.map(|_| PubsubItem {
+            id: given_id.unwrap_or_else(|| (call.token)()),
+            publisher: call.from.as_str().to_owned(),
+            payload,
+            at: call.now,
+        });
+        let content = item.as_ref().map(|item| {
+            let mut shown = item.clone();
+            if !config.deliver_payloads {
+                shown.payload.clear();
+            }
+            item_element(&shown, config, ns::PUBSUB_EVENT)
+        });
+        let notification = message(call, config, items_event(name, content));
+        if let Some(item) = &item {
+            let id = item.id.as_str();
+            result = result.with_child(Element::new("item", ns::PUBSUB).with_attr("id", id));
+        }
+        let any = standing.may_change_any_item();
+        let trimmed = self
+            .store_item(call, &node, item.as_ref(), any, &notification)
+            .await?;
+        self.publishes.inc();
+        let mut answer = Answer::showing(ns::PUBSUB, [result]);
+        let recipients = self.recipients(call, &node).await?;
+        let retracted = notifies_trimmed(config).filter(|()| !trimmed.is_empty());
+        let retracted = retracted.map(|()| retraction(call, &node)(&trimmed));
+        let everybody: Vec<Jid> = match retracted {
+            Some(_) => recipients
+                .trusted
+                .iter()
+                .chain(&recipients.others)
+                .cloned()
+                .collect(),
+            None => Vec::new(),
+        };
+        push_published(&mut answer, recipients, call.from, notification);
+        if let Some(retracted) = retracted {
+            push(&mut answer, everybody, retracted);
+        }
+        Ok(answer)
+    }
+
+    /// The node to publish to. It is created if it is missing and the requester may create nodes (§7.1.4, §7.1.5).
+    async fn publishable(
+        &self,
+        call: &Call<'_>,
+        name: &str,
+        preconditions: &form::Fields,
+    ) -> Result<(Node, Standing), Problem> {
+        let fields = form::submitted(preconditions);
+        for _ in 0..CREATE_TRIES {
+            if let Some(node) = self.find(call.service, name).await? {
+                let standing = self.standing(call, &node, call.from).await?;
+                standing.may_publish(&node.config)?;
+                if node.config.is_collection() {
+                    return Err(Problem::Unsupported("publish"));
+                }
+                node.config.check(&fields).map_err(precondition)?;
+                return Ok((node, standing));
+            }
+            if !call.authority.may_create {
+                return Err(Problem::NotFound);
+            }
+            let defaults = &call.authority.defaults;
+            let config = defaults.created_with(&fields).map_err(precondition)?;
+            match self
+                .create_node(call, name, &with_roster_owner(call, config))
+                .await
+            {
+                Ok(()) | Err(Problem::Exists) => {}
+                Err(other) => return Err(other),
+            }
+        }
+        Err(Problem::NotFound)
+    }
+
+    /// Creates a node with this configuration.
+    pub(crate) async fn create_node(
+        &self,
+        call: &Call<'_>,
+        name: &str,
+        config: &NodeConfig,
+    ) -> Result<(), Problem> {
+        Self::checked_type(call, config)?;
+        let (service, bytes) = (call.service.as_str(), stored(config));
+        let (most, now) = (call.authority.limits.max_nodes, call.now);
+        let created = if call.authority.is_standalone() {
+            let owner = call.from.bare();
+            let storage = &self.storage;
+            storage
+                .pubsub_create_for(service, name, &bytes, owner.as_str(), most, now)
+                .await
+        } else {
+            self.storage
+                .pubsub_create(service, name, &bytes, most, now)
+                .await
+        };
+        match created {
+            Ok(()) => Ok(()),
+            Err(eider_storage::Error::Full(_)) => Err(Problem::TooManyNodes),
+            // For PEP, storage reports the same error for an existing node and for too many nodes.
+            Err(eider_storage::Error::Conflict(_)) => match self.find(call.service, name).await? {
+                Some(_) => Err(Problem::Exists),
+                None => Err(Problem::TooManyNodes),
+            },
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// §7.1.3: validates the item against the node's configuration, and returns the payload to store.
+    fn checked_payload(
+        call: &Call<'_>,
+        config: &NodeConfig,
+        item: Option<&NewItem>,
+    ) -> Result<Bytes, Problem> {
+        let Some(item) = item else {
+            return match (config.persist_items, config.deliver_payloads) {
+                (true, _) => Err(Problem::ItemRequired),
+                (false, true) => Err(Problem::PayloadRequired),
+                (false, false) => Ok(Bytes::new()),
+            };
+        };
+        if !config.persist_items && !config.deliver_payloads {
+            return Err(Problem::ItemForbidden);
+        }
+        let payload = match item.payloads.as_slice() {
+            [] if config.deliver_payloads => return Err(Problem::PayloadRequired),
+            [] => return Ok(Bytes::new()),
+            [payload] => payload.to_xml(),
+            _ => return Err(Problem::InvalidPayload),
+        };
+        let most = config
+            .max_payload_size
+            .or_max(call.authority.limits.max_payload_bytes);
+        if payload.len() > most as usize {
+            return Err(Problem::PayloadTooBig);
+        }
+        Ok(Bytes::from(payload))
+    }
+
+    /// Stores the item, if the node persists items, and its queued notification. With `any`, it may replace another publisher's
+    /// item. Returns the ids of the items that were removed to make room.
+    async fn store_item(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+        item: Option<&PubsubItem>,
+        any: bool,
+        notification: &Element,
+    ) -> Result<Vec<String>, Problem> {
+        let (service, config) = (call.service.as_str(), &node.config);
+        let expiry = expiry(config, call.now).filter(|_| item.is_some());
+        let notification = notification.clone().with_children(expiry);
+        let news = queued(call, config, Some(&notification));
+        let keep = retention(call, config);
+        let Some(item) = item.filter(|_| keep.items > 0) else {
+            if let Some(news) = news {
+                let is_queued = self.storage.pubsub_tell(service, node.id, &news).await?;
+                return is_queued.then(Vec::new).ok_or(Problem::NotFound);
+            }
+            return Ok(Vec::new());
+        };
+        if config.publish_node_full == NodeFull::Reject {
+            let heads = self
+                .storage
+                .pubsub_item_heads(service, &node.name, keep.items);
+            let there = heads.await?;
+            let is_new = !there.iter().any(|head| head.id == item.id);
+            if there.len() >= keep.items as usize && is_new {
+                return Err(Problem::NodeFull);
+            }
+        }
+        let news = news.map(|news| PubsubNews {
+            message: news.into(),
+            retraction: notifies_trimmed(config).map(|()| {
+                let retraction = retraction(call, node);
+                Arc::new(move |ids: &[String]| fan_out::stored(&retraction(ids)).into())
+                    as Retraction
+            }),
+        });
+        let terms = PubsubTerms {
+            keep,
+            version: node.version,
+            service_bytes: self.take_space(call, item).await?,
+            replaces_others: any,
+        };
+        let written = self
+            .storage
+            .pubsub_publish(service, node.id, item, terms, news.as_ref());
+        match written.await {
+            Ok(written) => Ok(written.ok_or(Problem::NotFound)?.trimmed),
+            // The id is that of somebody else's item.
+            Err(eider_storage::Error::Conflict(_)) => Err(Problem::Forbidden),
+            Err(eider_storage::Error::Full(_)) if !call.authority.is_standalone() => {
+                Err(Problem::TooManyBytes)
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Charges the item to a standalone service's quota. Returns the limit for storage to enforce, which only PEP needs.
+    async fn take_space(&self, call: &Call<'_>, item: &PubsubItem) -> Result<u64, Problem> {
+        let most = call.authority.limits.max_bytes;
+        if !call.authority.is_standalone() {
+            return Ok(most);
+        }
+        let wanted = (item.payload.len() as u64, most);
+        let taken = self
+            .space
+            .take(&*self.storage, call.service, wanted, call.now);
+        if taken.await? {
+            Ok(u64::MAX)
+        } else {
+            Err(Problem::TooManyBytes)
+        }
+    }
+
+    /// §7.2
+    pub(crate) async fn retract(
+        &self,
+        call: &Call<'_>,
+        name: &str,
+        ids: &[String],
+        notify: bool,
+    ) -> Result<Answer, Problem> {
+        let (node, standing) = self.node(call, name).await?;
+        if !node.config.persist_items {
+            return Err(Problem::Unsupported("persistent-items"));
+        }
+        let service = call.service.as_str();
+        let items = self.storage.pubsub_items_by_id(service, name, ids).await?;
+        // Checked first, so that a requester without this right cannot learn which items exist.
+        standing.may_retract(&node.config, true)?;
+        for item in &items {
+            let publisher = Jid::parse(&item.publisher).map(|jid| jid.bare());
+            let own = publisher.is_ok_and(|publisher| publisher == call.from.bare());
+            standing.may_retract(&node.config, own)?;
+        }
+        let notification = (notify || node.config.notify_retract).then(|| {
+            let there: Vec<String> = items.into_iter().map(|item| item.id).collect();
+            retraction(call, &node)(&there)
+        });
+        let news = queued(call, &node.config, notification.as_ref());
+        let gone = self
+            .storage
+            .pubsub_retract(service, node.id, ids, news.as_deref());
+        if gone.await?.is_empty() {
+            return Err(Problem::NotFound);
+        }
+        let mut answer = Answer::default();
+        if let Some(notification) = notification {
+            push(
+                &mut answer,
+                self.recipients(call, &node).await?.all(),
+                notification,
+            );
+        }
+        Ok(answer)
+    }
+
+    /// §8.5
+    pub(crate) async fn purge(&self, call: &Call<'_>, name: &str) -> Result<Answer, Problem> {
+        let node = self.owned(call, name).await?;
+        if !node.config.persist_items {
+            return Err(Problem::Unsupported("persistent-items"));
+        }
+        let notification = node.config.notify_retract.then(|| {
+            let purged = Element::new("purge", ns::PUBSUB_EVENT).with_attr("node", name);
+            message(call, &node.config, purged)
+        });
+        let news = queued(call, &node.config, notification.as_ref());
+        self.storage
+            .pubsub_purge(call.service.as_str(), node.id, news.as_deref())
+            .await?;
+        let mut answer = Answer::default();
+        if let Some(notification) = notification {
+            push(
+                &mut answer,
+                self.recipients(call, &node).await?.all(),
+                notification,
+            );
+        }
+        Ok(answer)
+    }
+}
+
+/// Reports an unknown or invalid field as a failed precondition.
+fn precondition(error: crate::config::Error) -> Problem {
+    use crate::config::Error;
+    match error {
+        Error::Unknown(var) | Error::Value(var) | Error::Precondition(var) => {
+            Problem::Precondition(var)
+        }
+        Error::AccessModel => Problem::AccessModel,
+    }
+}
+
+/// The node's retention limits.
+pub(crate) fn retention(call: &Call<'_>, config: &NodeConfig) -> PubsubKeep {
+    PubsubKeep {
+        items: if config.persist_items {
+            config.max_items.or_max(call.authority.limits.max_items)
+        } else {
+            0
+        },
+        seconds: match config.item_expire {
+            Amount::Max => None,
+            Amount::Of(seconds) => Some(seconds),
+        },
+    }
+}
+
+/// Returns a function that builds the notification for retracted item ids.
+fn retraction(
+    call: &Call<'_>,
+    node: &Node,
+) -> impl Fn(&[String]) -> Element + Send + Sync + 'static {
+    let (service, id, name) = (call.service.clone(), (call.token)(), node.name.clone());
+    let kind = node.config.notification_type.as_str();
+    move |ids| {
+        let retract =
+            |id: &String| Element::new("retract", ns::PUBSUB_EVENT).with_attr("id", id.as_str());
+        event_message(
+            &service,
+            &id,
+            kind,
+            items_event(&name, ids.iter().map(retract)),
+        )
+    }
+}
+
+/// §7.1.2.5: whether subscribers are notified of items removed to make room. A single-item node only replaces its item.
+fn notifies_trimmed(config: &NodeConfig) -> Option<()> {
+    let tells = config.notify_retract
+        && config.publish_node_full == NodeFull::RetractOldest
+        && config.max_items != Amount::Of(1);
+    tells.then_some(())
+}

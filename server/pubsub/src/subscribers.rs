@@ -1,0 +1,301 @@
+//! XEP-0060 §8.8 and XEP-0163 §7.1: lets owners list and change a node's subscriptions, and updates subscriptions when access to
+//! the node changes.
+
+use std::collections::BTreeMap;
+
+use eider_storage::PubsubRelation;
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::pubsub::Change;
+use eider_xmpp::payload::rsm::Page;
+
+use crate::access::SubscriptionState;
+use crate::dispatch::{Node, relation, wanted};
+use crate::subscriptions::{distinct, entry, has_ended, select_rows, state_message, subid};
+use crate::{Answer, Call, Engine, Notice, Problem, paging};
+
+/// The maximum subscriptions in one answer. It is exceeded to include all those of the last JID.
+const LISTED_MAX: u32 = 1_000;
+
+impl Engine {
+    /// §8.8.1: lists a node's subscriptions for an owner, in pages ordered by JID.
+    pub(crate) async fn node_subscriptions(
+        &self,
+        call: &Call<'_>,
+        name: &str,
+        set: Option<&Element>,
+    ) -> Result<Answer, Problem> {
+        let node = self.owned(call, name).await?;
+        let (after, most) = paging::forwards(set, LISTED_MAX)?;
+        let after = after.unwrap_or_default();
+        let (found, is_whole) = self.next_subscriptions(call, node.id, &after, most).await?;
+        let ends = found.first().zip(found.last());
+        let page = Page {
+            ends: ends.map(|(first, last)| (first.jid.as_str(), last.jid.as_str())),
+            count: usize::try_from(node.subscriptions).ok(),
+            ..Page::default()
+        };
+        let shown = (set.is_some() || !is_whole).then(|| page.to_element());
+        // Pending requests are retrieved separately (§8.6, §8.7).
+        let subscribed = found.iter().filter(|one| {
+            one.state != SubscriptionState::Pending.as_str() && !has_ended(one, call.now)
+        });
+        let subscribed = distinct(subscribed).into_iter();
+        let list = Element::new("subscriptions", ns::PUBSUB_OWNER)
+            .with_attr("node", name)
+            .with_children(subscribed.map(|one| entry(ns::PUBSUB_OWNER, one)));
+        let shown = [list].into_iter().chain(shown);
+        Ok(Answer::showing(ns::PUBSUB_OWNER, shown))
+    }
+
+    /// A page of subscriptions after this JID, and whether it is the last. One JID's subscriptions are not split between pages.
+    pub(crate) async fn next_subscriptions(
+        &self,
+        call: &Call<'_>,
+        node: i64,
+        after: &str,
+        most: u32,
+    ) -> Result<(Vec<PubsubRelation>, bool), Problem> {
+        let limit = most + call.authority.limits.max_per_account;
+        let read = self
+            .storage
+            .pubsub_subscribers(node, i64::MAX, after, limit);
+        let mut found = read.await?;
+        let count = found.len();
+        let last = found.iter().take(most as usize).next_back();
+        let last = last.map(|one| one.jid.clone());
+        found.retain(|one| last.as_ref().is_some_and(|last| one.jid <= *last));
+        let is_whole = found.len() == count && count < limit as usize;
+        Ok((found, is_whole))
+    }
+
+    /// §8.8.2: applies either all changes or none.
+    pub(crate) async fn change_subscriptions(
+        &self,
+        call: &Call<'_>,
+        name: &str,
+        changes: &[Change],
+    ) -> Result<Answer, Problem> {
+        let node = self.owned(call, name).await?;
+        let (mut next, mut new) = (Vec::new(), BTreeMap::new());
+        for ((jid, state), change) in wanted(changes, SubscriptionState::from_word)?
+            .into_iter()
+            .zip(changes)
+        {
+            let mut found = self.subscriptions_at(call, name, &jid).await?;
+            if let Some(id) = &change.subid {
+                found = select_rows(found, Some(id.as_str())).unwrap_or_default();
+            }
+            match state {
+                _ if !found.is_empty() => {}
+                SubscriptionState::None => drop(new.remove(jid.as_str())),
+                SubscriptionState::Subscribed if change.subid.is_none() => {
+                    self.may_add(call, &node, &jid).await?;
+                    new.insert(jid.as_str().to_owned(), jid);
+                }
+                _ => return Err(Problem::NotAcceptable),
+            }
+            next.extend(found.into_iter().map(|one| (one, state)));
+        }
+        let new: Vec<Jid> = new.into_values().collect();
+        let mut answer = self.add_subscribers(call, &node, new).await?;
+        for (subscription, state) in next {
+            self.set_state(call, &node, subscription, state, &mut answer)
+                .await?;
+        }
+        Ok(answer)
+    }
+
+    /// Whether an owner may subscribe an address that has not asked for it. Any user can own a node, and could send spam this way.
+    async fn may_add(&self, call: &Call<'_>, node: &Node, jid: &Jid) -> Result<(), Problem> {
+        if jid.bare_str() == call.from.bare_str() {
+            return Ok(());
+        }
+        let refuse = |reason| Problem::NotAdded(jid.as_str().to_owned(), reason);
+        if call.authority.manages.as_deref() != Some(jid.domain()) {
+            return Err(refuse(
+                "only the administrators and components of its host may do that; ask the user to subscribe",
+            ));
+        }
+        let name = jid.localpart().unwrap_or_default();
+        if self.storage.account_id(jid.domain(), name).await?.is_none() {
+            return Err(refuse("the account does not exist"));
+        }
+        let mut standing = self.standing(call, node, jid).await?;
+        standing.subscription = SubscriptionState::Subscribed;
+        let allowed = standing.may_retrieve(&node.config);
+        allowed
+            .map_err(|_| refuse("it may not read the node; give it the affiliation member first"))
+    }
+
+    /// Subscribes these addresses and notifies them (§8.8.4). If one exceeds a limit, the others are removed again.
+    async fn add_subscribers(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+        jids: Vec<Jid>,
+    ) -> Result<Answer, Problem> {
+        let (mut answer, mut added) = (Answer::default(), Vec::<PubsubRelation>::new());
+        for jid in &jids {
+            let subscription = PubsubRelation {
+                subid: subid(call),
+                ..relation(
+                    &node.name,
+                    jid.as_str(),
+                    SubscriptionState::Subscribed.as_str(),
+                )
+            };
+            if let Err(problem) = self.add_subscription(call, node, &subscription).await {
+                self.remove_subscriptions(call, node, &added).await?;
+                return Err(problem);
+            }
+            answer.notices.push(Notice {
+                to: vec![jid.clone()],
+                message: state_message(call.service, &(call.token)(), &subscription),
+            });
+            added.push(subscription);
+        }
+        self.welcome(call, node, jids, &mut answer).await?;
+        Ok(answer)
+    }
+
+    /// Changes a subscription's state and notifies the subscriber (§8.8.4). Returns the new row, or `None` if a concurrent
+    /// request changed it first.
+    pub(crate) async fn set_state(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+        subscription: PubsubRelation,
+        state: SubscriptionState,
+        answer: &mut Answer,
+    ) -> Result<Option<PubsubRelation>, Problem> {
+        if subscription.state == state.as_str() {
+            return Ok(Some(subscription));
+        }
+        let changed = self
+            .store_state(call.service, node.id, &subscription, state)
+            .await?;
+        if let Some(changed) = &changed
+            && let Ok(jid) = Jid::parse(&changed.jid)
+        {
+            answer.notices.push(Notice {
+                to: vec![jid],
+                message: state_message(call.service, &(call.token)(), changed),
+            });
+        }
+        Ok(changed)
+    }
+
+    /// Like [`Self::set_state`], but without a notification.
+    pub(crate) async fn store_state(
+        &self,
+        service: &BareJid,
+        node: i64,
+        before: &PubsubRelation,
+        state: SubscriptionState,
+    ) -> Result<Option<PubsubRelation>, Problem> {
+        let (service, storage) = (service.as_str(), &self.storage);
+        let after = PubsubRelation {
+            state: state.as_str().to_owned(),
+            ..before.clone()
+        };
+        let is_done = match state {
+            SubscriptionState::None => {
+                let subid = Some(after.subid.as_str());
+                storage
+                    .pubsub_unsubscribe(service, node, &after.jid, subid)
+                    .await?
+            }
+            _ => {
+                storage
+                    .pubsub_resubscribe(service, node, &after, &before.state)
+                    .await?
+            }
+        };
+        Ok(is_done.then_some(after))
+    }
+
+    /// XEP-0163 §7.1: rechecks all subscriptions of a PEP node after its access rules have changed. A standalone service does
+    /// this during the next fan-out.
+    pub(crate) async fn recheck_all(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+        answer: &mut Answer,
+    ) -> Result<(), Problem> {
+        if call.authority.is_standalone() {
+            return Ok(());
+        }
+        let service = call.service.as_str();
+        for found in self
+            .storage
+            .pubsub_subscriptions(service, Some(&node.name), None)
+            .await?
+        {
+            self.recheck_one(call, node, found, answer).await?;
+        }
+        Ok(())
+    }
+
+    async fn recheck_one(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+        subscription: PubsubRelation,
+        answer: &mut Answer,
+    ) -> Result<(), Problem> {
+        let Ok(jid) = Jid::parse(&subscription.jid) else {
+            return Ok(());
+        };
+        let Some(state) = SubscriptionState::from_word(&subscription.state) else {
+            return Ok(());
+        };
+        let standing = self.standing(call, node, &jid).await?;
+        let state = standing.current_state(&node.config, state);
+        self.set_state(call, node, subscription, state, answer)
+            .await
+            .map(drop)
+    }
+
+    /// Rechecks an entity's subscriptions after its affiliation has changed.
+    pub(crate) async fn recheck(
+        &self,
+        call: &Call<'_>,
+        node: &Node,
+        entity: &BareJid,
+        answer: &mut Answer,
+    ) -> Result<(), Problem> {
+        let service = call.service.as_str();
+        for found in self
+            .storage
+            .pubsub_subscriptions_of(service, Some(&node.name), entity.as_str())
+            .await?
+        {
+            self.recheck_one(call, node, found, answer).await?;
+        }
+        Ok(())
+    }
+
+    /// XEP-0163 §7.1: ends the explicit subscriptions that a contact may no longer have, after it was blocked or its presence
+    /// subscription or roster groups changed.
+    pub async fn contact_changed(
+        &self,
+        call: &Call<'_>,
+        contact: &BareJid,
+    ) -> Result<Answer, Problem> {
+        let service = call.service.as_str();
+        let mut answer = Answer::default();
+        for found in self
+            .storage
+            .pubsub_subscriptions_of(service, None, contact.as_str())
+            .await?
+        {
+            let Some(node) = self.find(call.service, &found.node).await? else {
+                continue;
+            };
+            self.recheck_one(call, &node, found, &mut answer).await?;
+        }
+        Ok(answer)
+    }
+}

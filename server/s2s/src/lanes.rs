@@ -1,0 +1,271 @@
+//! RFC 6120 §10.1: keeps the stanzas of one incoming stream in order where the order matters.
+//!
+//! A stanza waits for earlier ones from the same sender, and for earlier ones that concern the same account or room. Unrelated
+//! stanzas are handled concurrently, so that they share commits and one slow request does not delay other users.
+
+use std::collections::hash_map::Entry;
+use std::collections::{BTreeSet, HashMap, VecDeque};
+
+use eider_base::tasks::to_its_end;
+use eider_core::sessions::mailbox::STANZA_OVERHEAD_BYTES;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::privilege;
+use eider_xmpp::stanza::{IqType, Kind, Stanza};
+use foldhash::fast::RandomState;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
+use tokio::task::coop::consume_budget;
+
+/// Handles a stanza.
+pub type Handle = dyn Fn(Stanza) -> BoxFuture<'static, ()> + Send + Sync;
+
+/// The lanes of a stanza: its sender's, and that of the account or room that it concerns.
+type Keys = [Option<BareJid>; 2];
+
+/// A stanza that was handled: its lanes, its number and its cost.
+type Handled = (Keys, u64, usize);
+
+/// The stanzas of one stream that are not handled yet.
+pub struct Lanes {
+    handle: Box<Handle>,
+    /// For each busy lane, the numbers behind its first stanza.
+    lanes: HashMap<BareJid, VecDeque<u64>, RandomState>,
+    /// Stanzas that have not begun, each with the number of lanes in which it is not the first.
+    waiting: HashMap<u64, (Stanza, Keys, u8), RandomState>,
+    under_way: FuturesUnordered<BoxFuture<'static, Handled>>,
+    /// The numbers of stanzas that were handled before an earlier one.
+    ahead: BTreeSet<u64>,
+    /// All up to this number are handled.
+    handled: u64,
+    /// The last number given.
+    last: u64,
+    bytes: usize,
+}
+
+impl Lanes {
+    /// Creates empty lanes that pass each stanza to `handle`.
+    pub fn new(handle: Box<Handle>) -> Lanes {
+        Lanes {
+            handle,
+            lanes: HashMap::default(),
+            waiting: HashMap::default(),
+            under_way: FuturesUnordered::new(),
+            ahead: BTreeSet::new(),
+            handled: 0,
+            last: 0,
+            bytes: 0,
+        }
+    }
+
+    /// Takes a stanza, which is handled in its turn.
+    pub fn push(&mut self, stanza: Stanza) {
+        let Some(sender) = stanza.from().map(Jid::bare) else {
+            return self.skip();
+        };
+        let concerned = concerned(&stanza).filter(|concerned| *concerned != sender);
+        let (keys, cost) = ([Some(sender), concerned], cost(&stanza));
+        let is_busy = |key: &BareJid| self.lanes.contains_key(key);
+        if keys.iter().flatten().any(is_busy) {
+            let behind = self.enter(&keys, cost);
+            self.waiting.insert(self.last, (stanza, keys, behind));
+            return;
+        }
+        let mut work = (self.handle)(stanza);
+        // Most stanzas that are not stored wait for nothing, and need neither lanes nor a task. Tokio's budget limits how many
+        // are handled like this before the recipients' sessions can run.
+        if consume_budget().now_or_never().is_some() && (&mut work).now_or_never().is_some() {
+            return self.skip();
+        }
+        self.enter(&keys, cost);
+        self.spawn(work, (keys, self.last, cost));
+    }
+
+    /// Numbers the next stanza and adds it to its lanes. Returns the number of lanes in which it is not the first.
+    fn enter(&mut self, keys: &Keys, cost: usize) -> u8 {
+        self.last += 1;
+        self.bytes += cost;
+        let mut behind = 0;
+        for key in keys.iter().flatten() {
+            match self.lanes.entry(key.clone()) {
+                Entry::Vacant(free) => drop(free.insert(VecDeque::new())),
+                Entry::Occupied(mut busy) => {
+                    busy.get_mut().push_back(self.last);
+                    behind += 1;
+                }
+            }
+        }
+        behind
+    }
+
+    /// Counts a stanza that needs no more handling.
+    pub fn skip(&mut self) {
+        self.last += 1;
+        self.done(self.last);
+    }
+
+    /// A stanza that has to wait gets a task of its own. It may hold something that others need, such as a roster, and must not
+    /// keep that while the stream waits for its socket.
+    fn spawn(&mut self, work: BoxFuture<'static, ()>, handled: Handled) {
+        let task = to_its_end(work).map(move |()| handled);
+        self.under_way.push(Box::pin(task));
+    }
+
+    /// Waits until one more stanza is handled. Never completes if none is in progress.
+    pub async fn next(&mut self) {
+        let Some((keys, number, cost)) = self.under_way.next().await else {
+            return std::future::pending().await;
+        };
+        self.bytes -= cost;
+        self.done(number);
+        for key in keys.iter().flatten() {
+            match self.lanes.get_mut(key).and_then(VecDeque::pop_front) {
+                Some(next) => self.advance(next),
+                None => drop(self.lanes.remove(key)),
+            }
+        }
+    }
+
+    /// A stanza has become the first in one of its lanes.
+    fn advance(&mut self, number: u64) {
+        if let Entry::Occupied(mut waiting) = self.waiting.entry(number) {
+            let (_, _, behind) = waiting.get_mut();
+            *behind -= 1;
+            if *behind == 0 {
+                let (stanza, keys, _) = waiting.remove();
+                let handled = (keys, number, cost(&stanza));
+                self.spawn((self.handle)(stanza), handled);
+            }
+        }
+    }
+
+    /// Removes the stanzas that have not begun, and returns them in order. Only [`Lanes::end`] may follow.
+    pub fn take_waiting(&mut self) -> Vec<Stanza> {
+        let mut waiting: Vec<_> = self.waiting.drain().collect();
+        waiting.sort_unstable_by_key(|(number, _)| *number);
+        let stanzas = waiting.into_iter().map(|(_, (stanza, _, _))| stanza);
+        stanzas.collect()
+    }
+
+    /// Begins nothing more, and waits for what is under way.
+    pub async fn end(&mut self) {
+        self.lanes.clear();
+        self.waiting.clear();
+        while self.under_way.next().await.is_some() {}
+    }
+
+    fn done(&mut self, number: u64) {
+        if number != self.handled + 1 {
+            self.ahead.insert(number);
+            return;
+        }
+        self.handled = number;
+        while self.ahead.remove(&(self.handled + 1)) {
+            self.handled += 1;
+        }
+    }
+
+    /// How many were handled without a gap.
+    pub fn handled(&self) -> u64 {
+        self.handled
+    }
+
+    /// The number of stanzas received.
+    pub fn last(&self) -> u64 {
+        self.last
+    }
+
+    /// The number of stanzas in progress.
+    pub fn busy(&self) -> usize {
+        self.under_way.len()
+    }
+
+    /// The size of the stanzas that are in progress or waiting.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+}
+
+/// The account or room that a stanza goes to, or that a component sends it for (XEP-0356). Requests that only read have none. Nor
+/// have answers, because an earlier stanza may be waiting for them.
+fn concerned(stanza: &Stanza) -> Option<BareJid> {
+    let to = stanza.to()?;
+    match stanza.kind() {
+        Kind::Iq if stanza.iq_type() != Ok(IqType::Set) => None,
+        _ if to.localpart().is_some() => Some(to.bare()),
+        Kind::Message => privilege::message(stanza)?.from().map(Jid::bare),
+        Kind::Iq | Kind::Presence => None,
+    }
+}
+
+fn cost(stanza: &Stanza) -> usize {
+    stanza.as_bytes().len() + STANZA_OVERHEAD_BYTES
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use bytes::Bytes;
+    use parking_lot::Mutex;
+    use tokio::sync::Notify;
+
+    use super::*;
+
+    fn stanza(from: &str, to: &str, id: &str) -> Stanza {
+        let xml = format!("<message id='{id}' from='{from}' to='{to}'/>");
+        Stanza::parse_stored(Bytes::from(xml)).expect("well-formed")
+    }
+
+    #[tokio::test]
+    async fn a_slow_stanza_holds_up_its_sender_and_its_recipient_alone() {
+        let (slow, seen) = (Arc::new(Notify::new()), Arc::new(Mutex::new(Vec::new())));
+        let handle = {
+            let (slow, seen) = (slow.clone(), seen.clone());
+            move |stanza: Stanza| -> BoxFuture<'static, ()> {
+                let (slow, seen) = (slow.clone(), seen.clone());
+                Box::pin(async move {
+                    let id = stanza.id().expect("it has one").into_owned();
+                    if id == "1" {
+                        slow.notified().await;
+                    }
+                    seen.lock().push(id);
+                })
+            }
+        };
+        let mut lanes = Lanes::new(Box::new(handle));
+        for (from, to, id) in [
+            ("a@x/1", "a@h", "1"),
+            ("a@x/2", "b@h", "2"),
+            ("b@x/1", "c@h", "3"),
+            ("c@x/1", "b@h", "4"),
+        ] {
+            lanes.push(stanza(from, to, id));
+        }
+        lanes.skip();
+        assert_eq!((seen.lock().join(" "), lanes.handled()), ("3".into(), 0));
+        slow.notify_one();
+        lanes.next().await;
+        assert_eq!(lanes.handled(), 1);
+        lanes.next().await;
+        lanes.next().await;
+        assert_eq!(
+            (seen.lock().join(" "), lanes.handled()),
+            ("3 1 2 4".into(), 5)
+        );
+        assert!(lanes.busy() == 0 && lanes.bytes() == 0 && lanes.lanes.is_empty());
+    }
+
+    #[tokio::test]
+    async fn a_flood_is_not_handled_without_yielding() {
+        let mut lanes = Lanes::new(Box::new(|_: Stanza| async {}.boxed()));
+        for _ in 0..1000 {
+            lanes.push(stanza("a@x/1", "a@h", "1"));
+        }
+        assert!((1..1000).contains(&lanes.handled()), "{}", lanes.handled());
+        while lanes.busy() > 0 {
+            lanes.next().await;
+        }
+        assert_eq!((lanes.handled(), lanes.bytes()), (1000, 0));
+    }
+}

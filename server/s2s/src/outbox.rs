@@ -1,0 +1,152 @@
+//! The outbox: messages that stay in the database until a remote server or a component has confirmed them.
+
+use std::time::Duration;
+
+use eider_base::fault::Point;
+use eider_base::{clock, fault};
+use eider_core::sessions::federation::{InboundRoute, Outbound};
+use eider_storage::{OutboxKept, Storage};
+use eider_xmpp::error::StanzaError;
+use eider_xmpp::stanza::Stanza;
+use futures_util::StreamExt as _;
+use futures_util::stream::iter;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep};
+
+use crate::queue::Waiting;
+
+/// After this time an outbox that could not be read is tried again.
+pub const RETRY: Duration = Duration::from_secs(2);
+/// Messages that are confirmed within this time are deleted from the outbox in one commit.
+const BATCH_DELAY: Duration = Duration::from_millis(500);
+/// The most messages deleted in one commit.
+const CLEARED_MAX: usize = 10_000;
+/// The number of messages that are bounced concurrently, so that they share commits.
+const CONCURRENT_BOUNCES: usize = 64;
+/// The limits of one read.
+const PAGE_MESSAGES: u32 = 500;
+const PAGE_BYTES: u64 = 1024 * 1024;
+
+/// A page of outbox messages.
+pub struct Page {
+    /// The messages.
+    pub found: Vec<Waiting>,
+    /// The sequence number at which the next page starts.
+    pub next: i64,
+    /// Whether the end of the outbox was reached.
+    pub complete: bool,
+}
+
+/// Reads a domain pair's messages, starting at sequence number `from`. `None` if the database fails.
+pub async fn read(
+    storage: &dyn Storage,
+    cleared: &Cleared,
+    (ours, theirs): (&str, &str),
+    from: i64,
+) -> Option<Page> {
+    let reading = storage.outbox_read(ours, theirs, from - 1, PAGE_MESSAGES, PAGE_BYTES);
+    let warn = |error: &_| tracing::warn!(%error, "cannot read the outbox, will retry");
+    let read = reading.await.inspect_err(warn).ok()?;
+    let mut page = Page {
+        found: Vec::with_capacity(read.len()),
+        next: read.last().map_or(from, |last| last.seq + 1),
+        complete: read.is_empty(),
+    };
+    for kept in read {
+        let number = kept.seq;
+        match waiting(kept) {
+            Some(one) => page.found.push(one),
+            None => {
+                tracing::error!(
+                    to = theirs,
+                    number,
+                    "discarding an unreadable message from the outbox"
+                );
+                cleared.add(number);
+            }
+        }
+    }
+    Some(page)
+}
+
+/// Returns undeliverable stanzas to their senders with an error.
+pub async fn give_back(
+    arrivals: &dyn InboundRoute,
+    cleared: &Cleared,
+    given_up: Vec<Waiting>,
+    error: &StanzaError,
+) {
+    let one = |waiting: Waiting| async move {
+        let number = waiting.outbound.kept;
+        let is_notified = arrivals.returned(waiting.outbound, error.clone()).await;
+        // Delete only after the sender is notified, so that a restart retries the rest.
+        if let Some(number) = number.filter(|_| is_notified) {
+            cleared.add(number);
+        }
+    };
+    iter(given_up)
+        .for_each_concurrent(CONCURRENT_BOUNCES, one)
+        .await;
+}
+
+/// Sequence numbers to delete from the outbox. All domains share a batch: a commit for each would crowd out message commits.
+#[derive(Default)]
+pub struct Cleared {
+    numbers: Mutex<Vec<i64>>,
+    news: Notify,
+    writes: tokio::sync::Mutex<()>,
+}
+
+impl Cleared {
+    /// Schedules the deletion of a confirmed or bounced message.
+    pub fn add(&self, number: i64) {
+        let mut numbers = self.numbers.lock();
+        if numbers.is_empty() {
+            self.news.notify_one();
+        }
+        numbers.push(number);
+    }
+
+    /// Deletes the scheduled messages in batches, forever.
+    pub async fn run(&self, storage: &dyn Storage) {
+        loop {
+            self.news.notified().await;
+            while !self.numbers.lock().is_empty() {
+                sleep(BATCH_DELAY).await;
+                self.write(storage).await;
+            }
+        }
+    }
+
+    /// Deletes the messages scheduled so far. Returns false if some remain. Cancel-safe: the numbers stay listed until their
+    /// deletion is committed.
+    pub async fn write(&self, storage: &dyn Storage) -> bool {
+        let _alone = self.writes.lock().await;
+        let numbers = self.numbers.lock().clone();
+        for some in numbers.chunks(CLEARED_MAX) {
+            if let Err(error) = storage.outbox_clear(&[], some).await {
+                tracing::warn!(%error, "cannot delete delivered messages from the outbox, will retry");
+                return false;
+            }
+            fault::reached(Point::OutboxCleared);
+            self.numbers.lock().drain(..some.len());
+        }
+        true
+    }
+}
+
+/// Converts an outbox row to a queue entry, whose age counts from when the row was stored.
+fn waiting(kept: OutboxKept) -> Option<Waiting> {
+    let stanza = Stanza::parse_stored(kept.bytes).ok()?;
+    let age = u64::try_from(clock::timestamp().0 - kept.at.0).unwrap_or_default();
+    let since = Instant::now().checked_sub(Duration::from_micros(age));
+    Some(Waiting {
+        outbound: Outbound {
+            stanza,
+            kept: Some(kept.seq),
+        },
+        since: since.unwrap_or_else(Instant::now),
+        breaks: 0,
+    })
+}

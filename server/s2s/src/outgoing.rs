@@ -1,0 +1,291 @@
+//! RFC 6120 §3, §5, §6: connects to a remote server, and negotiates TLS and authentication until stanzas may be sent.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::clock;
+use eider_config::{Config, Direction, ServerProof};
+use eider_net::stream::{Bytes, limits_after_login};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::payload::dialback::{self, Dialback, Says};
+use eider_xmpp::{ns, sasl};
+use tokio::time::timeout;
+
+use crate::channel::{Channel, StreamEnd};
+use crate::dialback::written;
+use crate::failure::{Cause, Failure, REMOTE_ERROR};
+use crate::resolve::Target;
+use crate::rules::Terms;
+use crate::stream::Stream;
+use crate::verification::{How, Peer, Proof};
+use crate::{Shared, rules};
+
+/// A TLS connection with a remote server. The TLS session or its socket may be on another member.
+pub type Secure = Box<dyn Bytes>;
+
+/// An encrypted stream whose features have been received.
+struct Offered {
+    channel: Channel<Secure>,
+    peer: Peer,
+    /// How the remote server was authenticated.
+    proof: Proof,
+    /// The stream id that the remote server assigned.
+    id: String,
+    features: Element,
+}
+
+/// A stream on which stanzas may be sent.
+pub struct Opened {
+    offered: Offered,
+    is_both_ways: bool,
+    /// How this server authenticated: `external` or `dialback`.
+    pub known_by: &'static str,
+}
+
+impl Opened {
+    /// The raw channel, for a caller that sends one stanza and closes it.
+    pub fn into_channel(self) -> Channel<Secure> {
+        self.offered.channel
+    }
+}
+
+/// Opens a stream from a local to a remote domain. It sends that pair's queue once it is served.
+///
+/// # Errors
+/// The failure of the last server that was tried.
+pub async fn open(shared: &Arc<Shared>, from: &str, to: &str) -> Result<Stream, Failure> {
+    let opened = connect(shared, (from, to), true).await?;
+    let Offered {
+        channel,
+        peer,
+        proof,
+        id,
+        features,
+    } = opened.offered;
+    let mut stream = Stream::new(shared, channel, peer);
+    (stream.id, stream.is_both_ways) = (id, opened.is_both_ways);
+    stream.count("outgoing", proof.how);
+    if opened.is_both_ways {
+        stream.accept_proof(proof.clone());
+    }
+    stream.sends_by.push(proof);
+    if features.has("sm", ns::SM) {
+        stream.sending.enable(&mut stream.channel.writer);
+    }
+    stream.sending.carry((from, to), opened.known_by);
+    Ok(stream)
+}
+
+/// Connects and authenticates both sides. `both_ways` allows the remote server to send on this stream too (XEP-0288).
+///
+/// # Errors
+/// The failure of the last server that was tried.
+pub async fn connect(
+    shared: &Shared,
+    (from, to): (&str, &str),
+    both_ways: bool,
+) -> Result<Opened, Failure> {
+    let config = shared.config.borrow().clone();
+    let terms = rules::terms(&config, from, to, Direction::Outgoing);
+    let terms = terms.filter(|_| shared.is_ours(from) && !shared.is_ours(to));
+    let forbidden = || Failure::new(Cause::Rule, format!("a rule forbids federation with {to}"));
+    let terms = terms.ok_or_else(forbidden)?;
+    let (config, terms) = (&config, &terms);
+    let one = |target: Target| async move {
+        let offered = secure(shared, config, terms, (from, to), &target).await?;
+        log_in(shared, offered, both_ways).await
+    };
+    try_servers(shared, config, to, one).await
+}
+
+/// XEP-0220 §2.2.2: asks a domain's server whether it generated the key for an incoming stream. If it did, returns how that
+/// server itself was authenticated.
+///
+/// # Errors
+/// If the server cannot be queried.
+pub async fn verify_key(
+    shared: &Shared,
+    asked: &Dialback,
+    terms: &Terms,
+) -> Result<Option<How>, Failure> {
+    let config = &shared.config.borrow().clone();
+    let (from, to) = (asked.from.as_str(), asked.to.as_str());
+    let one = |target: Target| async move {
+        let mut offered = secure(shared, config, terms, (from, to), &target).await?;
+        let said = ask(&mut offered.channel, asked).await?;
+        offered.channel.writer.close().await;
+        match said {
+            Says::Valid => Ok(Some(offered.proof.how)),
+            Says::Invalid | Says::Key(_) => Ok(None),
+            // It does not serve that domain at all (XEP-0220 §2.5).
+            Says::Error(error) if error.condition == StanzaCondition::ItemNotFound => {
+                Err(Failure::new(Cause::NoDomain, refusal(&error)))
+            }
+            Says::Error(error) => Err(Failure::new(Cause::Stream, refusal(&error))),
+        }
+    };
+    try_servers(shared, config, to, one).await
+}
+
+/// Tries the servers of a domain in order, each for `federation.attempt_seconds`.
+async fn try_servers<T, F: Future<Output = Result<T, Failure>>>(
+    shared: &Shared,
+    config: &Config,
+    domain: &str,
+    one: impl Fn(Target) -> F,
+) -> Result<T, Failure> {
+    let targets = shared.finder.targets(config, domain).await;
+    let targets = targets.map_err(|error| Failure::not_found(&error, Cause::Dns))?;
+    let seconds = config.federation.attempt_seconds;
+    let mut last: Option<Failure> = None;
+    for target in targets {
+        let failure = match timeout(Duration::from_secs(seconds.into()), one(target.clone())).await
+        {
+            Ok(Ok(done)) => return Ok(done),
+            Ok(Err(failure)) => failure,
+            Err(_) => Failure::new(Cause::Silence, format!("no answer within {seconds} s")),
+        };
+        // A permanent failure of one server must not hide a temporary failure of another.
+        if !failure.is_final() || last.as_ref().is_none_or(Failure::is_final) {
+            last = Some(Failure::new(
+                failure.cause,
+                format!("{target}: {}", failure.text),
+            ));
+        }
+    }
+    Err(last.unwrap_or_else(|| Failure::new(Cause::Dns, format!("no server found for {domain}"))))
+}
+
+/// Connects, negotiates TLS, and checks the certificate as `terms` require.
+async fn secure(
+    shared: &Shared,
+    config: &Config,
+    terms: &Terms,
+    (from, to): (&str, &str),
+    target: &Target,
+) -> Result<Offered, Failure> {
+    let socket = shared.finder.connect(config, target).await;
+    let socket = socket.map_err(|error| Failure::not_found(&error, Cause::Connection))?;
+    let mut socket: Box<dyn Bytes> = Box::new(socket);
+    let limits = limits_after_login(config);
+    if !target.direct {
+        let mut channel = Channel::new(socket, limits);
+        let (_, features) = channel.begin(from, to).await?;
+        if !features.has("starttls", ns::TLS) {
+            return Err(Failure::new(Cause::Tls, "the server does not offer TLS"));
+        }
+        let starttls = Element::new("starttls", ns::TLS).to_xml();
+        channel.writer.send(starttls.as_bytes());
+        channel.writer.flush().await?;
+        if !channel.reader.element().await?.is("proceed", ns::TLS) {
+            return Err(Failure::new(Cause::Tls, "the server refuses TLS"));
+        }
+        socket = channel.into_connection()?;
+    }
+    let tls = shared
+        .tls
+        .connect_server(socket, from, to, target.direct, terms.min_version);
+    let tls = tls.await.map_err(|error| Failure::new(Cause::Tls, error))?;
+    let authorities = shared.tls.server_authorities();
+    let how = match tls.shown.proves(to, &authorities, clock::now()) {
+        Ok(()) => How::Certificate,
+        Err(_) if terms.proof == ServerProof::UnprovenDialback => How::Unproven,
+        Err(error) => return Err(Failure::new(Cause::Certificate, error)),
+    };
+    let mut channel = Channel::new(Box::new(tls.stream) as Secure, limits);
+    let (header, features) = channel.begin(from, to).await?;
+    let (theirs, ours) = (to.to_owned(), from.to_owned());
+    Ok(Offered {
+        channel,
+        peer: Peer::new(tls.shown, tls.version),
+        proof: Proof { theirs, ours, how },
+        id: header.id.unwrap_or_default(),
+        features,
+    })
+}
+
+/// Authenticates this server, by certificate or else by dialback on the same stream (XEP-0178 §4).
+async fn log_in(shared: &Shared, mut offered: Offered, both_ways: bool) -> Result<Opened, Failure> {
+    let (channel, proof) = (&mut offered.channel, &offered.proof);
+    let is_both_ways = both_ways
+        && offered.features.has("bidi", ns::BIDI_FEATURE)
+        && (offered.peer.allowed(shared, proof, Direction::Incoming)).is_some();
+    if is_both_ways {
+        let bidi = Element::new("bidi", ns::BIDI).to_xml();
+        channel.writer.send(bidi.as_bytes());
+    }
+    let mut known_by = "dialback";
+    if offers_external(&offered.features) {
+        let auth = Element::new("auth", ns::SASL)
+            .with_attr("mechanism", "EXTERNAL")
+            .with_text(sasl::encode(proof.ours.as_bytes()));
+        channel.writer.send(auth.to_xml().as_bytes());
+        channel.writer.flush().await?;
+        if channel.reader.element().await?.is("success", ns::SASL) {
+            let (header, features) = channel.begin(&proof.ours, &proof.theirs).await?;
+            (offered.id, offered.features) = (header.id.unwrap_or_default(), features);
+            known_by = "external";
+        }
+    }
+    if known_by == "dialback" {
+        prove_by_key(shared, channel, &offered.id, proof).await?;
+    }
+    Ok(Opened {
+        offered,
+        is_both_ways,
+        known_by,
+    })
+}
+
+fn offers_external(features: &Element) -> bool {
+    let mechanisms = features.child("mechanisms", ns::SASL);
+    let mut mechanisms = mechanisms.into_iter().flat_map(Element::children);
+    mechanisms.any(|mechanism| mechanism.text().trim() == "EXTERNAL")
+}
+
+/// XEP-0220 §2.1.1.
+async fn prove_by_key(
+    shared: &Shared,
+    channel: &mut Channel<Secure>,
+    id: &str,
+    Proof { theirs, ours, .. }: &Proof,
+) -> Result<(), Failure> {
+    let [secret, _] = shared.secrets.both();
+    let asked = Dialback {
+        id: None,
+        from: ours.clone(),
+        to: theirs.clone(),
+        says: Says::Key(dialback::key(&secret, theirs, ours, id)),
+    };
+    let why = match ask(channel, &asked).await? {
+        Says::Valid => return Ok(()),
+        Says::Invalid | Says::Key(_) => {
+            format!("the remote server rejected the dialback key for {ours}")
+        }
+        Says::Error(error) => refusal(&error),
+    };
+    Err(Failure::new(Cause::NotBelieved, why))
+}
+
+fn refusal(error: &StanzaError) -> String {
+    let text = error.text.as_deref().unwrap_or("dialback failed");
+    format!("{REMOTE_ERROR}: {}, {text}", error.condition.as_str())
+}
+
+/// Sends a dialback request and waits for its answer, ignoring other elements.
+async fn ask(channel: &mut Channel<Secure>, asked: &Dialback) -> Result<Says, StreamEnd> {
+    channel.writer.send(written(asked).as_bytes());
+    channel.writer.flush().await?;
+    loop {
+        let element = channel.reader.element().await?;
+        if element.ns() != ns::DIALBACK {
+            continue;
+        }
+        let answer = Dialback::parse(&element)?;
+        let is_its = answer.id == asked.id && answer.from == asked.to && answer.to == asked.from;
+        if is_its && !matches!(answer.says, Says::Key(_)) {
+            return Ok(answer.says);
+        }
+    }
+}

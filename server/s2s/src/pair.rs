@@ -1,0 +1,307 @@
+//! Delivery from one local domain to one remote domain: one stream at a time, and one connection attempt for all queued stanzas.
+//!
+//! The stream is one that this server opened, or a bidirectional one that the remote server opened (XEP-0288). The stream reads
+//! from the queue itself. The pair's task does the work that needs the database or DNS.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_core::sessions::federation::Outbound;
+use eider_core::sessions::mailbox::Refused;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio_util::sync::CancellationToken;
+
+use crate::failure::{Cause, Failure};
+use crate::handle::StreamHandle;
+use crate::queue::{BREAKS_MAX, Bound, Queue, SUSPECTS, Waiting};
+use crate::{Shared, outbox, outgoing};
+
+/// A pair without a stream and without work is forgotten after this time.
+const LINGER: Duration = Duration::from_secs(60);
+
+/// Whether a stream made progress before it ended.
+pub enum Outcome {
+    /// Something was confirmed, or nothing had to be.
+    Good,
+    /// None of the sent stanzas was confirmed.
+    Nothing(Failure),
+}
+
+#[derive(Default)]
+struct State {
+    /// The streams that can send for this pair, each with how this server authenticated on it. Only the first one sends.
+    streams: Vec<(Arc<StreamHandle>, &'static str)>,
+    /// The outcome of the last stream that ended, until the pair's task takes it.
+    outcome: Option<Outcome>,
+    /// Why the last attempt failed.
+    failure: Option<String>,
+    /// Whether messages that are still in the outbox are being returned to their senders.
+    gives_back: bool,
+}
+
+/// The queue, the streams and the last failure for one pair of a local and a remote domain.
+pub struct Pair {
+    /// The local domain.
+    pub from: String,
+    /// The remote domain.
+    pub to: String,
+    /// The unsent and unconfirmed stanzas.
+    pub queue: Queue,
+    /// Cancelled when the server stops, or the domain moves to another home.
+    pub over: CancellationToken,
+    state: Mutex<State>,
+    /// Wakes the pair's task.
+    news: Notify,
+    retry: Notify,
+}
+
+impl Pair {
+    /// Creates a pair with an empty queue.
+    pub fn new(from: &str, to: &str, shared: &Shared) -> Pair {
+        Pair {
+            from: from.to_owned(),
+            to: to.to_owned(),
+            queue: Queue::new(shared.bytes.clone()),
+            over: shared.stop.child_token(),
+            state: Mutex::default(),
+            news: Notify::new(),
+            retry: Notify::new(),
+        }
+    }
+
+    /// Queues a stanza.
+    ///
+    /// # Errors
+    /// If the queue is full or closed.
+    pub fn push(&self, outbound: Outbound, bound: Bound) -> Result<(), Refused> {
+        self.queue.push(outbound, bound)?;
+        if !self.wake_stream() || self.queue.has_stored() {
+            self.news.notify_one();
+        }
+        Ok(())
+    }
+
+    /// Wakes the sending stream. Returns false if there is none.
+    fn wake_stream(&self) -> bool {
+        let state = self.state.lock();
+        let first = state.streams.first();
+        first.map(|(stream, _)| stream.news.notify_one()).is_some()
+    }
+
+    /// Adds a stream that can send for this pair. An existing stream keeps sending, to preserve the order. It gets a liveness
+    /// check, because its connection has often failed unnoticed.
+    pub fn offer(&self, stream: &Arc<StreamHandle>, proof: &'static str) {
+        let mut state = self.state.lock();
+        state.streams.iter().for_each(|(other, _)| other.doubt());
+        state.streams.push((stream.clone(), proof));
+        state.failure = None;
+        self.retry.notify_waiters();
+    }
+
+    /// The next stanza for a stream, if it is that one's turn.
+    pub fn take(&self, stream: &Arc<StreamHandle>) -> Option<Waiting> {
+        let state = self.state.lock();
+        let first = state.streams.first();
+        first.filter(|(first, _)| Arc::ptr_eq(first, stream))?;
+        let taken = self.queue.take();
+        if taken.is_none() && self.queue.has_stored() {
+            self.news.notify_one();
+        }
+        taken
+    }
+
+    /// Removes a stream that has ended and requeued its unconfirmed stanzas. The newest other stream takes over.
+    pub fn leave(&self, stream: &Arc<StreamHandle>, outcome: Option<Outcome>) {
+        let mut state = self.state.lock();
+        let is_it = |(one, _): &(Arc<StreamHandle>, _)| Arc::ptr_eq(one, stream);
+        if let Some(at) = state.streams.iter().position(is_it) {
+            state.streams.swap_remove(at);
+            if at == 0 {
+                state.outcome = outcome;
+            }
+        }
+        drop(state);
+        self.wake_stream();
+        self.news.notify_one();
+    }
+
+    /// Whether a stream sends for it.
+    pub fn has_stream(&self) -> bool {
+        !self.state.lock().streams.is_empty()
+    }
+
+    /// Its streams.
+    pub fn streams(&self) -> Vec<Arc<StreamHandle>> {
+        let state = self.state.lock();
+        state.streams.iter().map(|(one, _)| one.clone()).collect()
+    }
+
+    /// How this server authenticated on the current stream, and why the last attempt failed.
+    pub fn about(&self) -> (Option<&'static str>, Option<String>) {
+        let state = self.state.lock();
+        let proof = state.streams.first().map(|(_, proof)| *proof);
+        (proof, state.failure.clone())
+    }
+
+    /// Since when the oldest stanza has waited for a connection. `None` if there is a stream, or the last attempt failed.
+    pub fn connects_since(&self) -> Option<Instant> {
+        let state = self.state.lock();
+        let is_first = state.streams.is_empty() && state.failure.is_none();
+        self.queue.depth().1.filter(|_| is_first)
+    }
+
+    /// Whether waiting is pointless, because everything is confirmed or the remote server is unreachable.
+    pub fn is_at_rest(&self) -> bool {
+        let state = self.state.lock();
+        let is_away = state.streams.is_empty() && state.failure.is_some();
+        !state.gives_back && (is_away || self.queue.depth().0 == 0)
+    }
+
+    /// Ends the pause before the next attempt.
+    pub fn retry(&self) {
+        self.retry.notify_waiters();
+    }
+
+    /// Schedules a read of the outbox, which may hold messages from an earlier run.
+    pub fn take_up(&self) {
+        self.queue.read_outbox();
+        self.news.notify_one();
+    }
+
+    /// The pair's task: has queued stanzas sent or bounced, until the pair is idle or cancelled.
+    pub async fn run(self: Arc<Pair>, shared: Arc<Shared>) {
+        let (mut failures, mut breaks) = (0, 0);
+        while !self.over.is_cancelled() {
+            // The large futures are boxed, because most pairs are idle and should not reserve memory for them.
+            Box::pin(self.read_outbox(&shared)).await;
+            let outcome = self.state.lock().outcome.take();
+            let failure = match outcome {
+                Some(Outcome::Good) => {
+                    (failures, breaks) = (0, 0);
+                    continue;
+                }
+                Some(Outcome::Nothing(failure)) => {
+                    breaks += u32::from(failure.cause == Cause::Refusal);
+                    failure
+                }
+                None if self.has_stream() || !self.queue.has_work() => {
+                    let waiting = timeout(LINGER, self.news.notified());
+                    let waited = self.over.run_until_cancelled(waiting).await;
+                    if matches!(waited, Some(Err(_))) && shared.forget(&self) {
+                        return;
+                    }
+                    continue;
+                }
+                None => match Box::pin(self.open(&shared)).await {
+                    Some(failure) => failure,
+                    None => continue,
+                },
+            };
+            if self.has_stream() {
+                continue;
+            }
+            failures += 1;
+            let gives_up_first = breaks == BREAKS_MAX;
+            breaks %= BREAKS_MAX;
+            self.state.lock().gives_back = true;
+            Box::pin(self.give_up(&shared, &failure, gives_up_first)).await;
+            self.state.lock().gives_back = false;
+            self.queue
+                .send_singly(if breaks > 0 { SUSPECTS } else { 0 });
+            Box::pin(self.pause(&shared, failures)).await;
+        }
+    }
+
+    /// Makes one connection attempt. Returns its failure, if any.
+    async fn open(&self, shared: &Arc<Shared>) -> Option<Failure> {
+        // The peer may open its own stream meanwhile. Our attempt continues, or both sides might abandon theirs.
+        let meanwhile = async {
+            loop {
+                self.news.notified().await;
+                self.read_outbox(shared).await;
+            }
+        };
+        tokio::select! {
+            opened = outgoing::open(shared, &self.from, &self.to) => match opened {
+                Ok(stream) => drop(shared.tasks.spawn(Box::new(stream).serve())),
+                Err(failure) => return Some(failure),
+            },
+            () = meanwhile => {}
+            () = self.over.cancelled() => {}
+        }
+        None
+    }
+
+    /// Loads messages that did not fit into memory, or that an earlier run has left. Returns false if the read fails.
+    async fn read_outbox(&self, shared: &Shared) -> bool {
+        let bound = Bound::of(&shared.config.borrow().federation);
+        let pair = (self.from.as_str(), self.to.as_str());
+        while let Some(from) = self.queue.stored_from(bound) {
+            let Some(page) = outbox::read(&*shared.storage, &shared.cleared, pair, from).await
+            else {
+                sleep(outbox::RETRY).await;
+                self.wake_stream();
+                return false;
+            };
+            self.queue.refill(page.found, page.next, page.complete);
+            self.wake_stream();
+        }
+        true
+    }
+
+    /// Bounces stanzas after a failed attempt. Outbox messages stay until they expire, unless the failure is permanent.
+    /// `gives_up_first` also bounces the first stanza, because it keeps breaking streams.
+    async fn give_up(&self, shared: &Shared, failure: &Failure, mut gives_up_first: bool) {
+        let (from, to) = (&self.from, &self.to);
+        tracing::info!(from, to, "cannot reach a remote server: {}", failure.text);
+        shared.metrics.server_not_reached(failure.cause.as_str());
+        self.state.lock().failure = Some(failure.text.clone());
+        let max_age = shared.config.borrow().federation.message_seconds;
+        let max_age = Duration::from_secs(max_age.into());
+        loop {
+            let given_up = self.queue.give_up(|one: &Waiting, is_first| {
+                failure.is_final()
+                    || one.outbound.kept.is_none()
+                    || one.since.elapsed() >= max_age
+                    || (is_first && gives_up_first)
+            });
+            gives_up_first = false;
+            if given_up.is_empty() {
+                return;
+            }
+            let error = failure.to_error();
+            outbox::give_back(&*shared.arrivals, &shared.cleared, given_up, &error).await;
+            if !self.read_outbox(shared).await {
+                return;
+            }
+        }
+    }
+
+    /// Backs off with jitter, so that a recovering server is not flooded. The pause is shortened if a user is waiting for an
+    /// answer.
+    async fn pause(&self, shared: &Shared, failures: u32) {
+        let settings = shared.config.borrow().clone();
+        let settings = &settings.federation;
+        let now = Instant::now();
+        let end = now + settings.pause(failures, eider_base::random::chance());
+        let soonest = end.min(now + Duration::from_secs(settings.pause_seconds.into()));
+        let urgent = async {
+            while !self.queue.is_urgent() {
+                self.news.notified().await;
+            }
+            sleep_until(soonest).await;
+        };
+        let retry = self.retry.notified();
+        if self.has_stream() {
+            return;
+        }
+        tokio::select! {
+            () = sleep_until(end) => {}
+            () = urgent => {}
+            () = retry => {}
+            () = self.over.cancelled() => {}
+        }
+    }
+}

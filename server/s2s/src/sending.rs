@@ -1,0 +1,319 @@
+//! The sending side of a server stream. A stanza is kept until the remote server confirms it, and is otherwise sent again on the
+//! next stream.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::fault;
+use eider_base::fault::Point;
+use eider_core::sessions::answers::Expected;
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StreamCondition, StreamError};
+use eider_xmpp::ns;
+use eider_xmpp::payload::ping;
+use tokio::time::Instant;
+
+use crate::Shared;
+use crate::channel::{StreamEnd, WRITE_HIGH_BYTES, Writer};
+use crate::failure::Failure;
+use crate::handle::StreamHandle;
+use crate::outgoing::Secure;
+use crate::pair::{Outcome, Pair};
+use crate::queue::Waiting;
+
+/// Pairs of domains that one stream sends for; further ones open their own.
+const PAIRS_MAX: usize = 16;
+/// The pause between an acknowledgement and the next request. Each costs both servers about as much as a message.
+const ASK_PAUSE: Duration = Duration::from_millis(100);
+/// The pause if the remote server has not handled all stanzas yet.
+const ASK_AGAIN: Duration = Duration::from_secs(1);
+/// After this many stanzas, an acknowledgement is requested without a pause.
+const ASK_STANZAS: u64 = 200;
+
+/// Whether the other server acknowledges (XEP-0198).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Acknowledges {
+    No,
+    /// `<enable/>` has not been answered yet.
+    Asked,
+    /// Enabled after this many stanzas had been sent.
+    From(u64),
+}
+
+/// A pending request for an acknowledgement.
+struct AckRequest {
+    /// How many stanzas had been sent.
+    sent: u64,
+    /// The ping that replaces `<r/>` for a server without XEP-0198.
+    ping: Option<Expected>,
+}
+
+/// Takes stanzas from the queues of a stream's domain pairs, and tracks which of them the remote server has confirmed.
+pub struct Sending {
+    shared: Arc<Shared>,
+    handle: Arc<StreamHandle>,
+    /// The pairs for which this stream can send.
+    pairs: Vec<Arc<Pair>>,
+    acknowledges: Acknowledges,
+    /// Sent and not confirmed, in order, each with its place in `pairs`.
+    unconfirmed: VecDeque<(usize, Waiting)>,
+    /// How many stanzas were sent by this stream.
+    sent: u64,
+    asked: Option<AckRequest>,
+    /// The next acknowledgement is requested at this time, or when `sent` reaches this count.
+    ask_at: (Instant, u64),
+    /// Since when an answer that makes progress has been outstanding.
+    waits_since: Option<Instant>,
+}
+
+impl Sending {
+    /// Starts without any pairs.
+    pub fn new(shared: Arc<Shared>, handle: Arc<StreamHandle>) -> Sending {
+        Sending {
+            shared,
+            handle,
+            pairs: Vec::new(),
+            acknowledges: Acknowledges::No,
+            unconfirmed: VecDeque::new(),
+            sent: 0,
+            asked: None,
+            ask_at: (Instant::now(), 0),
+            waits_since: None,
+        }
+    }
+
+    /// Adds a domain pair, if this member is the remote domain's home. `proof` is how this server authenticated.
+    pub fn carry(&mut self, (ours, theirs): (&str, &str), proof: &'static str) {
+        let is_known = |pair: &Arc<Pair>| pair.from == ours && pair.to == theirs;
+        if self.pairs.len() >= PAIRS_MAX || self.pairs.iter().any(is_known) {
+            return;
+        }
+        let shared = &self.shared;
+        let mut offer = |pair: &Arc<Pair>| {
+            pair.offer(&self.handle, proof);
+            self.pairs.push(pair.clone());
+            Ok(())
+        };
+        // If the limit on pairs is reached, this pair has no queue and so nothing to send.
+        let _ = match shared.peers.stay(shared.peers.slot_of_domain(theirs)) {
+            Some(_stay) => shared.pair(ours, theirs, offer),
+            // The slot is about to open or is being released, so use only an existing pair.
+            None => shared
+                .pairs
+                .lock()
+                .find(ours, theirs)
+                .map_or(Ok(()), &mut offer),
+        };
+    }
+
+    /// The pairs for which this stream can send.
+    pub fn pairs(&self) -> &[Arc<Pair>] {
+        &self.pairs
+    }
+
+    /// XEP-0198 §3: sends `<enable/>`. No stanza is sent until it is answered.
+    pub fn enable(&mut self, writer: &mut Writer<Secure>) {
+        writer.send(Element::new("enable", ns::SM).to_xml().as_bytes());
+        self.acknowledges = Acknowledges::Asked;
+        self.waits_since = Some(Instant::now());
+    }
+
+    /// Whether `<enable/>` is still unanswered.
+    pub fn is_enabling(&self) -> bool {
+        self.acknowledges == Acknowledges::Asked
+    }
+
+    /// Records whether the remote server acknowledges stanzas from now on.
+    pub fn set_acknowledges(&mut self, acknowledges: bool) {
+        self.acknowledges = if acknowledges {
+            Acknowledges::From(self.sent)
+        } else {
+            Acknowledges::No
+        };
+        (self.asked, self.waits_since) = (None, None);
+    }
+
+    /// Moves queued stanzas to the writer, and requests an acknowledgement if one is due. Returns whether any were moved.
+    pub fn fill(&mut self, writer: &mut Writer<Secure>, now: Instant) -> bool {
+        if self.is_enabling() {
+            return false;
+        }
+        let before = self.sent;
+        let mut is_more = true;
+        while is_more && writer.waiting() < WRITE_HIGH_BYTES {
+            is_more = false;
+            for (at, pair) in self.pairs.iter().enumerate() {
+                if let Some(waiting) = pair.take(&self.handle) {
+                    writer.send(waiting.outbound.stanza.as_bytes());
+                    self.unconfirmed.push_back((at, waiting));
+                    self.sent += 1;
+                    is_more = true;
+                }
+            }
+        }
+        let is_due = self.ask_at.0 <= now || self.ask_at.1 <= self.sent;
+        if is_due && self.asked.is_none() && !self.unconfirmed.is_empty() {
+            self.ask(writer, now);
+        }
+        self.sent > before
+    }
+
+    /// XEP-0198 §4: requests an acknowledgement. Without XEP-0198, the answer to a ping shows that earlier stanzas were read.
+    fn ask(&mut self, writer: &mut Writer<Secure>, now: Instant) {
+        let mut ping = None;
+        if self.acknowledges == Acknowledges::No {
+            let mut unconfirmed = self.unconfirmed.iter().rev();
+            let Some((at, _)) = unconfirmed.find(|(_, one)| one.outbound.kept.is_some()) else {
+                // None of these stanzas is in the outbox, so their loss is tolerable.
+                return self.confirm(self.sent);
+            };
+            let (pair, expected) = (&self.pairs[*at], self.shared.answers.expect());
+            writer.send(ping::request(&expected.id, &pair.from, &pair.to).as_bytes());
+            ping = Some(expected);
+        } else {
+            writer.send(Element::new("r", ns::SM).to_xml().as_bytes());
+        }
+        let sent = self.sent;
+        self.asked = Some(AckRequest { sent, ping });
+        self.waits_since.get_or_insert(now);
+    }
+
+    /// RFC 6120 §4.6.1: finds out whether the other server is still there. A connection that is gone shows when something is
+    /// written.
+    pub fn check_liveness(&mut self, writer: &mut Writer<Secure>, now: Instant) {
+        let answers = matches!(self.acknowledges, Acknowledges::From(_));
+        if answers && self.asked.is_none() && !self.pairs.is_empty() {
+            self.ask(writer, now);
+        } else {
+            writer.send(b" ");
+        }
+    }
+
+    /// XEP-0198 §4: handles `<a/>`.
+    ///
+    /// # Errors
+    /// If the count is malformed or too high.
+    pub fn on_acknowledged(&mut self, element: &Element, now: Instant) -> Result<(), StreamEnd> {
+        let Acknowledges::From(from) = self.acknowledges else {
+            return Ok(());
+        };
+        let handled = element.attr("h").and_then(|h| h.parse::<u32>().ok());
+        let handled = handled.ok_or(StreamCondition::BadFormat)?;
+        let before = self.confirmed().max(from);
+        // The 32-bit counter wraps around.
+        let up_to = before + u64::from(handled.wrapping_sub((before - from) as u32));
+        if up_to > self.sent {
+            let text = "more stanzas were acknowledged than were sent";
+            return Err(StreamError::with_text(StreamCondition::UndefinedCondition, text).into());
+        }
+        let is_behind = self.asked.take().is_some_and(|asked| asked.sent > up_to);
+        self.confirm(up_to);
+        let pause = if is_behind { ASK_AGAIN } else { ASK_PAUSE };
+        self.ask_at = (now + pause, self.sent + ASK_STANZAS);
+        Ok(())
+    }
+
+    /// Waits for the answer to the ping, and confirms the stanzas that were sent before it.
+    pub async fn answered(&mut self) {
+        match self.asked.as_mut().and_then(|asked| asked.ping.as_mut()) {
+            // A closed channel counts as an answer.
+            Some(ping) => drop((&mut ping.answer).await),
+            None => std::future::pending().await,
+        }
+        self.confirm_asked();
+    }
+
+    fn confirm_asked(&mut self) {
+        if let Some(asked) = self.asked.take() {
+            self.confirm(asked.sent);
+            self.ask_at = (Instant::now() + ASK_PAUSE, self.sent + ASK_STANZAS);
+        }
+    }
+
+    fn confirmed(&self) -> u64 {
+        self.sent - self.unconfirmed.len() as u64
+    }
+
+    /// Confirms the first `up_to` stanzas of this stream.
+    fn confirm(&mut self, up_to: u64) {
+        if self.confirmed() < up_to || self.unconfirmed.is_empty() {
+            self.waits_since = None;
+        }
+        while self.confirmed() < up_to
+            && let Some((at, confirmed)) = self.unconfirmed.pop_front()
+        {
+            self.pairs[at].queue.done(&confirmed);
+            if let Some(number) = confirmed.outbound.kept {
+                fault::reached(Point::OutboxConfirmed);
+                self.shared.cleared.add(number);
+            }
+        }
+    }
+
+    /// Checks whether the pending answer has timed out.
+    ///
+    /// # Errors
+    /// The stream counts as broken.
+    pub fn check_answer_timeout(
+        &mut self,
+        time_limit: Duration,
+        now: Instant,
+    ) -> Result<(), StreamEnd> {
+        if self
+            .waits_since
+            .is_none_or(|since| now < since + time_limit)
+        {
+            return Ok(());
+        }
+        if self.acknowledges != Acknowledges::No {
+            let text = "timed out waiting for an acknowledgement";
+            return Err(StreamError::with_text(StreamCondition::ConnectionTimeout, text).into());
+        }
+        // Some servers ignore pings. Then it must suffice that everything was written and the stream is still open.
+        self.confirm_asked();
+        self.waits_since = None;
+        Ok(())
+    }
+
+    /// The next deadline.
+    pub fn wake_at(&self, time_limit: Duration) -> Option<Instant> {
+        let asks = self.asked.is_none() && !self.unconfirmed.is_empty();
+        let gives_up = self.waits_since.map(|since| since + time_limit);
+        let asks = asks.then_some(self.ask_at.0);
+        gives_up.into_iter().chain(asks).min()
+    }
+
+    /// Whether all sent stanzas are confirmed.
+    pub fn is_settled(&self) -> bool {
+        self.unconfirmed.is_empty()
+    }
+
+    /// Frees the memory left over from a burst.
+    pub fn shrink(&mut self) {
+        self.unconfirmed.shrink_to_fit();
+    }
+
+    /// Requeues the unconfirmed stanzas when the stream ends. `why` is reported to its pairs if the stream made no progress.
+    pub fn leave(&mut self, why: Option<Failure>) {
+        let is_good = self.confirmed() > 0 || (self.is_settled() && !self.is_enabling());
+        for (at, waiting) in self.unconfirmed.drain(..).rev() {
+            self.pairs[at].queue.put_back(std::iter::once(waiting));
+        }
+        for pair in self.pairs.drain(..) {
+            let outcome = match &why {
+                _ if is_good => Some(Outcome::Good),
+                why => why.clone().map(Outcome::Nothing),
+            };
+            pair.leave(&self.handle, outcome);
+        }
+        self.asked = None;
+    }
+}
+
+impl Drop for Sending {
+    /// Requeues the stanzas even if the task is cancelled or panics.
+    fn drop(&mut self) {
+        self.leave(None);
+    }
+}

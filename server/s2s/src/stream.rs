@@ -1,0 +1,588 @@
+//! RFC 6120 §4: runs an encrypted stream with a remote server, whichever side opened it, from its first stanza until it closes.
+//!
+//! Stanzas flow from the side that opened the stream, and in both directions only if both sides agree (XEP-0288). The stream
+//! reads while it writes, because two servers that both have much to send would otherwise deadlock.
+
+use std::future::pending;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::fault;
+use eider_base::fault::Point;
+use eider_base::metrics::Counted;
+use eider_config::{Config, Direction};
+use eider_core::sessions::federation::{Outbound, StreamNews};
+use eider_net::stream::limits_after_login;
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError, StreamCondition, StreamError};
+use eider_xmpp::jid::Jid;
+use eider_xmpp::ns;
+use eider_xmpp::stanza::{Received, Stanza, error_reply, malformed_reply};
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
+use tokio::time::{Instant, sleep_until, timeout};
+
+use crate::channel::{Channel, Relayed, StreamEnd, WRITE_HIGH_BYTES};
+use crate::dialback::Checked;
+use crate::failure::Failure;
+use crate::handle::StreamHandle;
+use crate::incoming::Login;
+use crate::intake::Intake;
+use crate::outgoing::Secure;
+use crate::oversized::{Oversized, Refusal};
+use crate::sending::Sending;
+use crate::verification::{How, Peer, Proof};
+use crate::{Shared, rules};
+
+/// The limit on concurrent dialback checks per stream. Additional keys wait.
+const CHECKS_MAX: usize = 16;
+/// How long a closing stream waits for the last acknowledgements, and then again for the peer's closing tag.
+pub(crate) const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long the initiator has to enable acknowledgements before stanzas are sent back on its stream.
+const HEAD_START: Duration = Duration::from_millis(500);
+
+/// Why the stream's loop ended.
+enum Over {
+    /// The peer closed the stream or caused an error, or the connection failed.
+    Ended(StreamEnd),
+    /// This server closes the stream, with an error condition unless it is a normal close.
+    Left(Option<StreamCondition>),
+}
+
+/// A stream with a remote server after the TLS handshake, with its authentication, sending and receiving state.
+pub struct Stream {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) channel: Channel<Secure>,
+    pub(crate) peer: Peer,
+    /// The id of the current stream, from which dialback keys are derived.
+    pub(crate) id: String,
+    /// Set only on incoming streams.
+    pub(crate) login: Option<Login>,
+    pub(crate) is_both_ways: bool,
+    pub(crate) checks: FuturesUnordered<BoxFuture<'static, Checked>>,
+    pub(crate) sending: Sending,
+    pub(crate) handle: Arc<StreamHandle>,
+    /// How the remote server authenticated each domain that we send to.
+    pub(crate) sends_by: Vec<Proof>,
+    config: Arc<Config>,
+    intake: Intake,
+    /// How many stanzas had come when acknowledgements were switched on (XEP-0198).
+    counted_from: Option<u64>,
+    /// The handled count at which another `<a/>` is due, because `<r/>` arrived before all stanzas were handled.
+    acknowledge_at: Option<u64>,
+    /// No stanza is sent before this time.
+    sends_from: Option<Instant>,
+    /// When to close the stream, so that the next one goes to its domain's home.
+    ends_at: Option<Instant>,
+    last_used: Instant,
+    /// When the write buffer was last flushed, or stopped being empty.
+    last_written: Instant,
+    /// While closing: the deadline for the last acknowledgements, and the error condition to send.
+    leaving: Option<(Instant, Option<StreamCondition>)>,
+    counted: Option<Counted>,
+}
+
+fn seconds(seconds: u32) -> Duration {
+    Duration::from_secs(seconds.into())
+}
+
+impl Stream {
+    /// Creates a stream on which no domain is authenticated yet.
+    pub(crate) fn new(shared: &Arc<Shared>, channel: Channel<Secure>, peer: Peer) -> Stream {
+        let handle = Arc::<StreamHandle>::default();
+        let now = Instant::now();
+        Stream {
+            shared: shared.clone(),
+            channel,
+            peer,
+            id: String::new(),
+            login: None,
+            is_both_ways: false,
+            checks: FuturesUnordered::new(),
+            sending: Sending::new(shared.clone(), handle.clone()),
+            handle,
+            sends_by: Vec::new(),
+            config: shared.config.borrow().clone(),
+            intake: Intake::new(shared.arrivals.clone()),
+            counted_from: None,
+            acknowledge_at: None,
+            sends_from: None,
+            ends_at: None,
+            last_used: now,
+            last_written: now,
+            leaving: None,
+            counted: None,
+        }
+    }
+
+    /// Whether any remote domain is authenticated to send on this stream.
+    pub(crate) fn is_proven(&self) -> bool {
+        !self.handle.proven.lock().is_empty()
+    }
+
+    /// Accepts stanzas for an authenticated domain pair if the rules allow it. A bidirectional stream also sends for the pair.
+    pub(crate) fn accept_proof(&mut self, proof: Proof) {
+        let Some(terms) = self.peer.allowed(&self.shared, &proof, Direction::Incoming) else {
+            return;
+        };
+        let (theirs, ours) = (proof.theirs.as_str(), proof.ours.as_str());
+        let is_it = |one: &Proof| one.theirs == theirs && one.ours == ours;
+        if self.handle.proven.lock().iter().any(is_it) {
+            return;
+        }
+        if !self.is_proven() {
+            self.intake
+                .set_class(self.shared.policy.named_class(&terms.class));
+            self.channel
+                .reader
+                .set_limits(limits_after_login(&self.config));
+            self.channel.reader.skips_oversized = true;
+            self.shared.enter(&self.handle);
+        }
+        self.handle.proven.lock().push(proof.clone());
+        self.shared.arrivals.stream(theirs, ours, StreamNews::Began);
+        if self.login.is_none() {
+            return;
+        }
+        tracing::info!(
+            domain = theirs,
+            host = ours,
+            how = proof.how.as_str(),
+            "authenticated a remote server"
+        );
+        self.count("incoming", proof.how);
+        self.shared.retry(theirs, ours);
+        if self.has_lost_its_home(theirs) {
+            // The remote server would count an immediate close as a failed attempt.
+            self.ends_at = Some(Instant::now() + CLOSE_TIMEOUT);
+        }
+        let may = self.peer.allowed(&self.shared, &proof, Direction::Outgoing);
+        if self.is_both_ways && may.is_some() {
+            if self.counted_from.is_none() && self.sends_by.is_empty() {
+                self.sends_from = Some(Instant::now() + HEAD_START);
+            }
+            self.sending.carry((ours, theirs), "their stream");
+            self.sends_by.push(proof);
+        }
+    }
+
+    /// Counts the stream in the metrics, under its first authentication method.
+    pub(crate) fn count(&mut self, direction: &'static str, how: How) {
+        let metrics = &self.shared.metrics;
+        let counted = || Counted::new(&metrics.server_streams(direction, how.as_str()));
+        self.counted.get_or_insert_with(counted);
+    }
+
+    /// Runs the stream until it ends.
+    pub async fn serve(mut self: Box<Self>) {
+        let over = self.run().await.unwrap_or_else(Over::Ended);
+        Box::pin(self.end(over)).await;
+    }
+
+    async fn run(&mut self) -> Result<Over, StreamEnd> {
+        let (shared, handle) = (self.shared.clone(), self.handle.clone());
+        let mut stopped = pin!(shared.stop.cancelled());
+        let mut timer = pin!(sleep_until(Instant::now()));
+        let mut changes = shared.config.clone();
+        loop {
+            let now = Instant::now();
+            if let Some(over) = self.turn(now)? {
+                return Ok(over);
+            }
+            let wake_at = self.wake_at();
+            // An early wake-up is cheaper than resetting the timer for each stanza.
+            if timer.is_elapsed() || wake_at < timer.deadline() {
+                timer.as_mut().reset(wake_at);
+            }
+            let reads = self.reads(now);
+            let Channel { reader, writer } = &mut self.channel;
+            let writes = writer.waiting() > 0;
+            tokio::select! {
+                biased;
+                written = writer.flush(), if writes => {
+                    written?;
+                    self.last_written = now;
+                    if !self.sending.is_settled() {
+                        fault::reached(Point::OutboxWritten);
+                    }
+                }
+                () = self.intake.lanes.next() => self.on_handled(),
+                received = reader.received(), if reads => self.on_read(received?).await?,
+                () = handle.news.notified() => {}
+                () = self.sending.answered() => {}
+                checked = next_checked(&mut self.checks) => self.on_checked(checked)?,
+                () = &mut timer => {}
+                _ = changes.changed() => {}
+                () = &mut stopped, if self.leaving.is_none() => {}
+            }
+        }
+    }
+
+    fn reads(&mut self, now: Instant) -> bool {
+        // Stop reading from a peer that does not read our answers.
+        let unwritten_max = self.config.limits.stanza_bytes as usize + 4 * WRITE_HIGH_BYTES;
+        self.intake.has_room(now)
+            && self.checks.len() < CHECKS_MAX
+            && self.channel.writer.waiting() < unwritten_max
+    }
+
+    /// Sends queued stanzas and checks the deadlines. Returns the reason if the stream must end.
+    fn turn(&mut self, now: Instant) -> Result<Option<Over>, StreamEnd> {
+        if !Arc::ptr_eq(&self.config, &self.shared.config.borrow()) && !self.reconfigure() {
+            return Ok(Some(Over::Left(Some(StreamCondition::PolicyViolation))));
+        }
+        let settings = &self.config.federation;
+        let time_limit = seconds(settings.answer_seconds);
+        let writer = &mut self.channel.writer;
+        let was_written = writer.waiting() == 0;
+        let is_late = self.login.as_ref().is_some_and(|login| login.until <= now);
+        if (!was_written && self.last_written + time_limit <= now)
+            || (is_late && self.handle.proven.lock().is_empty())
+        {
+            return Err(StreamCondition::ConnectionTimeout.into());
+        }
+        self.sending.check_answer_timeout(time_limit, now)?;
+        self.sends_from.take_if(|from| *from <= now);
+        if self.sends_from.is_none() && self.sending.fill(writer, now) {
+            self.last_used = now;
+        }
+        let is_silent = self.last_written + seconds(settings.ping_seconds) <= now;
+        if (self.handle.take_doubt() || is_silent) && writer.waiting() == 0 {
+            self.sending.check_liveness(writer, now);
+            self.sending.shrink();
+        }
+        if was_written && writer.waiting() > 0 {
+            self.last_written = now;
+        }
+        if self.leaving.is_none() {
+            let is_unused = self.last_used + seconds(settings.idle_seconds) <= now;
+            if self.shared.stop.is_cancelled() {
+                self.leaving = Some((now + CLOSE_TIMEOUT, Some(StreamCondition::SystemShutdown)));
+            } else if is_unused
+                || self.handle.is_to_end()
+                || self.ends_at.is_some_and(|at| at <= now)
+            {
+                self.leaving = Some((now + CLOSE_TIMEOUT, None));
+            }
+        }
+        let is_over = |(until, _): &(Instant, _)| self.sending.is_settled() || *until <= now;
+        Ok(self.leaving.filter(is_over).map(|(_, why)| Over::Left(why)))
+    }
+
+    /// The next deadline.
+    fn wake_at(&self) -> Instant {
+        let settings = &self.config.federation;
+        let time_limit = seconds(settings.answer_seconds);
+        let writes_at = match self.channel.writer.waiting() {
+            0 => self.last_written + seconds(settings.ping_seconds),
+            _ => self.last_written + time_limit,
+        };
+        let unused_at = self.last_used + seconds(settings.idle_seconds);
+        let login = self.login.as_ref().filter(|_| !self.is_proven());
+        let others = [
+            Some(self.leaving.map_or(unused_at, |(until, _)| until)),
+            login.map(|login| login.until),
+            self.sends_from,
+            self.ends_at.filter(|_| self.leaving.is_none()),
+            self.sending.wake_at(time_limit),
+            self.intake.paused_until(),
+        ];
+        others.into_iter().flatten().fold(writes_at, Instant::min)
+    }
+
+    /// Applies a reloaded configuration. Returns false if it forbids this stream.
+    fn reconfigure(&mut self) -> bool {
+        self.config = self.shared.config.borrow().clone();
+        let allowed = |proof, way| self.peer.allowed(&self.shared, proof, way);
+        let proven = self.handle.proven.lock().clone();
+        let theirs = proven.iter().map(|one| allowed(one, Direction::Incoming));
+        let Some(terms) = theirs.collect::<Option<Vec<_>>>() else {
+            return false;
+        };
+        if let Some(terms) = terms.first() {
+            self.intake
+                .set_class(self.shared.policy.named_class(&terms.class));
+        }
+        let mut ours = self.sends_by.iter();
+        ours.all(|one| allowed(one, Direction::Outgoing).is_some())
+    }
+
+    /// Handles a received element, and the others that are already buffered.
+    async fn on_read(&mut self, first: Relayed) -> Result<(), StreamEnd> {
+        let now = Instant::now();
+        let mut next = Some(first);
+        while let Some(received) = next.take() {
+            match received {
+                Relayed::Whole(Received::Stanza(stanza)) => self.on_stanza(stanza, now)?,
+                Relayed::Oversized(stanza) => self.on_oversized(&stanza, now)?,
+                Relayed::Whole(Received::Other(element)) if element.is("auth", ns::SASL) => {
+                    Box::pin(self.on_auth(&element)).await?;
+                }
+                Relayed::Whole(Received::Other(element)) => self.on_element(&element, now)?,
+            }
+            let bytes = std::mem::take(&mut self.channel.reader.bytes);
+            self.intake.charge(bytes, now, &self.shared.metrics)?;
+            if self.reads(now) {
+                next = self.channel.reader.buffered()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// RFC 6120 §8.1: both addresses are there, the sender's domain is proven, and the other is ours.
+    fn on_stanza(&mut self, stanza: Stanza, now: Instant) -> Result<(), StreamEnd> {
+        if self.login.is_none() && !self.is_both_ways {
+            // Some servers send errors back on a one-way stream. Ignore them, because their sender is not authenticated.
+            self.intake.lanes.skip();
+            return Ok(());
+        }
+        let (Some(from), Some(to)) = (stanza.from(), stanza.to()) else {
+            return self.on_malformed(&stanza);
+        };
+        self.check_domains(from, to)?;
+        (self.last_used, self.sends_from) = (now, None);
+        let lists = &self.shared.ban_lists;
+        if self.shared.answers.take(&stanza) {
+            self.intake.lanes.skip();
+        } else if rules::lets(
+            &self.config,
+            lists,
+            to.bare_str(),
+            from,
+            Direction::Incoming,
+        ) {
+            self.intake.lanes.push(stanza);
+        } else {
+            tracing::debug!(%from, %to, "a rule keeps this out");
+            let error = StanzaError::new(StanzaCondition::NotAllowed);
+            if let Some(reply) = error_reply(&stanza, &error) {
+                let _ = self.shared.way.send(Outbound::fleeting(reply));
+            }
+            self.intake.lanes.skip();
+        }
+        Ok(())
+    }
+
+    /// Fails unless the sender's domain has been authenticated for the recipient's.
+    fn check_domains(&self, from: &Jid, to: &Jid) -> Result<(), StreamCondition> {
+        let proven = self.handle.proven.lock();
+        let mut its = proven.iter().filter(|one| one.theirs == from.domain());
+        if its.clone().next().is_none() {
+            return Err(StreamCondition::InvalidFrom);
+        }
+        if its.any(|one| one.ours == to.domain()) {
+            Ok(())
+        } else {
+            Err(StreamCondition::HostUnknown)
+        }
+    }
+
+    /// Any user of the remote server can cause a malformed address, so it costs the stanza and not the stream. A missing address
+    /// is the server's own fault.
+    fn on_malformed(&mut self, stanza: &Stanza) -> Result<(), StreamEnd> {
+        if !(self.is_proven() && (stanza.bad_from() || stanza.bad_to())) {
+            return Err(StreamCondition::ImproperAddressing.into());
+        }
+        tracing::debug!(?stanza, "refused a stanza with a malformed address");
+        if let Some((from, to)) = stanza.nearest_addresses()
+            && self.check_domains(&from, &to).is_ok()
+            && let Some(reply) = malformed_reply(stanza)
+        {
+            let _ = self.shared.way.send(Outbound::fleeting(reply));
+        }
+        self.intake.lanes.skip();
+        Ok(())
+    }
+
+    fn on_oversized(&mut self, stanza: &Oversized, now: Instant) -> Result<(), StreamEnd> {
+        match stanza.refuse(&self.shared.metrics) {
+            Refusal::Deliver(error) => return self.on_stanza(error, now),
+            Refusal::Reply(reply) => {
+                let addresses = reply.to().zip(reply.from());
+                if addresses.is_some_and(|(theirs, ours)| self.check_domains(theirs, ours).is_ok())
+                {
+                    let _ = self.shared.way.send(Outbound::fleeting(reply));
+                }
+            }
+            Refusal::Silent => {}
+        }
+        self.intake.lanes.skip();
+        Ok(())
+    }
+
+    fn on_element(&mut self, element: &Element, now: Instant) -> Result<(), StreamEnd> {
+        let is_theirs = self.login.is_some();
+        match (element.ns(), element.name()) {
+            (ns::DIALBACK, _) if is_theirs || self.is_both_ways => self.on_dialback(element)?,
+            (ns::BIDI, "bidi") if is_theirs => self.is_both_ways = true,
+            (ns::SM, "enable") if is_theirs && self.is_proven() && self.counted_from.is_none() => {
+                self.send(&Element::new("enabled", ns::SM));
+                self.begin_to_count();
+            }
+            (ns::SM, "enable" | "resume") => {
+                let why = Element::new("unexpected-request", ns::STANZA_ERRORS);
+                self.send(&Element::new("failed", ns::SM).with_child(why));
+            }
+            (ns::SM, "enabled") if self.sending.is_enabling() => self.begin_to_count(),
+            (ns::SM, "failed") if self.sending.is_enabling() => {
+                self.sending.set_acknowledges(false)
+            }
+            (ns::SM, "r") if self.counted_from.is_some() => {
+                let lanes = &self.intake.lanes;
+                self.acknowledge_at = Some(lanes.last()).filter(|last| *last > lanes.handled());
+                self.acknowledge();
+            }
+            (ns::SM, "a") => self.sending.on_acknowledged(element, now)?,
+            _ if is_theirs => return Err(StreamCondition::UnsupportedStanzaType.into()),
+            // Some servers repeat their features.
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// XEP-0198 §4: in both directions.
+    fn begin_to_count(&mut self) {
+        self.counted_from = Some(self.intake.lanes.last());
+        self.sending.set_acknowledges(true);
+        self.sends_from = None;
+    }
+
+    fn on_handled(&mut self) {
+        let lanes = &mut self.intake.lanes;
+        while lanes.next().now_or_never().is_some() {}
+        let handled = lanes.handled();
+        if self.acknowledge_at.take_if(|at| *at <= handled).is_some() {
+            self.acknowledge();
+        }
+    }
+
+    fn acknowledge(&mut self) {
+        // Even `h='0'` would confirm the stanzas that preceded `<enable/>`.
+        let handled = self.intake.lanes.handled();
+        if let Some(handled) = self.counted_from.and_then(|from| handled.checked_sub(from)) {
+            // The 32-bit counter wraps around.
+            let handled = handled as u32;
+            self.send(&Element::new("a", ns::SM).with_attr("h", handled.to_string()));
+        }
+    }
+
+    pub(crate) fn send(&mut self, element: &Element) {
+        self.channel.writer.send(element.to_xml().as_bytes());
+    }
+
+    /// Closes the stream, and reports the domains that may have missed stanzas or may resend some.
+    async fn end(&mut self, over: Over) {
+        let was_settled = self.sending.is_settled();
+        let mut domains: Vec<String> = self.sending.pairs().iter().map(|p| p.to.clone()).collect();
+        let failure = match &over {
+            Over::Ended(end) => {
+                tracing::debug!("a stream with another server ended: {end}");
+                Some(Failure::from(end)).filter(|_| self.login.is_none())
+            }
+            Over::Left(_) => None,
+        };
+        self.sending.leave(failure);
+        self.intake.handle_all().await;
+        self.acknowledge();
+        let acknowledged = self.intake.lanes.handled();
+        // Some servers close a stream in the same way at shutdown as when it is idle. ejabberd sends an error if it is idle.
+        let is_unused =
+            self.last_used.elapsed() >= seconds(self.config.federation.idle_seconds) / 10 * 9;
+        let is_gap = !was_settled
+            || match &over {
+                Over::Left(_) => false,
+                Over::Ended(StreamEnd::Closed) => !is_unused,
+                Over::Ended(end) => !end.is_told(StreamCondition::ConnectionTimeout),
+            };
+        let (cleared, storage) = (&self.shared.cleared, &*self.shared.storage);
+        let is_clean = match over {
+            // A clean close promises that nothing is resent, even by the next reader of the outbox.
+            Over::Left(None)
+                if !(was_settled && (domains.is_empty() || cleared.write(storage).await)) =>
+            {
+                self.leave(Some(StreamCondition::ConnectionTimeout)).await
+            }
+            Over::Left(why) => self.leave(why).await && why.is_none(),
+            Over::Ended(end) => {
+                self.channel
+                    .writer
+                    .close_after(&end, &self.shared.metrics)
+                    .await;
+                matches!(end, StreamEnd::Closed)
+            }
+        };
+        let news = if is_clean && was_settled && acknowledged == self.intake.lanes.last() {
+            StreamNews::Closed
+        } else {
+            StreamNews::Broke
+        };
+        // With XEP-0198, the remote server knows which stanzas were not handled.
+        if self.counted_from.is_none() {
+            self.intake.abandon_waiting();
+        }
+        // The stream counts as open until then, because the next one may repeat stanzas that are not stored yet.
+        let handled = self.intake.lanes.end();
+        self.shared.stop.run_until_cancelled(handled).await;
+        for proof in std::mem::take(&mut *self.handle.proven.lock()) {
+            self.shared
+                .arrivals
+                .stream(&proof.theirs, &proof.ours, news);
+            domains.push(proof.theirs);
+        }
+        if is_gap {
+            domains
+                .iter()
+                .for_each(|domain| self.shared.arrivals.gap(domain));
+        }
+    }
+
+    /// RFC 6120 §4.4: sends the closing tag, and still accepts stanzas in flight. Returns whether the peer closed its stream too.
+    async fn leave(&mut self, why: Option<StreamCondition>) -> bool {
+        self.channel.writer.end(why.map(StreamError::new).as_ref());
+        let rest = async {
+            self.channel.writer.flush().await?;
+            loop {
+                while !self.intake.has_room(Instant::now()) {
+                    self.intake.lanes.next().await;
+                }
+                match self.channel.reader.received().await? {
+                    Relayed::Whole(Received::Stanza(stanza)) => {
+                        self.on_stanza(stanza, Instant::now())?
+                    }
+                    Relayed::Oversized(stanza) => self.on_oversized(&stanza, Instant::now())?,
+                    Relayed::Whole(Received::Other(_)) => {}
+                }
+            }
+        };
+        let end: Result<Result<(), StreamEnd>, _> = timeout(CLOSE_TIMEOUT, rest).await;
+        self.intake.handle_all().await;
+        self.channel.writer.shut_down().await;
+        matches!(end, Ok(Err(StreamEnd::Closed)))
+    }
+}
+
+impl Drop for Stream {
+    /// Unregisters the stream even if its task is cancelled or panics.
+    fn drop(&mut self) {
+        self.shared
+            .streams
+            .lock()
+            .remove(&Arc::as_ptr(&self.handle).addr());
+        for proof in std::mem::take(&mut *self.handle.proven.lock()) {
+            self.shared
+                .arrivals
+                .stream(&proof.theirs, &proof.ours, StreamNews::Broke);
+        }
+        self.handle.set_over();
+    }
+}
+
+/// Waits for the next dialback result. Never completes if no check is running.
+async fn next_checked(checks: &mut FuturesUnordered<BoxFuture<'static, Checked>>) -> Checked {
+    match checks.next().await {
+        Some(checked) => checked,
+        None => pending().await,
+    }
+}

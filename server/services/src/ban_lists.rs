@@ -1,0 +1,323 @@
+//! Keeps ban lists up to date. It subscribes to each list, rereads it in full periodically, and stores the contents. A list
+//! therefore still applies while its server is unreachable, and immediately after a restart.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use eider_base::metrics::Metrics;
+use eider_base::slots::Slot;
+use eider_config::{Config, ConfigWatch};
+use eider_core::ban_lists::{BanLists, Hashes, News, Source, hashes_of, restored, stored};
+use eider_core::messages::federation::RemoteDomains;
+use eider_core::peers::{Peers, messages};
+use eider_core::spec::Component;
+use eider_storage::Storage;
+use eider_xep::Routes;
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::ns;
+use futures_util::future::BoxFuture;
+use tokio::sync::{Notify, mpsc};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use crate::requests;
+
+/// Items read at once.
+const PAGE_ITEMS: u32 = 1_000;
+/// A list is read again after this time: notices of other servers get lost.
+const READ_AGAIN: Duration = Duration::from_secs(60 * 60);
+/// The same where it could not be read.
+const RETRY_PAUSE: Duration = Duration::from_secs(60);
+/// What notices have changed is stored after this time, all at once.
+const STORE_PAUSE: Duration = Duration::from_secs(10);
+/// Notices that wait while a list is read.
+const NOTICES_MAX: usize = 256;
+
+/// Acts on new entries.
+pub trait Bans: Send + Sync {
+    /// From now on these are on the list.
+    fn banned<'a>(&'a self, list: &'a Source, new: Hashes) -> BoxFuture<'a, ()>;
+}
+
+/// Runs one background task for each configured ban list, and applies the changes that it receives.
+pub struct Follower {
+    pub config: ConfigWatch,
+    pub storage: Arc<dyn Storage>,
+    pub lists: Arc<BanLists>,
+    pub bans: Arc<dyn Bans>,
+    /// Of this server, and to others.
+    pub routes: Weak<Routes>,
+    pub remote_domains: Arc<RemoteDomains>,
+    pub metrics: Arc<Metrics>,
+    /// The keeper alone follows lists, and tells them.
+    pub peers: Peers,
+    /// The server stops.
+    pub closing: CancellationToken,
+    pub tasks: TaskTracker,
+}
+
+/// All lists that the configuration names.
+fn wanted(config: &Config) -> Vec<Source> {
+    let hosts = config.hosts.iter();
+    let hosts = hosts.filter(|host| Component::Rooms.is_served(config, host));
+    let of_rooms = hosts.flat_map(|host| {
+        let rooms = host.rooms_domain();
+        let lists = host.rooms.ban_lists.iter();
+        lists.filter_map(move |list| Source::new(&rooms, list))
+    });
+    let rules = config.federation.rules.iter();
+    let rules = rules.filter(|_| config.federation.enabled);
+    let of_rules = rules.flat_map(|rule| &rule.ban_lists);
+    let of_rules = of_rules.filter_map(|list| Source::of_rule(config, list));
+    of_rooms.chain(of_rules).collect()
+}
+
+/// Entries that a list may have.
+pub fn entries_max(config: &Config, list: &Source) -> usize {
+    let rooms = Component::of(config, list.reader.as_str());
+    let max = rooms.map(|(_, host)| host.rooms.ban_list_entries);
+    max.unwrap_or(config.federation.ban_list_entries) as usize
+}
+
+/// Where the database keeps what a list says.
+fn key(list: &Source) -> String {
+    format!("ban_list {} {}", list.reader, list.name())
+}
+
+impl Follower {
+    /// Follows the lists that the configuration names, until the server stops. Done once all that was stored of them holds.
+    pub async fn start(self: Arc<Self>) {
+        let mut config = self.config.clone();
+        config.mark_unchanged();
+        self.apply_config().await;
+        let this = self.clone();
+        self.tasks.spawn(async move {
+            loop {
+                tokio::select! {
+                    changed = config.changed() => if changed.is_err() { return },
+                    () = this.closing.cancelled() => return,
+                }
+                this.apply_config().await;
+            }
+        });
+    }
+
+    /// Goes by the lists that are named now, and by no others.
+    async fn apply_config(self: &Arc<Self>) {
+        let wanted = wanted(&self.config.borrow());
+        let mut known = HashMap::new();
+        for list in wanted {
+            let stored = match self.lists.knows(&list) {
+                true => Hashes::default(),
+                false => self.restored(&list).await,
+            };
+            known.insert(list, stored);
+        }
+        self.lists
+            .keep(known, NOTICES_MAX, |list, notices, missed| {
+                let following = self.clone().follow(list, notices, missed);
+                self.tasks.spawn(following);
+            });
+    }
+
+    /// Follows one list until nobody goes by it any more.
+    async fn follow(
+        self: Arc<Self>,
+        list: Source,
+        mut notices: mpsc::Receiver<Element>,
+        missed: Arc<Notify>,
+    ) {
+        tokio::select! {
+            biased;
+            () = self.peers.until(|_| self.peers.serves(Slot::KEEPER)) => {}
+            () = async { while notices.recv().await.is_some() {} } => return,
+            () = self.closing.cancelled() => return,
+        }
+        let mut stored = self.lists.stored(&list).unwrap_or_default();
+        let (mut config, mut is_known) = (self.config.clone(), false);
+        loop {
+            // What the list says now is newer.
+            while notices.try_recv().is_ok() {}
+            config.mark_unchanged();
+            let read = self.closing.run_until_cancelled(self.read(&list));
+            let Some(read) = read.await else { return };
+            let pause = match read {
+                Ok(banned) => {
+                    is_known = false;
+                    self.change(&list, News::whole(banned)).await;
+                    READ_AGAIN
+                }
+                Err(error) => {
+                    if !std::mem::replace(&mut is_known, true) {
+                        let (list, condition) = (list.name(), error.condition.as_str());
+                        tracing::warn!(
+                            list,
+                            condition,
+                            "cannot read a ban list; keeping its known entries and retrying"
+                        );
+                    }
+                    RETRY_PAUSE
+                }
+            };
+            self.store(&list, &mut stored).await;
+            let until = Instant::now() + pause;
+            let mut store_at = None;
+            loop {
+                tokio::select! {
+                    event = notices.recv() => match event {
+                        Some(event) => {
+                            self.change(&list, News::of(&event)).await;
+                            store_at.get_or_insert_with(|| Instant::now() + STORE_PAUSE);
+                        }
+                        None => return self.leave(&list).await,
+                    },
+                    () = tokio::time::sleep_until(store_at.unwrap_or(until)), if store_at.is_some() => {
+                        store_at = None;
+                        self.store(&list, &mut stored).await;
+                    }
+                    () = missed.notified() => break,
+                    () = tokio::time::sleep_until(until) => break,
+                    Ok(()) = config.changed() => break,
+                    () = self.closing.cancelled() => return,
+                }
+            }
+        }
+    }
+
+    /// Takes what a list says.
+    async fn change(&self, list: &Source, news: News) {
+        let max = entries_max(&self.config.borrow(), list);
+        self.peers.tell_all(|| {
+            Some(messages::BanList {
+                reader: list.reader.to_string(),
+                list: list.name(),
+                added: stored(&news.added),
+                gone: stored(&news.gone),
+                is_purged: news.is_purged,
+            })
+        });
+        let new = self.lists.change(list, news, max);
+        self.metrics.ban_list_entries.set(self.lists.len() as i64);
+        if !new.is_empty() {
+            self.bans.banned(list, new).await;
+        }
+    }
+
+    /// What the list said when it was stored.
+    async fn restored(&self, list: &Source) -> Hashes {
+        let stored = self.storage.meta_get(&key(list)).await;
+        let stored = stored.unwrap_or_else(|error| {
+            tracing::warn!(%error, list = list.name(), "cannot load the stored copy of a ban list");
+            None
+        });
+        restored(&stored.unwrap_or_default())
+    }
+
+    /// Stores what the list says, where that is something new.
+    async fn store(&self, list: &Source, stored: &mut Vec<u8>) {
+        let Some(now) = self.lists.stored(list).filter(|now| now != stored) else {
+            return;
+        };
+        match self.storage.meta_set(&key(list), &now).await {
+            Ok(()) => *stored = now,
+            Err(error) => {
+                tracing::warn!(%error, list = list.name(), "cannot store a ban list; will retry")
+            }
+        }
+    }
+
+    async fn ask(
+        &self,
+        list: &Source,
+        set: bool,
+        asked: impl IntoIterator<Item = Element>,
+    ) -> Result<Element, StanzaError> {
+        let unavailable = || StanzaError::new(StanzaCondition::ServiceUnavailable);
+        let routes = self.routes.upgrade().ok_or_else(unavailable)?;
+        let payload = Element::new("pubsub", ns::PUBSUB).with_children(asked);
+        let config = self.config.borrow().clone();
+        let ends = (&list.reader, &list.service);
+        let answer =
+            requests::ask((&routes, &self.remote_domains), config, ends, set, payload).await?;
+        Ok(answer.unwrap_or_else(|| Element::new("pubsub", ns::PUBSUB)))
+    }
+
+    /// Subscribes, so that nothing is missed from then on, and reads the whole list.
+    async fn read(&self, list: &Source) -> Result<Hashes, StanzaError> {
+        let about = |name: &'static str| {
+            Element::new(name, ns::PUBSUB).with_attr("node", list.node.as_str())
+        };
+        let subscribe = about("subscribe").with_attr("jid", list.reader.as_str());
+        self.ask(list, true, [subscribe]).await?;
+        let max = entries_max(&self.config.borrow(), list);
+        let (mut banned, mut count) = (Hashes::default(), 0);
+        let mut after: Option<String> = None;
+        loop {
+            let text = |name: &'static str, text: &str| Element::new(name, ns::RSM).with_text(text);
+            let set = Element::new("set", ns::RSM)
+                .with_child(text("max", &PAGE_ITEMS.to_string()))
+                .with_children(after.as_deref().map(|last| text("after", last)));
+            let page = self.ask(list, false, [about("items"), set]).await?;
+            if let Some(items) = page.child("items", ns::PUBSUB) {
+                banned.extend(hashes_of(items, "item"));
+                count += items.children().count();
+            }
+            if count > max {
+                self.metrics.refused("ban_list_entries");
+                let list = list.name();
+                tracing::warn!(
+                    list,
+                    max,
+                    "a ban list exceeds ban_list_entries; ignoring the excess"
+                );
+                return Ok(banned.into_iter().take(max).collect());
+            }
+            // A service that knows no pages says all at once.
+            let set = page.child("set", ns::RSM);
+            let last = set.and_then(|set| set.child_text("last", ns::RSM));
+            if last.is_none() || last == after {
+                return Ok(banned);
+            }
+            after = last;
+        }
+    }
+
+    /// Ends our subscriptions. Each read of the list has added one if its service has `multi-subscribe`.
+    async fn unsubscribe(&self, list: &Source) -> Result<(), StanzaError> {
+        let about = |name: &'static str| {
+            Element::new(name, ns::PUBSUB).with_attr("node", list.node.as_str())
+        };
+        let unsubscribe = about("unsubscribe").with_attr("jid", list.reader.as_str());
+        match self.ask(list, true, [unsubscribe.clone()]).await {
+            Err(error) if error.condition == StanzaCondition::BadRequest => {}
+            other => return other.map(drop),
+        }
+        let answer = self.ask(list, false, [about("subscriptions")]).await?;
+        let all = answer.children().flat_map(Element::children);
+        let subids: Vec<&str> = all.filter_map(|one| one.attr("subid")).collect();
+        for subid in subids {
+            self.ask(list, true, [unsubscribe.clone().with_attr("subid", subid)])
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Nobody goes by the list any more.
+    async fn leave(&self, list: &Source) {
+        if let Err(error) = self.storage.meta_set(&key(list), &[]).await {
+            tracing::warn!(%error, list = list.name(), "cannot delete the stored copy of a ban list");
+        }
+        let left = self.unsubscribe(list);
+        if let Some(Err(error)) = self.closing.run_until_cancelled(left).await {
+            let (list, condition) = (list.name(), error.condition.as_str());
+            tracing::info!(
+                list,
+                condition,
+                "cannot unsubscribe from a ban list that is no longer used"
+            );
+        }
+    }
+}

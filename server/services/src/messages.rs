@@ -1,0 +1,191 @@
+//! Messages that services send to accounts. They take the same path as messages from clients, including the archive, offline
+//! delivery and carbons.
+
+use std::sync::Arc;
+
+use eider_base::errors::{separated, storage_error, unconfirmed};
+use eider_base::slots::Slot;
+use eider_config::ConfigWatch;
+use eider_core::account::cache::AccountCache;
+use eider_core::destination::Destination;
+use eider_core::messages::cross_member::kept;
+use eider_core::messages::delivery::LocalDelivery;
+use eider_core::messages::message::Message;
+use eider_core::messages::pipeline::{Next, Pipeline, Sides};
+use eider_core::messages::writer::{SERVICE_WEIGHT, Writer};
+use eider_core::peers::{Peers, Stay, Verdict, messages};
+use eider_core::roster::Rosters;
+use eider_core::sessions::resends::federation::doubt_of;
+use eider_storage::Timestamp;
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::stanza::{Stanza, error_reply};
+
+/// Runs a message through the pipeline and the writer on behalf of a sender that has no session on this member.
+pub struct Post {
+    /// The configuration valid now.
+    pub config: ConfigWatch,
+    /// The stages of messages.
+    pub pipeline: Pipeline,
+    /// Account facts.
+    pub facts: Arc<AccountCache>,
+    /// Rosters.
+    pub rosters: Arc<Rosters>,
+    /// Delivery to local accounts.
+    pub delivery: Arc<LocalDelivery>,
+    /// The archive writer.
+    pub writer: Writer,
+    /// The other homes.
+    pub peers: Peers,
+}
+
+fn not_stored() -> StanzaError {
+    StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait)
+}
+
+impl Post {
+    /// Sends a message whose `from` is an address of the service; done once it is stored and delivered.
+    ///
+    /// # Errors
+    /// Why nobody gets it.
+    pub async fn send(&self, stanza: &Stanza, to: &Jid) -> Result<(), StanzaError> {
+        // The last home of its room may have sent it before it died.
+        self.send_again(stanza, to, self.peers.inherited()).await
+    }
+
+    /// Like [`Post::send`]. With `repeated`, a member that has failed may have sent or stored the message since that time.
+    ///
+    /// # Errors
+    /// Why nobody gets it.
+    pub async fn send_again(
+        &self,
+        stanza: &Stanza,
+        to: &Jid,
+        repeated: Option<Timestamp>,
+    ) -> Result<(), StanzaError> {
+        let unavailable = || StanzaError::new(StanzaCondition::ServiceUnavailable);
+        let config = self.config.borrow().clone();
+        let destination = Destination::of(&config, to);
+        // A possible duplicate takes the path between members, on which duplicates are detected.
+        let doubt = doubt_of(None, repeated, stanza);
+        let here = match doubt {
+            Some(_) if matches!(destination, Destination::Account(_)) => {
+                Err(self.slot(to, destination))
+            }
+            _ => self.enter(to, destination),
+        };
+        let refusal = match here {
+            Ok(_stay) => match self.staged(stanza, to, Sides::Both).await? {
+                Next::Deliver(message) => {
+                    self.delivery.deliver(&message, &[]);
+                    return Ok(());
+                }
+                Next::Commit(message) if !message.over_bound => return self.commit(message).await,
+                Next::End(reply) => reply,
+                _ => None,
+            },
+            Err(slot) => {
+                let peer_message = messages::Message {
+                    stanza: stanza.rewrite().to(to.clone()).build(),
+                    weight: SERVICE_WEIGHT,
+                    is_behind: false,
+                    doubt,
+                };
+                match self.peers.ask(slot, &peer_message).get().await {
+                    Some(Verdict::Accepted) => return Ok(()),
+                    Some(Verdict::Refused(reply)) => reply,
+                    None => return Err(unconfirmed()),
+                }
+            }
+        };
+        let error = refusal.and_then(|reply| reply.child("error", ns::CLIENT));
+        Err(error.map_or_else(unavailable, |error| StanzaError::from_element(&error)))
+    }
+
+    /// Keeps the slot here whose home takes a message to this address.
+    ///
+    /// # Errors
+    /// The slot, where that is another home.
+    pub fn enter(&self, to: &Jid, destination: Destination<'_>) -> Result<Stay, Slot> {
+        match destination {
+            Destination::Remote => self.peers.enter_slot(self.slot(to, destination)),
+            _ => self.peers.enter(to),
+        }
+    }
+
+    /// That slot, of an account or of another server.
+    pub fn slot(&self, to: &Jid, destination: Destination<'_>) -> Slot {
+        match destination {
+            Destination::Remote => self.peers.slot_of_domain(to.domain()),
+            _ => self.peers.slot(to.bare_str()),
+        }
+    }
+
+    /// What becomes of a message after its stages, once all is read that these need.
+    ///
+    /// # Errors
+    /// That could not be read.
+    pub async fn staged(
+        &self,
+        stanza: &Stanza,
+        to: &Jid,
+        sides: Sides,
+    ) -> Result<Next, StanzaError> {
+        let from = stanza.from().ok_or_else(not_stored)?;
+        if self.facts.barriers.separates(from, to) {
+            return Ok(Next::End(error_reply(stanza, &separated())));
+        }
+        loop {
+            let config = self.config.borrow().clone();
+            let destination = Destination::of(&config, to);
+            let next = (self.pipeline).message(&config, (from, to), destination, stanza, sides);
+            let read = match next {
+                Next::Load(accounts) => self.load(&accounts).await,
+                Next::LoadOwed(account) => self.facts.load_owed(&account).await,
+                Next::LoadContacts(account) => self.load_contacts(&account).await,
+                next => return Ok(next),
+            };
+            read.map_err(|error| storage_error(&error))?;
+        }
+    }
+
+    /// Has the account of its sender keep a message that a room has passed on.
+    pub async fn keep_own(&self, own: Message) {
+        match self.peers.enter(&own.from) {
+            Ok(_stay) => drop(self.commit(own).await),
+            Err(slot) => {
+                let peer_message = messages::Whispered {
+                    stanza: own.stanza.clone(),
+                    kept: kept(&own),
+                };
+                self.peers.ask(slot, &peer_message).get().await;
+            }
+        }
+    }
+
+    /// Commits a message, and waits for its delivery.
+    ///
+    /// # Errors
+    /// `resource-constraint` where it surely was not stored.
+    async fn commit(&self, message: Message) -> Result<(), StanzaError> {
+        match self.writer.submit(message, SERVICE_WEIGHT).await {
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(_)) | Err(_) => Err(not_stored()),
+        }
+    }
+
+    async fn load(&self, accounts: &[BareJid]) -> Result<(), eider_storage::Error> {
+        for account in accounts {
+            self.facts.load(account).await?;
+        }
+        Ok(())
+    }
+
+    async fn load_contacts(&self, account: &BareJid) -> Result<(), eider_storage::Error> {
+        if let Some(facts) = self.facts.load(account).await? {
+            self.rosters.contacts(facts.id).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,257 @@
+//! Delivers the service's notifications. Headlines, and notifications meant only for online subscribers, go directly to the
+//! current sessions. All others are stored with a delivery debt, like ordinary messages.
+
+use std::collections::HashMap;
+
+use eider_base::slots::Slot;
+use eider_core::peers::{Answer, handled, messages};
+use eider_core::sessions::federation::Outbound;
+use eider_core::sessions::mailbox::Delivery;
+use eider_core::sessions::{Entry, SessionHandle};
+use eider_pubsub::{Addressee, Notice};
+use eider_storage::Timestamp;
+use eider_xmpp::error::StanzaCondition;
+use eider_xmpp::jid::Jid;
+use eider_xmpp::payload::amp::expired_rule;
+use eider_xmpp::stanza::{MessageType, Stanza};
+use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
+
+use super::requests::{PubsubServices, Shared};
+
+/// Copies delivered concurrently, so that stored ones share commits.
+const AT_ONCE: usize = 256;
+
+/// One notification and its addressees, which are referred to by index.
+pub(super) struct Batch<'a> {
+    pub shared: &'a Shared,
+    pub to: &'a [Addressee],
+    message: &'a Stanza,
+    /// It is only for those who are online, and is not stored.
+    pub is_transient: bool,
+    /// A session waits for the batch, which therefore waits only briefly for other members.
+    is_hurried: bool,
+    /// The copies for the subscribers of one collection, who share their bytes.
+    by_collection: HashMap<&'a str, Stanza>,
+}
+
+/// The collection whose name is the only header of an addressee's copy.
+fn sole_collection(one: &Addressee) -> Option<&str> {
+    match one.collections.as_slice() {
+        [name] if one.subids.is_empty() => Some(name.as_str()),
+        _ => None,
+    }
+}
+
+impl<'a> Batch<'a> {
+    pub fn new(
+        shared: &'a Shared,
+        to: &'a [Addressee],
+        message: &'a Stanza,
+        only_online: bool,
+    ) -> Batch<'a> {
+        let mut by_collection = HashMap::new();
+        for one in to {
+            if let Some(name) = sole_collection(one) {
+                let copy = by_collection.entry(name);
+                copy.or_insert_with(|| one.copy_of(message));
+            }
+        }
+        Batch {
+            shared,
+            to,
+            message,
+            is_transient: only_online || message.message_type() == MessageType::Headline,
+            is_hurried: false,
+            by_collection,
+        }
+    }
+
+    /// Lists and counts the addressees that may get the notification.
+    pub fn admit(&self) -> Vec<usize> {
+        if expired_rule(self.message, eider_base::clock::timestamp().0).is_some() {
+            return Vec::new();
+        }
+        let (barriers, service) = (&self.shared.facts.barriers, self.message.from());
+        let mut indices: Vec<usize> = (0..self.to.len()).collect();
+        indices.retain(|index| {
+            !service.is_some_and(|service| barriers.separates(service, &self.to[*index].jid))
+        });
+        let sent = &self.shared.pep.engine().notifications;
+        sent.inc_by(indices.len() as u64);
+        indices
+    }
+
+    /// The slot whose home takes the copy for an address.
+    pub fn slot(&self, to: &Jid) -> Slot {
+        let peers = &self.shared.sessions.peers;
+        if self.is_for_ban_list(to) {
+            Slot::KEEPER
+        } else if self.shared.remote_domains.has(to) {
+            peers.slot_of_domain(to.domain())
+        } else {
+            peers.slot(to.bare_str())
+        }
+    }
+
+    fn is_for_ban_list(&self, to: &Jid) -> bool {
+        self.shared.ban_lists.is_notice(to, self.message)
+    }
+
+    fn copy(&self, one: &Addressee) -> Stanza {
+        let shared = sole_collection(one).and_then(|name| self.by_collection.get(name));
+        shared.cloned().unwrap_or_else(|| one.copy_of(self.message))
+    }
+
+    /// Delivers these copies, one by one to other members if necessary. With `repeated`, they may have been stored since that
+    /// time already. Returns those that cannot be accepted now.
+    pub async fn deliver(
+        &self,
+        mut indices: Vec<usize>,
+        repeated: Option<Timestamp>,
+    ) -> Vec<usize> {
+        if self.is_transient {
+            self.deliver_at_once(&mut indices);
+        }
+        let refused = Mutex::new(Vec::new());
+        let failed = &refused;
+        stream::iter(indices)
+            .for_each_concurrent(AT_ONCE, |index| async move {
+                if !self.deliver_one(&self.to[index], repeated).await {
+                    failed.lock().push(index);
+                }
+            })
+            .await;
+        refused.into_inner()
+    }
+
+    /// Delivers the transient copies that need no waiting, and removes them from the list. These are nearly all copies for
+    /// accounts whose home is here.
+    fn deliver_at_once(&self, indices: &mut Vec<usize>) {
+        let (shared, mut local_domain) = (self.shared, "");
+        let peers = &shared.sessions.peers;
+        indices.retain(|index| {
+            let one = &self.to[*index];
+            let to = &one.jid;
+            if to.is_domain() || (to.domain() != local_domain && shared.remote_domains.has(to)) {
+                return true;
+            }
+            local_domain = to.domain();
+            let Ok(_stay) = peers.enter_slot(peers.slot(to.bare_str())) else {
+                return true;
+            };
+            shared.sessions.with(to.bare_str(), |entry| {
+                let Some(entry) = entry else { return false };
+                let Some(account) = shared.facts.cached(to.bare_str()) else {
+                    return true;
+                };
+                let ends = account.as_deref().zip(self.message.from());
+                if !ends.is_some_and(|(account, service)| account.blocks(service)) {
+                    push(entry, to, &self.copy(one));
+                }
+                false
+            })
+        });
+    }
+
+    /// Delivers any one copy. Returns false if it cannot be accepted now.
+    async fn deliver_one(&self, one: &Addressee, repeated: Option<Timestamp>) -> bool {
+        let (shared, to, copy) = (self.shared, &one.jid, self.copy(one));
+        if !self.is_transient && !self.is_for_ban_list(to) {
+            let addressed = copy.rewrite().to(to.clone()).build();
+            let refused = shared.post.send_again(&addressed, to, repeated).await.err();
+            if let Some(error) = &refused {
+                tracing::debug!(%to, condition = ?error.condition, "a notice was not taken");
+            }
+            // Other errors are about the recipient, so a retry would not help.
+            return refused
+                .is_none_or(|error| error.condition != StanzaCondition::ResourceConstraint);
+        }
+        let (peers, slot) = (&shared.sessions.peers, self.slot(to));
+        let stay = peers.enter_slot(slot).ok();
+        if shared.remote_domains.has(to) {
+            // Only the remote server knows whether the recipient is online.
+            let stanza = copy.rewrite().to(to.clone()).build();
+            if stay.is_some() {
+                let _ = (shared.remote_domains).deliver_locally(Outbound::fleeting(stanza));
+            } else {
+                let is_kept = false;
+                let answer = peers.ask(slot, &messages::Outward { stanza, is_kept });
+                self.wait(answer).await;
+            }
+        } else if stay.is_some() {
+            shared.notify_here(to, &copy).await;
+        } else {
+            let notice = messages::Notice {
+                to: to.clone(),
+                stanza: copy,
+                is_pep: false,
+            };
+            self.wait(peers.ask(slot, &notice)).await;
+        }
+        true
+    }
+
+    async fn wait(&self, answer: Answer) {
+        if self.is_hurried {
+            handled([answer]).await;
+        } else {
+            answer.get().await;
+        }
+    }
+}
+
+/// Queues a message for the sessions that it reaches at this address. It has no `to`, so that all share its bytes
+/// (RFC 6120 §8.1.1.1).
+fn push(entry: &Entry, to: &Jid, message: &Stanza) {
+    let is_reached = |session: &SessionHandle| match to.resource() {
+        Some(resource) => session.full.resource() == Some(resource),
+        None => session.takes_messages(),
+    };
+    for session in &entry.sessions {
+        if is_reached(session) {
+            let _ = session.mailbox.push(Delivery::copy(message.clone()));
+        }
+    }
+}
+
+impl Shared {
+    /// Sends the notifications that follow a request, and are not stored with its change. With `only_online`, none is stored.
+    pub(super) async fn send(&self, notices: Vec<Notice>, only_online: bool) {
+        for notice in notices {
+            let message = Stanza::from_element(&notice.message);
+            let to: Vec<Addressee> = notice.to.into_iter().map(Addressee::new).collect();
+            let mut batch = Batch::new(self, &to, &message, only_online);
+            batch.is_hurried = true;
+            let repeated = self.sessions.peers.inherited();
+            batch.deliver(batch.admit(), repeated).await;
+        }
+    }
+
+    /// Notifies the current sessions of an address whose home is this member.
+    async fn notify_here(&self, to: &Jid, message: &Stanza) {
+        let Some(service) = message.from() else {
+            return;
+        };
+        if self.ban_lists.takes(to, message)
+            || self.sessions.with(to.bare_str(), |entry| entry.is_none())
+        {
+            return;
+        }
+        let known = self.facts.load(&to.bare()).await;
+        if !known.is_ok_and(|account| account.is_some_and(|account| account.blocks(service))) {
+            self.sessions.with(to.bare_str(), |entry| {
+                if let Some(entry) = entry {
+                    push(entry, to, message);
+                }
+            });
+        }
+    }
+}
+
+impl PubsubServices {
+    /// Delivers a notification from another member to an account whose home is this member, or to a ban list on the keeper.
+    pub async fn notify_here(&self, to: &Jid, notice: &Stanza) {
+        self.0.notify_here(to, notice).await;
+    }
+}

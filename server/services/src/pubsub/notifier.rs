@@ -1,0 +1,183 @@
+//! The background task that sends the stored notifications of this process's nodes. Each node's events are sent in order, and
+//! several nodes are served concurrently, in turns.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::slots::{Slot, View};
+use eider_storage::PubsubUntold;
+use eider_xep::pep::token;
+use tokio::sync::watch;
+use tokio::task::{Id, JoinSet};
+use tokio::time::{Instant, sleep_until};
+
+use super::requests::{PubsubServices, Shared};
+
+/// The maximum number of nodes that are served concurrently.
+const NODES_AT_ONCE: usize = 16;
+/// The pages that one node sends before the next node gets its turn.
+const PAGES_PER_TURN: usize = 4;
+/// The number of nodes that one query lists. A search ends once it has found as many nodes of this process.
+const NODES_PER_QUERY: usize = 4_096;
+/// Notifications that a crash interrupted continue after this delay, so that clients have time to reconnect.
+const RECOVERY_DELAY: Duration = Duration::from_secs(10);
+/// The delay before a retry.
+pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// How often pending notifications are checked for if nothing wakes the task.
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
+/// The same after a failed query.
+const SHORT_POLL_INTERVAL: Duration = Duration::from_secs(5);
+
+impl PubsubServices {
+    /// Starts the background task. On a single server, call it once the sessions of the last run are restored.
+    pub fn start(&self) {
+        self.0.tasks.spawn(run(self.0.clone()));
+    }
+
+    /// Stops the task between two pages. The next start continues from there.
+    pub async fn close(&self) {
+        self.0.closing.cancel();
+        self.0.tasks.close();
+        self.0.tasks.wait().await;
+    }
+}
+
+/// The nodes that have pending notifications and their home here.
+#[derive(Default)]
+struct Schedule {
+    /// Those that wait for their turn.
+    due: VecDeque<PubsubUntold>,
+    /// Those that have their turn, by task.
+    busy: HashMap<Id, i64>,
+    turns: JoinSet<()>,
+    /// Those that a crash has interrupted, with the time at which they continue.
+    paused: HashMap<i64, Instant>,
+    /// The next search continues after the node with this number.
+    after: i64,
+    /// The view at the last search. On a single server it is empty.
+    searched: Option<Arc<View>>,
+}
+
+impl Schedule {
+    /// Starts the turns of due nodes. Returns whether there is room for more.
+    fn start_turns(&mut self, shared: &Arc<Shared>) -> bool {
+        while self.busy.len() < NODES_AT_ONCE {
+            let Some(node) = self.due.pop_front() else {
+                return true;
+            };
+            let number = node.id;
+            let task = self.turns.spawn(run_turn(shared.clone(), node));
+            self.busy.insert(task.id(), number);
+        }
+        false
+    }
+
+    /// Whether the slot has come from a process that has exited, since the last search.
+    fn is_inherited(&self, shared: &Shared, view: &View, slot: Slot) -> bool {
+        let peers = &shared.sessions.peers;
+        match &self.searched {
+            None if !peers.is_member() => true,
+            None => peers.inherited().is_some(),
+            Some(before) => !view.runs.contains(&before.home(slot)) && peers.inherited().is_some(),
+        }
+    }
+
+    /// Fills the empty queue of due nodes from the database.
+    async fn search(&mut self, shared: &Shared) -> Result<(), eider_storage::Error> {
+        let mut may_wrap = self.after > 0;
+        loop {
+            let pending = shared
+                .pep
+                .engine()
+                .pending_nodes(self.after, NODES_PER_QUERY as u32);
+            let pending = pending.await?;
+            let is_last = pending.len() < NODES_PER_QUERY;
+            self.after = pending
+                .last()
+                .filter(|_| !is_last)
+                .map_or(0, |last| last.id);
+            let views = shared.sessions.peers.views();
+            let view: Option<Arc<View>> = views.map(|views| views.borrow().clone());
+            let view = view.or_else(|| self.searched.clone()).unwrap_or_default();
+            for node in pending {
+                let is_known = self.paused.contains_key(&node.id)
+                    || self.busy.values().any(|busy| *busy == node.id);
+                let Some(slot) = shared.own_slot(&node).filter(|_| !is_known) else {
+                    continue;
+                };
+                if self.paused.len() < NODES_PER_QUERY && self.is_inherited(shared, &view, slot) {
+                    self.paused.insert(node.id, Instant::now() + RECOVERY_DELAY);
+                } else {
+                    self.due.push_back(node);
+                }
+            }
+            let wraps = is_last && self.due.is_empty() && std::mem::take(&mut may_wrap);
+            if self.due.len() >= NODES_PER_QUERY || (is_last && !wraps) {
+                self.searched = Some(view);
+                return Ok(());
+            }
+        }
+    }
+}
+
+async fn run(shared: Arc<Shared>) {
+    let mut schedule = Schedule::default();
+    let mut views = shared.sessions.peers.views();
+    while !shared.closing.is_cancelled() {
+        let mut interval = POLL_INTERVAL;
+        let now = Instant::now();
+        schedule.paused.retain(|_, end| *end > now);
+        if schedule.start_turns(&shared) {
+            if let Err(error) = schedule.search(&shared).await {
+                tracing::warn!(%error, "cannot read pending pubsub notifications; will retry");
+                interval = SHORT_POLL_INTERVAL;
+            }
+            schedule.start_turns(&shared);
+        }
+        let next = schedule.paused.values().copied();
+        let next = next.fold(Instant::now() + interval, Instant::min);
+        tokio::select! {
+            () = shared.news.notified() => {}
+            Some(outcome) = schedule.turns.join_next_with_id() => {
+                let task = outcome.map_or_else(|panic| panic.id(), |(id, ())| id);
+                schedule.busy.remove(&task);
+            }
+            // Slots may have come here, or a member may have died before it could wake this one.
+            () = view_changed(&mut views) => {}
+            () = sleep_until(next) => {}
+            () = shared.closing.cancelled() => {}
+        }
+    }
+    while schedule.turns.join_next().await.is_some() {}
+}
+
+async fn view_changed(views: &mut Option<watch::Receiver<Arc<View>>>) {
+    if let Some(views) = views
+        && views.changed().await.is_ok()
+    {
+        return;
+    }
+    std::future::pending().await
+}
+
+/// Sends a node's pending notifications for one turn.
+async fn run_turn(shared: Arc<Shared>, node: PubsubUntold) {
+    for _ in 0..PAGES_PER_TURN {
+        let Some(page) = shared.begin_page(&node).filter(|page| !page.must_end()) else {
+            break;
+        };
+        let (engine, now) = (shared.pep.engine(), eider_base::clock::timestamp());
+        let outcome = engine.notify_page(node.id, &page, now, &token).await;
+        drop(page);
+        match outcome {
+            Ok(true) => {}
+            Ok(false) => break,
+            Err(error) => {
+                tracing::warn!(%error, "cannot notify a pubsub node's subscribers; will retry");
+                tokio::time::sleep(RETRY_PAUSE).await;
+                break;
+            }
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! Accounts from a program that speaks ejabberd's extauth protocol.
+//!
+//! Requests and replies are packets with a length of two bytes, and carry no id. A program is therefore used again only after
+//! it has given exactly one reply. In every other case it is killed, and the next query starts a new one.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use eider_base::programs;
+use eider_base::programs::Group;
+use eider_config::Host;
+use eider_config::sources::CommandSettings;
+use futures_util::FutureExt as _;
+use parking_lot::Mutex;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+use crate::{Checked, Fault, Found, Person, Source, Steps};
+
+/// How long to wait for the exit status of a program that has closed a pipe.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub(crate) struct Extauth {
+    host: String,
+    settings: CommandSettings,
+    places: Semaphore,
+    idle: Mutex<Vec<Process>>,
+}
+
+/// A running program. It is killed when it is dropped.
+struct Process {
+    _group: Group,
+    child: Child,
+    stdin: ChildStdin,
+    stdout: ChildStdout,
+}
+
+impl Process {
+    fn start(program: &str, arguments: &[String]) -> Result<Process, Fault> {
+        let mut command = Command::new(program);
+        command.args(arguments);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        let (mut child, _group) = programs::spawn(&mut command).map_err(Fault)?;
+        let (stdin, stdout) = (child.stdin.take(), child.stdout.take());
+        let (stdin, stdout) = stdin.zip(stdout).expect("both are pipes");
+        Ok(Process {
+            _group,
+            child,
+            stdin,
+            stdout,
+        })
+    }
+
+    /// Whether it has exited, or has written something that would be taken for the next reply.
+    fn is_spoiled(&mut self) -> bool {
+        self.stdout.read_u8().now_or_never().is_some()
+    }
+
+    async fn ask(&mut self, packet: &[u8]) -> Result<bool, String> {
+        // Larger than a reply, so that anything behind it is noticed.
+        let (mut reply, mut length) = ([0_u8; 16], 0);
+        let mut is_open = self.stdin.write_all(packet).await.is_ok();
+        while is_open && length < 4 {
+            let read = self.stdout.read(&mut reply[length..]).await.unwrap_or(0);
+            length += read;
+            is_open = read > 0;
+        }
+        match reply[..length] {
+            [0, 2, 0, answer @ (0 | 1)] => Ok(answer == 1),
+            [] => Err(match timeout(EXIT_TIMEOUT, self.child.wait()).await {
+                Ok(Ok(status)) => format!("ended with {status}"),
+                _ => "closed its input or output".to_owned(),
+            }),
+            _ => Err("wrote something other than an extauth reply to standard output".to_owned()),
+        }
+    }
+}
+
+impl Extauth {
+    pub(crate) fn open(host: &Host) -> Extauth {
+        let settings = host.source.command.clone();
+        Extauth {
+            host: host.name.clone(),
+            places: Semaphore::new(settings.processes as usize),
+            settings,
+            idle: Mutex::default(),
+        }
+    }
+
+    async fn ask(&self, request: &str, steps: &Steps) -> Result<bool, Fault> {
+        // Most scripts read the length as a signed number.
+        let Ok(length) = i16::try_from(request.len()) else {
+            return Ok(false);
+        };
+        let packet = [&length.to_be_bytes()[..], request.as_bytes()].concat();
+        let [program, arguments @ ..] = self.settings.program.as_slice() else {
+            return Err(Fault::new("no program is configured"));
+        };
+        let _place = self.places.acquire().await.map_err(Fault::new)?;
+        let mut idle = self.idle.lock().pop();
+        idle.take_if(Process::is_spoiled);
+        loop {
+            let is_new = idle.is_none();
+            let mut process = match idle.take() {
+                Some(process) => process,
+                None => {
+                    steps.note(|| format!("start {program}"));
+                    Process::start(program, arguments)?
+                }
+            };
+            match process.ask(&packet).await {
+                Ok(answer) => {
+                    steps.note(|| format!("the reply is {}", if answer { "yes" } else { "no" }));
+                    self.idle.lock().push(process);
+                    return Ok(answer);
+                }
+                Err(how) if is_new => return Err(Fault(format!("{program} {how}"))),
+                // It may have exited, or lost its own database connection, while it was idle.
+                Err(how) => tracing::info!(program, how, "a login program is replaced"),
+            }
+        }
+    }
+}
+
+#[async_trait]
+impl Source for Extauth {
+    async fn check(&self, name: &str, password: &str, steps: &Steps) -> Result<Checked, Fault> {
+        // A script that passes the password on in lines could be misled by these.
+        if password.contains(['\0', '\n', '\r']) {
+            return Ok(Checked::Wrong);
+        }
+        // A localpart has no colon. The password may have some, because it is the last field.
+        let head = format!("auth:{name}:{}", self.host);
+        steps.note(|| format!("send {head}:(password)"));
+        let request = format!("{head}:{password}");
+        Ok(match self.ask(&request, steps).await? {
+            true => Checked::Right(Person::default()),
+            false => Checked::Wrong,
+        })
+    }
+
+    async fn look_up(&self, name: &str, steps: &Steps) -> Result<Found, Fault> {
+        if !self.settings.isuser {
+            steps.note(|| "isuser is set to false".to_owned());
+            return Ok(Found::CannotTell);
+        }
+        let request = format!("isuser:{name}:{}", self.host);
+        steps.note(|| format!("send {request}"));
+        Ok(match self.ask(&request, steps).await? {
+            true => Found::Exists(Person::default()),
+            false => Found::Absent,
+        })
+    }
+}

@@ -1,0 +1,83 @@
+//! Searches that return all matching entries or fail, and the escaping of values in filters.
+
+use std::fmt::Write as _;
+
+use ldap3::adapters::PagedResults;
+use ldap3::{Ldap, Scope, SearchEntry};
+
+use super::servers::describe;
+use crate::{Fault, Steps};
+
+/// Below the page size limits of OpenLDAP and Active Directory.
+const PAGE_ENTRIES: i32 = 250;
+/// The most text that is read in one search.
+const RESULT_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+pub(super) struct Search<'a> {
+    pub base: &'a str,
+    pub scope: Scope,
+    pub filter: &'a str,
+    pub attributes: Vec<String>,
+}
+
+impl Search<'_> {
+    /// All entries. A size or time limit, a missing base and a base on another server are faults.
+    ///
+    /// References to other servers below the base are not followed: Active Directory sends some with every search of a domain.
+    pub(super) async fn run(
+        self,
+        ldap: &mut Ldap,
+        steps: &Steps,
+    ) -> Result<Vec<SearchEntry>, Fault> {
+        let (base, filter) = (self.base, self.filter);
+        steps.note(|| format!("search {base} for {filter}"));
+        let paged = PagedResults::<String, Vec<String>>::new(PAGE_ENTRIES);
+        let stream = ldap.streaming_search_with(paged, base, self.scope, filter, self.attributes);
+        let mut stream = stream.await?;
+        let (mut entries, mut bytes) = (Vec::new(), 0);
+        while let Some(entry) = stream.next().await? {
+            if entry.is_ref() || entry.is_intermediate() {
+                continue;
+            }
+            let entry = SearchEntry::construct(entry);
+            let values = entry.attrs.values().flatten();
+            bytes += entry.dn.len() + values.map(String::len).sum::<usize>();
+            if bytes > RESULT_BYTES_MAX {
+                return Err(Fault(format!("the search below {base} finds too much")));
+            }
+            entries.push(entry);
+        }
+        let result = stream.finish().await;
+        if result.rc != 0 {
+            let reason = describe(&result);
+            return Err(Fault(format!("the search below {base} failed: {reason}")));
+        }
+        steps.note(|| match entries.as_slice() {
+            [one] => format!("found {}", one.dn),
+            all => format!("found {} entries", all.len()),
+        });
+        Ok(entries)
+    }
+}
+
+/// The values of an attribute, whose name may have any case.
+pub(super) fn values<'e>(entry: &'e SearchEntry, attribute: &str) -> &'e [String] {
+    let mut all = entry.attrs.iter();
+    let found = all.find(|(name, _)| name.eq_ignore_ascii_case(attribute));
+    found
+        .map(|(_, values)| values.as_slice())
+        .unwrap_or_default()
+}
+
+/// RFC 4515 §3: makes a text a literal value in a filter.
+pub(super) fn escape(text: &str) -> String {
+    let mut escaped = String::new();
+    for byte in text.bytes() {
+        if byte.is_ascii_alphanumeric() || b".-_@".contains(&byte) {
+            escaped.push(char::from(byte));
+        } else {
+            let _ = write!(escaped, "\\{byte:02x}");
+        }
+    }
+    escaped
+}

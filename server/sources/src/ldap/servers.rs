@@ -1,0 +1,192 @@
+//! Connections to the servers of a directory: TLS, the service account's bind, reuse and failover.
+
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use eider_base::tasks;
+use eider_config::Secret;
+use eider_config::sources::LdapSettings;
+use futures_util::FutureExt as _;
+use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, LdapError};
+use parking_lot::Mutex;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::{ClientConfig, RootCertStore};
+use tokio::time::{Instant, timeout};
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::{Fault, Steps, authorities};
+
+/// An idle connection is not reused after this time, because firewalls drop such connections silently.
+const IDLE_MAX: Duration = Duration::from_secs(60);
+
+/// It is closed when it is dropped.
+struct Connection {
+    ldap: Ldap,
+    server: usize,
+    used: Instant,
+    _driver: AbortOnDropHandle<()>,
+}
+
+pub(super) struct Servers {
+    settings: LdapSettings,
+    tls: Arc<ClientConfig>,
+    /// The server that answered last.
+    current: AtomicUsize,
+    /// There are never more than the limit on concurrent queries.
+    idle: Mutex<Vec<Connection>>,
+}
+
+impl From<LdapError> for Fault {
+    fn from(error: LdapError) -> Fault {
+        match error {
+            LdapError::Io { source } => Fault::new(source),
+            LdapError::LdapResult { result } => Fault(describe(&result)),
+            LdapError::OpSend { .. } | LdapError::ResultRecv { .. } | LdapError::EndOfStream => {
+                Fault::new("the connection was closed")
+            }
+            other => Fault::new(other),
+        }
+    }
+}
+
+/// The code of a result with its name, and the server's message.
+pub(super) fn describe(result: &ldap3::LdapResult) -> String {
+    let whole = result.to_string();
+    let code = whole.split(',').next().unwrap_or_default();
+    let text = result.text.chars().filter(|c| !c.is_control()).take(200);
+    let described = format!("{code} {}", String::from_iter(text));
+    described.trim_end().to_owned()
+}
+
+fn trusted(settings: &LdapSettings) -> Result<RootCertStore, Fault> {
+    let Some(pem) = &settings.ca_pem else {
+        return authorities(settings.ca_file.as_deref());
+    };
+    let mut roots = RootCertStore::empty();
+    let certificates = CertificateDer::pem_slice_iter(pem.as_bytes()).map_while(Result::ok);
+    match roots.add_parsable_certificates(certificates) {
+        (0, _) => Err(Fault::new("ca_pem contains no certificate")),
+        _ => Ok(roots),
+    }
+}
+
+impl Servers {
+    pub(super) fn new(settings: &LdapSettings) -> Result<Servers, Fault> {
+        let provider = rustls::crypto::aws_lc_rs::default_provider();
+        let tls = ClientConfig::builder_with_provider(provider.into())
+            .with_safe_default_protocol_versions()
+            .map_err(Fault::new)?
+            .with_root_certificates(trusted(settings)?)
+            .with_no_client_auth();
+        Ok(Servers {
+            settings: settings.clone(),
+            tls: Arc::new(tls),
+            current: AtomicUsize::new(0),
+            idle: Mutex::default(),
+        })
+    }
+
+    /// Runs a query as the service account on the first server that answers. The servers share `time` equally.
+    pub(super) async fn ask<T, F: Future<Output = Result<T, Fault>>>(
+        &self,
+        time: Duration,
+        steps: &Steps,
+        query: impl Fn(Ldap) -> F + Copy,
+    ) -> Result<T, Fault> {
+        let urls = &self.settings.urls;
+        // Ends a little before the caller's timeout, which could not name the server.
+        let share = time.mul_f64(0.95 / urls.len().max(1) as f64);
+        let (first, mut faults) = (self.current.load(Ordering::Relaxed), Vec::new());
+        for server in (first..urls.len()).chain(0..first) {
+            // The library panics on a malformed reply.
+            let attempt = AssertUnwindSafe(self.attempt(server, steps, query)).catch_unwind();
+            let fault = match timeout(share, attempt).await {
+                Ok(Ok(Ok(answer))) => {
+                    self.current.store(server, Ordering::Relaxed);
+                    return Ok(answer);
+                }
+                Ok(Ok(Err(fault))) => fault,
+                Ok(Err(_)) => Fault::new("the reply is not valid LDAP"),
+                Err(_) => {
+                    self.idle.lock().retain(|idle| idle.server != server);
+                    Fault(format!("no answer within {} ms", share.as_millis()))
+                }
+            };
+            steps.note(|| format!("failed: {fault}"));
+            faults.push(format!("{}: {fault}", urls[server]));
+        }
+        Err(Fault(faults.join("; ")))
+    }
+
+    async fn attempt<T, F: Future<Output = Result<T, Fault>>>(
+        &self,
+        server: usize,
+        steps: &Steps,
+        query: impl Fn(Ldap) -> F + Copy,
+    ) -> Result<T, Fault> {
+        let mut connection = self.connection(server, steps).await?;
+        let answer = query(connection.ldap.clone()).await?;
+        connection.used = Instant::now();
+        self.idle.lock().push(connection);
+        Ok(answer)
+    }
+
+    async fn connection(&self, server: usize, steps: &Steps) -> Result<Connection, Fault> {
+        let idle = {
+            let mut idle = self.idle.lock();
+            idle.retain(|one| one.server == server && one.used.elapsed() < IDLE_MAX);
+            idle.pop()
+        };
+        // It may still be bound as a user. The new bind also shows whether it is alive.
+        if let Some(mut idle) = idle
+            && self.bind(&mut idle.ldap).await.is_ok()
+        {
+            return Ok(idle);
+        }
+        let (url, starttls) = (self.settings.urls[server].as_str(), self.settings.starttls);
+        steps.note(|| match (url.starts_with("ldaps:"), starttls) {
+            (true, _) => format!("connect to {url}"),
+            (false, true) => format!("connect to {url} with StartTLS"),
+            (false, false) => format!("connect to {url} without encryption"),
+        });
+        let options = LdapConnSettings::new().set_config(self.tls.clone());
+        let connected = LdapConnAsync::with_settings(options.set_starttls(starttls), url).await;
+        // StartTLS is the only request that has been sent so far.
+        if let Err(LdapError::LdapResult { result }) = &connected {
+            return Err(Fault(format!(
+                "the server refused StartTLS: {}; enable TLS there, or set `starttls = false`",
+                describe(result)
+            )));
+        }
+        let (driver, ldap) = connected?;
+        // Requests report the errors of their connection.
+        let driver = tasks::spawn(async move { drop(driver.drive().await) });
+        let mut connection = Connection {
+            ldap,
+            server,
+            used: Instant::now(),
+            _driver: AbortOnDropHandle::new(driver),
+        };
+        let dn = self.settings.bind_dn.as_deref();
+        steps.note(|| format!("bind as {}", dn.unwrap_or("an anonymous user")));
+        self.bind(&mut connection.ldap).await?;
+        Ok(connection)
+    }
+
+    async fn bind(&self, ldap: &mut Ldap) -> Result<(), Fault> {
+        let dn = self.settings.bind_dn.as_deref().unwrap_or_default();
+        let password = self.settings.bind_password.as_ref();
+        let password = password.map(Secret::reveal).unwrap_or_default();
+        let result = ldap.simple_bind(dn, password).await?;
+        match result.rc {
+            0 => Ok(()),
+            _ => Err(Fault(format!(
+                "the bind with bind_dn and bind_password failed: {}",
+                describe(&result)
+            ))),
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! Account sources: directories, databases and services that have a host's users and their passwords.
+//!
+//! Every query ends in an answer or a [`Fault`]. An answer is certain, and the server acts on it: it refuses a login, or logs
+//! somebody out. Everything else is a fault, for example a timeout, a search that hit a limit or a reply that cannot be read.
+
+mod command;
+mod http;
+mod ldap;
+pub mod oidc;
+mod registry;
+mod sql;
+mod steps;
+mod unknown_names;
+mod wrong_passwords;
+
+use std::path::Path;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use eider_base::{https, random, text};
+use eider_config::Host;
+use eider_config::sources::SourceKind;
+use eider_xmpp::sasl::{ScramHash, ScramKeys};
+pub use registry::{AccountSources, HostSource};
+use rustls::RootCertStore;
+use serde_json::Value;
+pub use steps::Steps;
+pub use unknown_names::Sender;
+pub use wrong_passwords::Unchecked;
+
+/// The most characters that are kept of a full name.
+const DISPLAY_NAME_CHARS: usize = 200;
+/// The longest permanent id.
+const ID_BYTES: usize = 255;
+
+/// Why a source gave no certain answer. The text goes to the log and to administrators, so it must not contain a secret.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Fault(pub String);
+
+impl Fault {
+    /// A fault with this reason.
+    pub fn new(reason: impl ToString) -> Fault {
+        Fault(reason.to_string())
+    }
+}
+
+/// What a source knows about somebody who may log in.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Person {
+    /// The permanent id in the source, which somebody who gets the same name later does not have.
+    pub id: Option<String>,
+    /// Changes when the password is set or a lockout is lifted, as far as the source shows that.
+    pub password_version: String,
+    /// Whether the source shows a lockout that can expire without a change of `password_version`.
+    pub may_be_locked: bool,
+    /// The full name, if the source has one.
+    pub display_name: Option<String>,
+    /// The person's SCRAM keys, at most one set for each hash.
+    pub keys: Vec<ScramKeys>,
+}
+
+impl Person {
+    /// Somebody without keys. The name is shortened, and loses the characters that cannot be shown.
+    fn named(display_name: Option<&str>) -> Person {
+        let all = display_name.unwrap_or_default().trim().chars();
+        let shown = all.filter(|c| text::is_printable(*c));
+        let name = String::from_iter(shown.take(DISPLAY_NAME_CHARS));
+        Person {
+            display_name: (!name.is_empty()).then_some(name),
+            ..Person::default()
+        }
+    }
+}
+
+/// Reads the `permanent_id` from a query or a web service.
+fn permanent_id(value: Option<Value>) -> Result<Option<String>, Fault> {
+    let is_id = |id: &str| (1..=ID_BYTES).contains(&id.len()) && id.chars().all(text::is_printable);
+    match value {
+        None | Some(Value::Null) => Ok(None),
+        Some(Value::Number(id)) => Ok(Some(id.to_string())),
+        Some(Value::String(id)) if is_id(&id) => Ok(Some(id)),
+        Some(_) => Err(Fault(format!(
+            "permanent_id must be a number, or a text of 1 to {ID_BYTES} bytes"
+        ))),
+    }
+}
+
+/// The answer to a password.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Checked {
+    /// The password is right, and the person may log in.
+    Right(Person),
+    /// The password is wrong, the name is unknown, or the source has locked it after too many wrong passwords.
+    Wrong,
+    /// The password is right, but must be changed first. The person stays logged in elsewhere.
+    Expired,
+    /// The password is right, but the person may not log in. A source that cannot tell whether it is right answers `Wrong`.
+    Disabled,
+}
+
+/// The answer to a name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Found {
+    /// The person exists and may log in.
+    Exists(Person),
+    /// The person exists, but may not log in.
+    Disabled(Person),
+    /// Nobody has this name.
+    Absent,
+    /// This source, as it is configured, does not answer such questions. That is not a fault.
+    CannotTell,
+}
+
+/// A group in a source.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SourceGroup {
+    /// The permanent id in the source.
+    pub id: Option<String>,
+    /// The group's name.
+    pub name: String,
+    /// The user names of its members.
+    pub members: Vec<String>,
+}
+
+/// One host's source. Callers use it through [`HostSource`], which adds the timeout and limits concurrency.
+///
+/// Each future may be dropped at any await, and a connection or program must not be reused with an answer outstanding. `name` is
+/// a prepared localpart, and may contain any character that one may have.
+#[async_trait]
+pub trait Source: Send + Sync {
+    /// Checks a password, which is as the user typed it and never empty.
+    async fn check(&self, name: &str, password: &str, steps: &Steps) -> Result<Checked, Fault>;
+
+    /// Looks a name up without a password.
+    async fn look_up(&self, name: &str, steps: &Steps) -> Result<Found, Fault>;
+
+    /// All groups with all their members; never a part of them. `None` if the source provides no groups.
+    async fn groups(&self, _steps: &Steps) -> Result<Option<Vec<SourceGroup>>, Fault> {
+        Ok(None)
+    }
+
+    /// Tests the source without knowing a user, for `eider check`.
+    async fn probe(&self, steps: &Steps) -> Result<(), Fault> {
+        let name = format!("eider-check-{}", u64::from_be_bytes(random::bytes()));
+        if let Checked::Right(_) = self.check(&name, &name, steps).await? {
+            return Err(Fault::new("it accepts a random name and password"));
+        }
+        match self.look_up(&name, steps).await? {
+            Found::Exists(_) => Err(Fault::new("it reports that a random name exists")),
+            _ => Ok(()),
+        }
+    }
+
+    /// The hashes for which [`Source::look_up`] returns everybody's SCRAM keys.
+    fn scram_hashes(&self) -> Vec<ScramHash> {
+        Vec::new()
+    }
+
+    /// The source itself, if it is an OpenID Connect provider.
+    fn oidc(&self) -> Option<&oidc::Oidc> {
+        None
+    }
+}
+
+/// The CAs in `ca_file`, or else the public ones and those of the system.
+fn authorities(ca_file: Option<&Path>) -> Result<RootCertStore, Fault> {
+    let Some(file) = ca_file else {
+        let mut roots = https::public_authorities();
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        return Ok(roots);
+    };
+    https::authorities(file).map_err(|reason| Fault(format!("{}: {reason}", file.display())))
+}
+
+/// Builds a host's source without waiting for anything. It connects when it is first asked, and stops when it is dropped.
+fn open(host: &Host, kind: SourceKind) -> Result<Arc<dyn Source>, Fault> {
+    match kind {
+        SourceKind::Ldap => Ok(Arc::new(ldap::Directory::open(host)?)),
+        SourceKind::Sql => Ok(Arc::new(sql::Sql::open(host)?)),
+        SourceKind::Command => Ok(Arc::new(command::Extauth::open(host))),
+        SourceKind::Http => Ok(Arc::new(http::Http::open(host)?)),
+
+        SourceKind::Oidc => Ok(Arc::new(oidc::Oidc::new(host)?)),
+    }
+}

@@ -1,0 +1,160 @@
+//! An OpenID Connect provider as the source of a host's accounts.
+//!
+//! The provider is never given a password. It vouches for a person with a signed token: on the account page (`sign_in.rs`), or
+//! through a client that logs in with OAUTHBEARER. All other clients use device passwords.
+
+mod grant;
+mod provider;
+mod sign_in;
+mod token;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use eider_config::Host;
+use eider_xmpp::jid::BareJid;
+pub use grant::{Grants, Standing};
+use serde_json::Value;
+pub use sign_in::PendingSignIn;
+
+use self::provider::Provider;
+use crate::{Checked, Fault, Found, Source, Steps};
+
+/// XEP-0493 §3: the scope for full access.
+const FULL_ACCESS: &str = "xmpp:client:normal";
+
+/// Why a token or a sign-in was not accepted.
+#[derive(Debug, thiserror::Error)]
+pub enum Rejected {
+    /// It is certainly not valid.
+    #[error("{0}")]
+    Invalid(String),
+    /// It could not be checked.
+    #[error("{0}")]
+    Fault(String),
+}
+
+impl Rejected {
+    fn invalid(reason: &str) -> Rejected {
+        Rejected::Invalid(reason.to_owned())
+    }
+}
+
+/// What shows later that a person may still log in.
+pub enum Evidence {
+    /// From a sign-in on the account page.
+    RefreshToken(String),
+    /// From OAUTHBEARER.
+    AccessToken {
+        /// In Unix seconds; 0 if the token does not say.
+        issued: i64,
+        /// In Unix seconds.
+        expires: i64,
+    },
+}
+
+/// A person for whom the provider has vouched.
+pub struct Vouched {
+    /// The account that the claims name.
+    pub account: BareJid,
+    /// The person's permanent id at the provider.
+    pub subject: String,
+    /// The person's full name.
+    pub display_name: Option<String>,
+    /// For later checks.
+    pub evidence: Evidence,
+}
+
+/// The provider of one host.
+pub struct Oidc {
+    host: String,
+    provider: Arc<Provider>,
+}
+
+impl Oidc {
+    /// Sends no request yet.
+    pub fn new(host: &Host) -> Result<Oidc, Fault> {
+        let timeout = Duration::from_millis(host.source.timeout_ms.into());
+        Ok(Oidc {
+            host: host.name.clone(),
+            provider: Arc::new(Provider::new(&host.source.oidc, timeout).map_err(Fault)?),
+        })
+    }
+
+    /// The URL at which clients find out how to get a token.
+    pub fn discovery_url(&self) -> String {
+        self.provider.discovery_url()
+    }
+
+    /// Checks an access token (RFC 9068 §4).
+    pub async fn bearer(&self, token: &str) -> Result<Vouched, Rejected> {
+        let audience = self.provider.settings.audience.as_deref();
+        let audience = audience.ok_or_else(|| Rejected::invalid("no audience is configured"))?;
+        let claims = token::verify(&self.provider, token, audience).await?;
+        // The narrower scopes of XEP-0493 §3.1 are not implemented, and must not give full access.
+        let mut scopes = claims["scope"].as_str().unwrap_or_default().split(' ');
+        if scopes
+            .clone()
+            .any(|scope| scope.starts_with("xmpp:account:"))
+            && !scopes.any(|scope| scope == FULL_ACCESS)
+        {
+            return Err(Rejected::Invalid(format!(
+                "the token lacks the scope {FULL_ACCESS}"
+            )));
+        }
+        // RFC 7800: a token that is bound to a key is not a bearer token.
+        if !claims["cnf"].is_null() {
+            return Err(Rejected::invalid("the token is bound to a key"));
+        }
+        let time = |name: &str| claims[name].as_f64().unwrap_or_default() as i64;
+        let (issued, expires) = (time("iat"), time("exp"));
+        self.vouched(&claims, Evidence::AccessToken { issued, expires })
+    }
+
+    fn vouched(&self, claims: &Value, evidence: Evidence) -> Result<Vouched, Rejected> {
+        let (account, subject) = token::identify(&self.provider.settings, &self.host, claims)?;
+        Ok(Vouched {
+            account,
+            subject,
+            display_name: claims["name"].as_str().map(str::to_owned),
+            evidence,
+        })
+    }
+}
+
+#[async_trait]
+impl Source for Oidc {
+    async fn check(&self, _: &str, _: &str, steps: &Steps) -> Result<Checked, Fault> {
+        steps.note(|| "an OpenID Connect provider does not check passwords".to_owned());
+        Ok(Checked::Wrong)
+    }
+
+    /// A provider cannot be asked about a name, so only a test sends requests.
+    async fn look_up(&self, _: &str, steps: &Steps) -> Result<Found, Fault> {
+        if steps.is_recording() {
+            self.probe(steps).await?;
+        }
+        Ok(Found::CannotTell)
+    }
+
+    /// Checks that the provider answers and accepts the client's secret. It must refuse a made-up refresh token.
+    async fn probe(&self, steps: &Steps) -> Result<(), Fault> {
+        steps.note(|| format!("reading {}", self.discovery_url()));
+        let published = self.provider.published().await.map_err(Fault)?;
+        steps.note(|| format!("the provider publishes {} keys", published.keys.len()));
+        let grant = [
+            ("grant_type", "refresh_token"),
+            ("refresh_token", "eider-probe"),
+        ];
+        if self.provider.redeem(&grant).await.map_err(Fault)?.is_some() {
+            return Err(Fault::new("the provider accepts a made-up refresh token"));
+        }
+        steps.note(|| "it accepts the client, and refuses a made-up refresh token".to_owned());
+        Ok(())
+    }
+
+    fn oidc(&self) -> Option<&Oidc> {
+        Some(self)
+    }
+}

@@ -1,0 +1,205 @@
+//! Finds out whether somebody may still log in. OpenID Connect has no query for that, so the refresh token from the last sign-in
+//! is redeemed: a provider refuses it once the person is disabled.
+
+use std::sync::Arc;
+
+use eider_base::tasks::to_its_end;
+use eider_storage::{AccountId, Storage};
+use eider_tls::Seal;
+use serde::{Deserialize, Serialize};
+
+use super::provider::Provider;
+use super::{Evidence, Oidc};
+use crate::Fault;
+
+/// How often a write is tried while others change the same grant.
+const ATTEMPTS: usize = 8;
+/// A refresh is over after this time, which is longer than its three requests and their timeouts.
+const CLAIM_SECONDS: i64 = 4 * 60;
+/// For this long, a refusal may be an outage: Keycloak refuses all tokens while the directory behind it is down.
+const DOUBT_SECONDS: i64 = 3_600;
+/// A refused token is tried again for this long.
+const RETRY_SECONDS: i64 = 7 * 86_400;
+
+/// What is stored of an account's standing at the provider. Times are in Unix seconds.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+struct Grant {
+    refresh_token: Option<String>,
+    /// Until then, one member is redeeming the token. A provider that rotates tokens revokes the grant if one is used twice.
+    claimed_until: i64,
+    /// The latest expiry of an access token that a client has logged in with.
+    bearer_until: i64,
+    /// When the provider first refused the refresh token; 0 if it has vouched for the person since.
+    refused_at: i64,
+}
+
+impl Grant {
+    /// Records that the provider has refused the refresh token.
+    fn refused(&mut self, now: i64) -> Standing {
+        if self.refused_at == 0 {
+            self.refused_at = now;
+        }
+        let seconds = now - self.refused_at;
+        if seconds >= RETRY_SECONDS {
+            self.refresh_token = None;
+        }
+        if seconds < DOUBT_SECONDS {
+            Standing::Refused
+        } else {
+            Standing::Revoked
+        }
+    }
+}
+
+/// The result of a check.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Standing {
+    /// The provider has renewed the refresh token.
+    Renewed,
+    /// There is no refresh token, but an access token is still valid.
+    Unexpired,
+    /// The provider has begun to refuse the refresh token.
+    Refused,
+    /// The provider has refused it for too long to assume an outage.
+    Revoked,
+    /// There is no refresh token, and all access tokens have expired.
+    Lapsed,
+    /// There has been no login, or the key of the seal has changed since.
+    Unknown,
+    /// Another check is under way, or the person has just signed in again.
+    Undecided,
+}
+
+/// The grants of all accounts.
+#[derive(Clone)]
+pub struct Grants {
+    /// The database.
+    pub storage: Arc<dyn Storage>,
+    /// Its key is not in the database, so a backup contains no usable token.
+    pub seal: Arc<Seal>,
+}
+
+fn now() -> i64 {
+    eider_base::clock::timestamp().0 / 1_000_000
+}
+
+impl Grants {
+    /// Records a login. Returns false for an access token that is older than the provider's refusal, and so proves nothing.
+    pub async fn record(&self, account: AccountId, evidence: &Evidence) -> Result<bool, Fault> {
+        self.update(account, |grant| {
+            match evidence {
+                Evidence::RefreshToken(token) => {
+                    (grant.refresh_token, grant.claimed_until) = (Some(token.clone()), 0);
+                }
+                Evidence::AccessToken { issued, .. } if *issued < grant.refused_at => return false,
+                Evidence::AccessToken { expires, .. } => {
+                    grant.bearer_until = grant.bearer_until.max(*expires);
+                    // Another refusal of the old token would disable somebody for whom the provider has just vouched.
+                    if grant.refused_at != 0 {
+                        grant.refresh_token = None;
+                    }
+                }
+            }
+            grant.refused_at = 0;
+            true
+        })
+        .await
+    }
+
+    /// Asks the provider about an account. It runs to its end, because the answer may contain the only valid refresh token.
+    pub async fn check(&self, oidc: &Oidc, account: AccountId) -> Result<Standing, Fault> {
+        let (this, provider) = (self.clone(), oidc.provider.clone());
+        to_its_end(async move { this.refresh(&provider, account).await }).await
+    }
+
+    async fn refresh(
+        &self,
+        provider: &Arc<Provider>,
+        account: AccountId,
+    ) -> Result<Standing, Fault> {
+        let claim = |grant: &mut Grant| match &grant.refresh_token {
+            None if grant.refused_at != 0 => Err(Standing::Revoked),
+            None if now() < grant.bearer_until => Err(Standing::Unexpired),
+            None if grant.bearer_until == 0 => Err(Standing::Unknown),
+            None => Err(Standing::Lapsed),
+            Some(_) if now() < grant.claimed_until => Err(Standing::Undecided),
+            Some(token) => {
+                grant.claimed_until = now() + CLAIM_SECONDS;
+                Ok(token.clone())
+            }
+        };
+        let token = match self.update(account, claim).await? {
+            Ok(token) => token,
+            Err(standing) => return Ok(standing),
+        };
+        let request = [
+            ("grant_type", "refresh_token"),
+            ("refresh_token", token.as_str()),
+        ];
+        let answer = provider.redeem(&request).await;
+        let store = |grant: &mut Grant| {
+            if grant.refresh_token.as_ref() != Some(&token) {
+                return Ok(Standing::Undecided);
+            }
+            grant.claimed_until = 0;
+            match &answer {
+                Ok(Some(tokens)) => {
+                    grant.refresh_token = tokens.refresh_token.clone().or(Some(token.clone()));
+                    grant.refused_at = 0;
+                    Ok(Standing::Renewed)
+                }
+                Ok(None) => Ok(grant.refused(now())),
+                Err(error) => Err(Fault::new(error)),
+            }
+        };
+        self.update(account, store).await?
+    }
+
+    /// Changes a grant atomically. One that was sealed under another key counts as missing.
+    async fn update<T>(
+        &self,
+        account: AccountId,
+        change: impl Fn(&mut Grant) -> T,
+    ) -> Result<T, Fault> {
+        for _ in 0..ATTEMPTS {
+            let stored = self.storage.oidc_grant_get(account).await;
+            let stored = stored.map_err(Fault::new)?;
+            let text = self.seal.open(&stored).unwrap_or_default();
+            let old: Grant = serde_json::from_str(&text).unwrap_or_default();
+            let mut new = old.clone();
+            let result = change(&mut new);
+            if new == old {
+                return Ok(result);
+            }
+            let text = serde_json::to_string(&new).map_err(Fault::new)?;
+            let sealed = self.seal.seal(&text);
+            let swapped = self.storage.oidc_grant_swap(account, &stored, &sealed);
+            if swapped.await.map_err(Fault::new)? {
+                return Ok(result);
+            }
+        }
+        Err(Fault::new(
+            "cannot store the grant: the account keeps changing, or was removed",
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refusal_is_doubted_for_an_hour_and_retried_for_a_week() {
+        let mut grant = Grant {
+            refresh_token: Some("token".to_owned()),
+            ..Grant::default()
+        };
+        assert_eq!(grant.refused(1), Standing::Refused);
+        assert_eq!(grant.refused(DOUBT_SECONDS), Standing::Refused);
+        assert_eq!(grant.refused(1 + DOUBT_SECONDS), Standing::Revoked);
+        assert!(grant.refresh_token.is_some());
+        assert_eq!(grant.refused(1 + RETRY_SECONDS), Standing::Revoked);
+        assert!(grant.refresh_token.is_none());
+    }
+}

@@ -1,0 +1,99 @@
+//! OpenID Connect Core §3.1: the authorization code flow of the account page, with PKCE (RFC 7636).
+
+use aws_lc_rs::digest::{SHA256, digest};
+use aws_lc_rs::rand::SecureRandom;
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use eider_base::random;
+use serde::{Deserialize, Serialize};
+
+use super::{Evidence, Oidc, Rejected, Vouched, token};
+
+/// The secrets of one sign-in. The browser keeps them, sealed, until it returns from the provider.
+#[derive(Serialize, Deserialize)]
+pub struct PendingSignIn {
+    /// The host whose provider is asked.
+    pub host: String,
+    /// The provider returns this with the code.
+    pub state: String,
+    nonce: String,
+    verifier: String,
+}
+
+impl Oidc {
+    /// Returns the URL of the provider's login page, which sends the browser back to `page`.
+    pub async fn begin_sign_in(
+        &self,
+        page: &str,
+        source: &(dyn SecureRandom + Send + Sync),
+    ) -> Result<(String, PendingSignIn), Rejected> {
+        let published = self.provider.published().await.map_err(Rejected::Fault)?;
+        let settings = &self.provider.settings;
+        let pending = PendingSignIn {
+            host: self.host.clone(),
+            state: random::token::<16>(source),
+            nonce: random::token::<16>(source),
+            verifier: random::token::<32>(source),
+        };
+        let challenge = URL_SAFE_NO_PAD.encode(digest(&SHA256, pending.verifier.as_bytes()));
+        let query = form_urlencoded::Serializer::new(String::new())
+            .append_pair("response_type", "code")
+            .append_pair("client_id", &settings.client_id)
+            .append_pair("redirect_uri", page)
+            .append_pair("scope", &settings.scopes.join(" "))
+            .append_pair("state", &pending.state)
+            .append_pair("nonce", &pending.nonce)
+            .append_pair("code_challenge", &challenge)
+            .append_pair("code_challenge_method", "S256")
+            // Google's replacement for the scope `offline_access`. Other providers ignore it (RFC 6749 §3.1).
+            .append_pair("access_type", "offline")
+            .extend_pairs(settings.prompt_consent.then_some(("prompt", "consent")))
+            .finish();
+        let endpoint = &published.endpoints.authorization_endpoint;
+        let separator = if endpoint.contains('?') { '&' } else { '?' };
+        Ok((format!("{endpoint}{separator}{query}"), pending))
+    }
+
+    /// Redeems the code with which the browser has returned to `page`. `issuer` is the response's `iss` (RFC 9207), or empty.
+    pub async fn finish_sign_in(
+        &self,
+        pending: &PendingSignIn,
+        page: &str,
+        code: &str,
+        issuer: &str,
+    ) -> Result<Vouched, Rejected> {
+        let (provider, settings) = (&self.provider, &self.provider.settings);
+        if !issuer.is_empty() && issuer != settings.issuer {
+            return Err(Rejected::invalid("the code is from another provider"));
+        }
+        let grant = [
+            ("grant_type", "authorization_code"),
+            ("code", code),
+            ("redirect_uri", page),
+            ("code_verifier", pending.verifier.as_str()),
+        ];
+        let tokens = provider.redeem(&grant).await.map_err(Rejected::Fault)?;
+        let tokens = tokens.ok_or_else(|| Rejected::invalid("the provider refused the code"))?;
+        let id_token = tokens.id_token.unwrap_or_default();
+        let mut claims = token::verify(provider, &id_token, &settings.client_id).await?;
+        let party = claims["azp"].as_str().unwrap_or(&settings.client_id);
+        if claims["nonce"] != pending.nonce.as_str() || party != settings.client_id {
+            return Err(Rejected::invalid("the ID token is for another sign-in"));
+        }
+        if claims[settings.name_claim.as_str()].is_null() {
+            let access_token = tokens.access_token.unwrap_or_default();
+            let info = provider.user_info(&access_token).await;
+            let info = info.map_err(Rejected::Fault)?;
+            if info["sub"] != claims["sub"] {
+                return Err(Rejected::invalid("the userinfo is about somebody else"));
+            }
+            claims = info;
+        }
+        let refresh_token = tokens.refresh_token.ok_or_else(|| {
+            let text =
+                "the provider issued no refresh token; allow `offline_access` for this client";
+            Rejected::Fault(text.to_owned())
+        })?;
+        self.vouched(&claims, Evidence::RefreshToken(refresh_token))
+    }
+}

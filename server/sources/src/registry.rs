@@ -1,0 +1,258 @@
+//! Keeps each host's source open across reloads, and applies the timeout and the limit on concurrent queries to it.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use eider_base::metrics::Metrics;
+use eider_config::sources::{SourceKind, SourceSettings};
+use eider_config::{ConfigWatch, Host};
+use eider_xmpp::sasl::ScramHash;
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+
+use crate::unknown_names::UnknownNames;
+use crate::wrong_passwords::WrongPasswords;
+use crate::{Checked, Fault, Found, Source, SourceGroup, Steps};
+
+/// Listing all groups may take this many times `timeout_ms`.
+pub(crate) const LISTING_TIMEOUTS: u32 = 12;
+/// How often a failing source is asked whether it answers again.
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
+/// The name that is looked up for that.
+const PROBE_NAME: &str = "eider-probe";
+
+/// The sources of all hosts.
+pub struct AccountSources {
+    config: ConfigWatch,
+    open: Mutex<HashMap<String, Arc<HostSource>>>,
+}
+
+impl AccountSources {
+    /// Opens each source when it is first needed.
+    pub fn new(config: ConfigWatch) -> AccountSources {
+        AccountSources {
+            config,
+            open: Mutex::default(),
+        }
+    }
+
+    /// The source of a host, as it is configured now. `None` if the host has none.
+    pub fn of(&self, host: &str) -> Option<Arc<HostSource>> {
+        let config = self.config.borrow().clone();
+        let host = config.host(host)?;
+        host.source.kind?;
+        let mut open = self.open.lock();
+        let current = open.get(&host.name).filter(|one| one.is_for(host));
+        if let Some(current) = current {
+            return Some(current.clone());
+        }
+        let source = Arc::new(HostSource::open(host)?);
+        open.insert(host.name.clone(), source.clone());
+        Some(source)
+    }
+
+    /// Closes the sources that a reload has removed, and notices the end of an outage. It runs until it is dropped.
+    pub async fn look_after(self: Arc<Self>) {
+        let mut config = self.config.clone();
+        loop {
+            let now = config.borrow_and_update().clone();
+            self.open.lock().retain(|name, one| {
+                // One that could not be opened gets another try, because a missing file may exist by now.
+                one.source.is_ok() && now.host(name).is_some_and(|host| one.is_for(host))
+            });
+            let hosts = now.hosts.iter().filter(|host| host.source.kind.is_some());
+            let all: Vec<_> = hosts.filter_map(|host| self.of(&host.name)).collect();
+            let is_idle = all.is_empty();
+            let probes: Vec<_> = all.into_iter().map(HostSource::probe).collect();
+            join_all(probes).await;
+            tokio::select! {
+                () = tokio::time::sleep(PROBE_INTERVAL), if !is_idle => {}
+                changed = config.changed() => if changed.is_err() { return },
+            }
+        }
+    }
+
+    /// Reports the state and the queries of each source.
+    pub fn measure(&self, metrics: &Metrics) {
+        for one in self.open.lock().values() {
+            let host = one.host.as_str();
+            let is_failing = one.is_failing.load(Ordering::Relaxed) || one.doubt().is_some();
+            metrics
+                .source_failing
+                .set(&[host], f64::from(u8::from(is_failing)));
+            for (outcome, count) in [("answered", &one.answered), ("failed", &one.failed)] {
+                let count = count.load(Ordering::Relaxed) as f64;
+                metrics.source_queries.set(&[host, outcome], count);
+            }
+        }
+    }
+}
+
+/// The source of one host.
+pub struct HostSource {
+    /// The host's name.
+    pub host: String,
+    /// The kind of the source.
+    pub kind: SourceKind,
+    /// The settings with which it was opened.
+    pub settings: SourceSettings,
+    /// The names that stanzas were sent to in vain.
+    pub unknown: UnknownNames,
+    pub(crate) wrong: WrongPasswords,
+    source: Result<Arc<dyn Source>, Fault>,
+    places: Semaphore,
+    /// Whether the last query ended in a fault.
+    is_failing: AtomicBool,
+    /// Whether that was a timeout.
+    is_slow: AtomicBool,
+    doubt: Mutex<Option<(Instant, Fault)>>,
+    answered: AtomicU64,
+    failed: AtomicU64,
+}
+
+impl HostSource {
+    /// Opens a host's source for the caller alone. `None` if the host has none.
+    pub fn open(host: &Host) -> Option<HostSource> {
+        let kind = host.source.kind?;
+        let source = crate::open(host, kind);
+        Some(HostSource {
+            host: host.name.clone(),
+            kind,
+            settings: host.source.clone(),
+            unknown: UnknownNames::new(host.source.unknown_names_per_minute),
+            places: Semaphore::new(host.source.concurrent_queries as usize),
+            is_failing: AtomicBool::new(source.is_err()),
+            is_slow: AtomicBool::new(false),
+            doubt: Mutex::default(),
+            wrong: WrongPasswords::new(),
+            answered: AtomicU64::new(0),
+            failed: AtomicU64::new(0),
+            source,
+        })
+    }
+
+    fn is_for(&self, host: &Host) -> bool {
+        self.settings == host.source
+    }
+
+    /// Checks a password. An empty one is wrong, because directories take it for an anonymous login and accept it.
+    pub async fn check(&self, name: &str, password: &str, steps: &Steps) -> Result<Checked, Fault> {
+        if password.is_empty() {
+            steps.note(|| "an empty password is refused without a query".to_owned());
+            return Ok(Checked::Wrong);
+        }
+        let query =
+            |source: Arc<dyn Source>| async move { source.check(name, password, steps).await };
+        // A provider is not asked about passwords, so the answer says nothing about an outage.
+        if self.oidc().is_some() {
+            return self.run(1, query).await;
+        }
+        self.ask(1, query).await
+    }
+
+    /// Looks a name up.
+    pub async fn look_up(&self, name: &str, steps: &Steps) -> Result<Found, Fault> {
+        let query = |source: Arc<dyn Source>| async move { source.look_up(name, steps).await };
+        let found = self.run(1, query).await;
+        // That answer needs no query, so it says nothing about an outage.
+        if !matches!(found, Ok(Found::CannotTell)) {
+            self.record(found.as_ref().err());
+        }
+        found
+    }
+
+    /// Lists the groups. `None` if the source provides none.
+    pub async fn groups(&self, steps: &Steps) -> Result<Option<Vec<SourceGroup>>, Fault> {
+        let query = |source: Arc<dyn Source>| async move { source.groups(steps).await };
+        let groups = self.run(LISTING_TIMEOUTS, query).await;
+        if !matches!(groups, Ok(None)) {
+            self.record(groups.as_ref().err());
+        }
+        groups
+    }
+
+    /// The hashes for which the source has everybody's SCRAM keys.
+    pub fn scram_hashes(&self) -> Vec<ScramHash> {
+        let source = self.source.as_ref();
+        source.map_or_else(|_| Vec::new(), |source| source.scram_hashes())
+    }
+
+    /// The OpenID Connect provider, if the source is one and could be opened.
+    pub fn oidc(&self) -> Option<&crate::oidc::Oidc> {
+        self.source.as_ref().ok()?.oidc()
+    }
+
+    /// Whether the last query has timed out.
+    pub fn is_slow(&self) -> bool {
+        self.is_slow.load(Ordering::Relaxed)
+    }
+
+    /// Reports the source as failing although it answers, because its answers are implausible.
+    pub fn set_doubt(&self, reason: Option<Fault>) {
+        *self.doubt.lock() = reason.map(|reason| (Instant::now(), reason));
+    }
+
+    /// Why the source's answers are implausible. That expires, because another member may have become the keeper.
+    pub fn doubt(&self) -> Option<Fault> {
+        let (at, reason) = self.doubt.lock().clone()?;
+        let seconds = u64::from(self.settings.recheck_seconds.max(60));
+        (at.elapsed().as_secs() < seconds).then_some(reason)
+    }
+
+    async fn probe(self: Arc<Self>) {
+        if self.is_failing.load(Ordering::Relaxed) {
+            let steps = Steps::default();
+            match self.oidc() {
+                Some(oidc) => drop(self.ask(3, |_| Source::probe(oidc, &steps)).await),
+                None => drop(self.look_up(PROBE_NAME, &steps).await),
+            }
+        }
+    }
+
+    /// Runs a query within `timeouts` times `timeout_ms`, which includes the wait for its turn.
+    pub async fn ask<T, F: Future<Output = Result<T, Fault>>>(
+        &self,
+        timeouts: u32,
+        query: impl FnOnce(Arc<dyn Source>) -> F,
+    ) -> Result<T, Fault> {
+        let answer = self.run(timeouts, query).await;
+        self.record(answer.as_ref().err());
+        answer
+    }
+
+    async fn run<T, F: Future<Output = Result<T, Fault>>>(
+        &self,
+        timeouts: u32,
+        query: impl FnOnce(Arc<dyn Source>) -> F,
+    ) -> Result<T, Fault> {
+        let time = Duration::from_millis(self.settings.timeout_ms.into()) * timeouts;
+        let asking = async move {
+            let source = self.source.clone()?;
+            let _place = self.places.acquire().await.map_err(Fault::new)?;
+            query(source).await
+        };
+        let began = tokio::time::Instant::now();
+        let answer = tokio::time::timeout(time, asking).await;
+        // A source with several servers gives up on each of them before the whole time has passed.
+        let is_slow = !matches!(answer, Ok(Ok(_))) && began.elapsed() >= time / 2;
+        self.is_slow.store(is_slow, Ordering::Relaxed);
+        answer.unwrap_or_else(|_| Err(Fault(format!("no answer within {} ms", time.as_millis()))))
+    }
+
+    /// Counts a query, and logs the start and the end of an outage.
+    pub fn record(&self, fault: Option<&Fault>) {
+        let count = fault.map_or(&self.answered, |_| &self.failed);
+        count.fetch_add(1, Ordering::Relaxed);
+        let was_failing = self.is_failing.swap(fault.is_some(), Ordering::Relaxed);
+        let host = self.host.as_str();
+        match (fault, was_failing) {
+            (Some(fault), false) => tracing::warn!(host, %fault, "the account source fails"),
+            (Some(fault), true) => tracing::debug!(host, %fault, "the account source fails"),
+            (None, true) => tracing::info!(host, "the account source answers again"),
+            (None, false) => {}
+        }
+    }
+}

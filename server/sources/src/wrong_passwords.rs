@@ -1,0 +1,204 @@
+//! Limits the wrong passwords that reach a source. A directory locks a user after a few, and a phone repeats an old one for days.
+
+use std::hash::{BuildHasher as _, RandomState};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use eider_config::sources::SourceKind;
+use quick_cache::sync::Cache;
+use tokio::sync::Mutex;
+use tokio::time::timeout;
+
+use crate::{Checked, Fault, Found, HostSource, Person, Steps};
+
+/// The most names that are remembered for one host, and the most passwords for one name.
+const NAMES_MAX: usize = 16_384;
+const PASSWORDS_MAX: usize = 8;
+/// The minutes for which a password is held back after each refusal. It may have become right, so it is sent again.
+const HOLD_MINUTES: [u64; 5] = [1, 10, 60, 8 * 60, 24 * 60];
+const HOUR: Duration = Duration::from_secs(3_600);
+
+/// Why a login's password was not checked.
+#[derive(Debug)]
+pub enum Unchecked {
+    /// The source gave no answer.
+    Fault(Fault),
+    /// `wrong_passwords_per_hour` is used up for this long.
+    Wait(Duration),
+}
+
+impl From<Fault> for Unchecked {
+    fn from(fault: Fault) -> Unchecked {
+        Unchecked::Fault(fault)
+    }
+}
+
+/// A refused password.
+#[derive(Clone, Copy)]
+struct Refused {
+    /// A keyed hash, shortened so that it is of little use for recovering the password.
+    password: u32,
+    /// A hash of what a lookup showed then.
+    entry: u64,
+    at: Instant,
+    /// The index in [`HOLD_MINUTES`]. `None` if only another member has sent the password.
+    step: Option<usize>,
+}
+
+impl Refused {
+    fn is_held(&self, is_repeat: bool) -> bool {
+        match self.step {
+            Some(step) => self.at.elapsed().as_secs() < HOLD_MINUTES[step] * 60,
+            None => is_repeat && self.at.elapsed() < HOUR,
+        }
+    }
+}
+
+/// The index in [`HOLD_MINUTES`] after another refusal. Holds stay short if the password can become right unnoticed.
+fn next_step(last: Option<usize>, person: &Person) -> usize {
+    let highest = if person.may_be_locked {
+        1
+    } else if person.password_version.trim().is_empty() {
+        2
+    } else {
+        HOLD_MINUTES.len() - 1
+    };
+    last.map_or(0, |last| last + usize::from(last < highest))
+}
+
+/// The wrong passwords of one name.
+#[derive(Default)]
+struct History {
+    refused: Vec<Refused>,
+    /// When those since the last right one were sent. Empty if there is no limit.
+    sent: Vec<Instant>,
+}
+
+impl History {
+    fn remember(&mut self, password: u32, entry: u64, step: Option<usize>) {
+        let at = Instant::now();
+        self.refused.retain(|one| one.password != password);
+        self.refused.insert(
+            0,
+            Refused {
+                password,
+                entry,
+                at,
+                step,
+            },
+        );
+        self.refused.truncate(PASSWORDS_MAX);
+    }
+
+    /// The time until the hourly limit allows another password, if it is used up.
+    fn wait(&mut self, limit: usize) -> Option<Duration> {
+        self.sent.retain(|at| at.elapsed() < HOUR);
+        let oldest = self.sent.first().filter(|_| self.sent.len() >= limit)?;
+        Some(HOUR.saturating_sub(oldest.elapsed()))
+    }
+}
+
+/// The wrong passwords of one host, in memory only.
+pub(crate) struct WrongPasswords {
+    hasher: RandomState,
+    names: Cache<u64, Arc<Mutex<History>>>,
+}
+
+impl WrongPasswords {
+    pub(crate) fn new() -> WrongPasswords {
+        WrongPasswords {
+            hasher: RandomState::new(),
+            names: Cache::new(NAMES_MAX),
+        }
+    }
+}
+
+impl HostSource {
+    /// Checks a login's password, unless the source has recently refused it. `is_repeat` says that some member of the cluster has
+    /// just found it wrong.
+    pub async fn check_login(
+        &self,
+        name: &str,
+        password: &str,
+        is_repeat: bool,
+    ) -> Result<Checked, Unchecked> {
+        let steps = Steps::default();
+        // These never see the password.
+        if matches!(self.kind, SourceKind::Sql | SourceKind::Oidc) {
+            return Ok(self.check(name, password, &steps).await?);
+        }
+        let WrongPasswords { hasher, names } = &self.wrong;
+        let empty = || Ok::<_, Fault>(Arc::default());
+        let shared = names.get_or_insert_with(&hasher.hash_one(name), empty)?;
+        // The logins of one name take turns, because several devices may have the same old password.
+        let time = Duration::from_millis(self.settings.timeout_ms.into());
+        let turn = timeout(time, shared.lock()).await;
+        let mut history =
+            turn.map_err(|_| Fault::new("earlier logins of this user still wait for the source"))?;
+
+        let hash = hasher.hash_one((name, password)) as u32;
+        let earlier = history
+            .refused
+            .iter()
+            .find(|one| one.password == hash)
+            .copied();
+        if let Some(earlier) = earlier {
+            if earlier.is_held(is_repeat) && earlier.entry == self.entry(name).await?.0 {
+                return Ok(Checked::Wrong);
+            }
+        } else if is_repeat {
+            let (entry, _) = self.entry(name).await?;
+            history.remember(hash, entry, None);
+            return Ok(Checked::Wrong);
+        }
+        let limit = self.settings.wrong_passwords_per_hour as usize;
+        if let Some(wait) = history.wait(limit) {
+            return Err(Unchecked::Wait(wait));
+        }
+        let checked = self.check(name, password, &steps).await?;
+        if checked == Checked::Wrong {
+            history.sent.extend((limit > 0).then(Instant::now));
+            let (entry, person) = self.entry(name).await.unwrap_or_default();
+            let step = next_step(earlier.and_then(|one| one.step), &person);
+            history.remember(hash, entry, Some(step));
+        } else {
+            history.sent.clear();
+            history.refused.retain(|one| one.password != hash);
+        }
+        Ok(checked)
+    }
+
+    /// Looks a user up, which counts towards no lockout. The hash changes when the user is created, enabled, unlocked or given a
+    /// new password.
+    async fn entry(&self, name: &str) -> Result<(u64, Person), Fault> {
+        let steps = Steps::default();
+        let Found::Exists(person) = self.look_up(name, &steps).await? else {
+            return Ok((0, Person::default()));
+        };
+        let hash = self
+            .wrong
+            .hasher
+            .hash_one((&person.id, &person.password_version));
+        Ok((hash, person))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn holds_stay_short_if_a_password_can_become_right_unnoticed() {
+        for (version, may_be_locked, minutes) in
+            [("1", false, 1_440), (" ", false, 60), ("1", true, 10)]
+        {
+            let person = Person {
+                password_version: version.to_owned(),
+                may_be_locked,
+                ..Person::default()
+            };
+            let step = (0..9).fold(0, |last, _| next_step(Some(last), &person));
+            assert_eq!(HOLD_MINUTES[step], minutes);
+        }
+    }
+}

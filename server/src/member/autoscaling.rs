@@ -1,0 +1,166 @@
+//! Lifecycle hooks for a member in an AWS Auto Scaling group.
+//!
+//! The instance counts as launched once the member is ready. When the group terminates it, the member first hands its slots and
+//! its vote to the others.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use eider_admin::commands::ClusterCommands;
+use eider_aws::group::{BEGINS, ENDS, Group};
+use eider_base::lifecycle::Lifecycle;
+use eider_base::{lifecycle, tasks};
+use eider_config::{Cloud, Cluster};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+/// Between two tries to reach the cloud, and two looks whether it wants the machine gone.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// How long a hook is answered again while AWS says that it is not open. AWS can open the launch hook after the member is ready,
+/// and opens the termination hook only after the load balancer has deregistered the instance.
+const HOOK_OPENS_WITHIN: Duration = Duration::from_secs(600);
+
+/// Tracks whether the Auto Scaling group is terminating this instance.
+pub(super) struct Machine {
+    /// The group, once it wants the machine gone.
+    ends: watch::Receiver<Option<Arc<Group>>>,
+}
+
+impl Machine {
+    /// Tells the machine's group that the member serves, and gives the member's part to others when the group wants the machine
+    /// gone. Does nothing where the configuration names no cloud.
+    pub fn follow(
+        config: &Cluster,
+        cluster: Arc<dyn ClusterCommands>,
+        lifecycle: &Lifecycle,
+    ) -> Machine {
+        let (told, ends) = watch::channel(None);
+        if config.machine == Some(Cloud::Aws) {
+            let name = config.machine_group.clone().unwrap_or_default();
+            let leave = Duration::from_secs(config.leave_seconds.into());
+            let lifecycle = lifecycle.clone();
+            tasks::spawn(async move {
+                let group = until_told(|| Group::of_this_machine(&name)).await;
+                let launch = async {
+                    // After a restart of only the server, the hook never opens.
+                    if complete(&group, BEGINS).await {
+                        tracing::info!(
+                            "reported this instance as ready to the Auto Scaling group {name}"
+                        );
+                    }
+                    std::future::pending().await
+                };
+                tokio::select! {
+                    () = launch => {}
+                    () = until_it_ends(&group) => {}
+                }
+                tracing::info!(
+                    "the Auto Scaling group is terminating this instance: leaving the cluster"
+                );
+                let group = Arc::new(group);
+                told.send_replace(Some(group.clone()));
+                if !leaves(&group, &*cluster, &lifecycle, leave).await {
+                    tracing::warn!(
+                        "no other member took over within cluster.leave_seconds: stopping anyway"
+                    );
+                    lifecycle.stop();
+                }
+            });
+        }
+        Machine { ends }
+    }
+
+    /// Lets the group end the machine, where it wants to. To be called once all is drained.
+    pub async fn let_go(&self) {
+        let ends = self.ends.borrow().clone();
+        let Some(group) = ends else { return };
+        let completed = timeout(HOOK_OPENS_WITHIN, complete(&group, ENDS));
+        if lifecycle::with_watchdog(completed).await != Ok(true) {
+            tracing::warn!(
+                "the Auto Scaling group has not accepted the completion of its termination hook"
+            );
+        }
+    }
+}
+
+/// Completes a lifecycle hook as soon as it is open. Returns false if it does not open in time.
+async fn complete(group: &Group, hook: &str) -> bool {
+    let began = Instant::now();
+    while !until_told(|| group.go_on(hook)).await {
+        if began.elapsed() >= HOOK_OPENS_WITHIN {
+            return false;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    true
+}
+
+/// Has the group keep a new machine whose member waits for a person. It would take that away, and each that comes after it.
+pub(super) async fn kept(config: &Cluster, waits: impl Fn() -> bool) -> Infallible {
+    if config.machine != Some(Cloud::Aws) {
+        return std::future::pending().await;
+    }
+    let name = config.machine_group.as_deref().unwrap_or_default();
+    loop {
+        if waits() {
+            let told = async { Group::of_this_machine(name).await?.wait(BEGINS).await };
+            if let Err(why) = told.await {
+                tracing::debug!("cannot extend the Auto Scaling lifecycle hook: {why}");
+            }
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+async fn until_it_ends(group: &Group) {
+    loop {
+        match group.ends().await {
+            Ok(true) => return,
+            Ok(false) => {}
+            Err(why) => tracing::debug!("whether this machine ends is not known: {why}"),
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Takes the member out: another one gets its vote, and has it drain then. Until that can be done it serves on, and the group is
+/// told to wait.
+async fn leaves(
+    group: &Group,
+    cluster: &dyn ClusterCommands,
+    lifecycle: &Lifecycle,
+    within: Duration,
+) -> bool {
+    let stops = lifecycle.soft_stop();
+    let began = Instant::now();
+    while began.elapsed() < within {
+        if let Err(why) = group.wait(ENDS).await {
+            tracing::warn!("cannot extend the Auto Scaling lifecycle hook: {why}");
+        }
+        // Another member does it, and may end before it has: then it is asked for again.
+        if let Err(why) = cluster.remove(None).await {
+            tracing::info!("this member cannot leave yet: {why}");
+        }
+        if timeout(POLL_INTERVAL, stops.cancelled()).await.is_ok() {
+            return true;
+        }
+    }
+    false
+}
+
+/// Tries until it succeeds; each new reason is logged.
+async fn until_told<T, F: Future<Output = Result<T, String>>>(tell: impl Fn() -> F) -> T {
+    let mut known = String::new();
+    loop {
+        match tell().await {
+            Ok(told) => return told,
+            Err(why) if why == known => {}
+            Err(why) => {
+                tracing::warn!("a request to AWS Auto Scaling failed, will retry: {why}");
+                known = why;
+            }
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}

@@ -1,0 +1,261 @@
+//! Routes an authenticated client to its account's home: to a session on this member, or over a wire to another member.
+//!
+//! When the slot moves, the old home returns the stream to the member that has the socket, which forwards it to the new home.
+
+use std::collections::HashMap;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::{Buf, Bytes};
+use eider_base::slots::{NOBODY, Run, Slot, View};
+use eider_c2s::bind;
+use eider_cluster::{Link, WireEnd};
+use eider_core::sessions::control::Onward;
+use eider_net::stream::wire::Wire;
+use eider_net::stream::{Authenticated, Home, Transport};
+use eider_xmpp::jid::BareJid;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::time::{timeout, timeout_at};
+use tokio_util::sync::CancellationToken;
+
+use super::{Member, record, requests};
+
+/// Wire kind (the first byte of a wire): the stream of an authenticated client.
+pub(super) const CLIENT: u8 = b'c';
+/// Like [`CLIENT`], followed by the slot table revision that names the receiver as the home. The sender takes the stream back if
+/// the slot moves.
+pub(super) const CLIENT_SINCE: u8 = b'C';
+/// The rate at which the clients of a failed home are disconnected. Without a limit, they would all reconnect at once.
+const CUTS_PER_SECOND: u32 = 2_000;
+/// How long a forwarded client waits for a new home to become ready.
+const HOME_READY_TIMEOUT: Duration = Duration::from_secs(30);
+/// How often a waiting client checks for a link to its home.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// An account that returns within this time after a redirect is not redirected again: it may be unable to reach its home.
+const REDIRECTED: Duration = Duration::from_secs(600);
+/// The number of redirected accounts that are remembered. At this limit, no more clients are redirected.
+const REDIRECTED_MAX: usize = 100_000;
+
+/// The accounts that were recently redirected to their homes.
+#[derive(Default)]
+pub(super) struct Redirects(Mutex<HashMap<BareJid, Instant>>);
+
+impl Redirects {
+    /// Whether a client of this account may be redirected now. If so, records the redirect.
+    fn once(&self, account: &BareJid) -> bool {
+        let (mut all, now) = (self.0.lock(), Instant::now());
+        if all.len() >= REDIRECTED_MAX {
+            all.retain(|_, at| now < *at + REDIRECTED);
+        }
+        let is_new = all.get(account).is_none_or(|at| now >= *at + REDIRECTED);
+        let may = is_new && all.len() < REDIRECTED_MAX;
+        if may {
+            all.insert(account.clone(), now);
+        }
+        may
+    }
+}
+
+type Session = Pin<Box<dyn Future<Output = ()> + Send>>;
+
+enum Next {
+    Session(Session),
+    Relay(Transport, WireEnd),
+    Nowhere,
+}
+
+impl Member {
+    /// Serves a client here, or forwards it to its home. If that home fails, the connection is closed without a stream error, and
+    /// the client reconnects.
+    pub fn serve(self: Arc<Self>, authenticated: Authenticated) -> impl Future<Output = ()> + Send {
+        // Boxed and freed before the client is served, so that it does not enlarge the task of every idle client.
+        let next = Box::pin(self.clone().next(authenticated));
+        self.go(next)
+    }
+
+    /// Like [`Self::serve`], for a client forwarded by a member that has seen slot table revision `since`.
+    pub fn serve_relayed(
+        self: Arc<Self>,
+        said: Bytes,
+        since: u64,
+        socket: Transport,
+    ) -> impl Future<Output = ()> + Send {
+        self.clone().go(Box::pin(self.next_of(said, since, socket)))
+    }
+
+    async fn go(self: Arc<Self>, mut next: BoxFuture<'static, Next>) {
+        loop {
+            let (mut client, home) = match next.await {
+                Next::Session(session) => return session.await,
+                Next::Relay(client, home) => (client, home),
+                Next::Nowhere => return,
+            };
+            let stop = self.begun.lifecycle.soft_stop().clone();
+            let back = tokio::select! {
+                back = eider_cluster::relay(&mut client, home) => back,
+                () = stop.cancelled() => None,
+            };
+            let back = back.and_then(|mut said| Some((said.try_get_u64().ok()?, said)));
+            let Some((since, said)) = back else {
+                return self.turn_to_be_cut().await;
+            };
+            next = Box::pin(self.clone().next_of(said, since, client));
+        }
+    }
+
+    /// Decides where a client goes that another member has handed over with the state `said`.
+    async fn next_of(self: Arc<Self>, said: Bytes, since: u64, socket: Transport) -> Next {
+        match self.handed_on(said, since, socket).await {
+            // Route it again: its slot may have moved meanwhile, or the sender may be a version without slots.
+            Some(authenticated) => self.next(authenticated).await,
+            None => Next::Nowhere,
+        }
+    }
+
+    async fn handed_on(&self, said: Bytes, since: u64, socket: Transport) -> Option<Authenticated> {
+        // The sender may have learned of this home before the home was ready.
+        let seen = timeout(
+            HOME_READY_TIMEOUT,
+            self.peers.until(|view| view.revision >= since),
+        );
+        let stop = self.stop_for(socket.goes_back());
+        stop.run_until_cancelled(seen).await?.ok()?;
+        let (parts, config) = (self.core()?.parts, self.begun.reloader.current());
+        let home = Home {
+            config: &config,
+            storage: &*self.storage,
+            policy: &parts.policy,
+            revocations: &parts.sessions.revocations,
+        };
+        Authenticated::handed_on(said, socket, &home).await
+    }
+
+    /// A stopping member still returns forwarded streams until the hard stop, because their sockets are on other members.
+    fn stop_for(&self, is_given_back: bool) -> &CancellationToken {
+        match is_given_back {
+            true => self.begun.lifecycle.hard_stop(),
+            false => self.begun.lifecycle.soft_stop(),
+        }
+    }
+
+    async fn next(self: Arc<Self>, mut authenticated: Authenticated) -> Next {
+        let slot = self.peers.slot(authenticated.identity.account.as_str());
+        let has_request = authenticated.goes_on.is_some() || authenticated.inline.is_some();
+        if self.peers.admits(slot) && !has_request {
+            // Wait for the client's next request, because the slot may move before it binds or resumes.
+            let spoken = timeout_at(authenticated.deadline.into(), authenticated.has_spoken());
+            self.stop_for(false).run_until_cancelled(spoken).await;
+        }
+        let found = timeout_at(authenticated.deadline.into(), self.find(slot));
+        let goes_back = authenticated.transport.goes_back();
+        let stop = self.stop_for(goes_back && authenticated.goes_on.is_some());
+        let Some(Ok(Some((view, link)))) = stop.run_until_cancelled(found).await else {
+            return Next::Nowhere;
+        };
+        let Some(link) = link else {
+            let serve =
+                |core: crate::server::core::Core| Box::pin(bind::serve(core.parts, authenticated));
+            return self
+                .core()
+                .map_or(Next::Nowhere, |core| Next::Session(serve(core)));
+        };
+        if let Some(address) = self.redirect(&authenticated, link.peer.0) {
+            return Next::Session(Box::pin(bind::send_on(authenticated, address)));
+        }
+        let (said, client) = authenticated.hand_on();
+        let since = || [&view.revision.to_be_bytes()[..], &said].concat();
+        if goes_back {
+            let given = timeout(HOME_READY_TIMEOUT, give_back(since(), client));
+            return Next::Session(Box::pin(given.map(drop)));
+        }
+        let purpose = match view.runs.contains(&link.peer.0) {
+            true => requests::purpose(CLIENT_SINCE, &since()),
+            false => requests::purpose(CLIENT, &said),
+        };
+        // If the socket is on a third member, the relay's credit must still mean that the bytes have reached it.
+        client.confirm_writes(true);
+        Next::Relay(client, link.open(purpose))
+    }
+
+    /// Waits until a slot accepts clients. Returns the view at that time, and the link to the home unless this member is the
+    /// home.
+    async fn find(&self, slot: Slot) -> Option<(Arc<View>, Option<Arc<Link>>)> {
+        let (mut views, election) = (self.peers.views()?, self.election.get()?);
+        loop {
+            let view = views.borrow_and_update().clone();
+            if self.peers.admits(slot) {
+                return Some((view, None));
+            }
+            let home =
+                Some(view.home(slot)).filter(|home| *home != NOBODY && !election.ends(*home));
+            if let Some(link) = home.and_then(|home| election.link(home)) {
+                return Some((view, Some(link)));
+            }
+            let _ = timeout(POLL_INTERVAL, views.changed()).await;
+        }
+    }
+
+    /// The address to which a client is redirected instead of being forwarded to `home`, if a redirect is possible.
+    fn redirect(&self, client: &Authenticated, home: Run) -> Option<String> {
+        // A client that waits for the answer to its SASL2 login is forwarded, because a redirect would cost it a second login.
+        let is_new =
+            client.transport.is_socket() && client.goes_on.is_none() && client.inline.is_none();
+        let config = self.begun.reloader.current();
+        if !config.cluster.redirect || !is_new {
+            return None;
+        }
+        let members = self.store.status().ok()?.members;
+        let is_home = |run: Option<(raft_store::ids::Incarnation, bool)>| {
+            run.is_some_and(|(run, _)| run.0 == home)
+        };
+        let member = members.iter().find(|one| is_home(one.run))?;
+        let address = record::of(&self.store, member.member)?
+            .part?
+            .client_address?;
+        // The client will start TLS there in the same way as it did here.
+        let fits = config.listeners.expect_starttls(&address) == client.tls.by_starttls;
+        let may =
+            fits && !client.identity.anonymous && self.redirects.once(&client.identity.account);
+        may.then_some(address)
+    }
+
+    async fn turn_to_be_cut(&self) {
+        let turn = {
+            let mut next = self.cuts.lock();
+            let turn = (*next).max(Instant::now());
+            *next = turn + Duration::from_secs(1) / CUTS_PER_SECOND;
+            turn
+        };
+        tokio::time::sleep_until(turn.into()).await;
+    }
+}
+
+/// Returns a stream to the member that has the socket: first the client's state, then the input that was forwarded meanwhile.
+async fn give_back(said: Vec<u8>, mut client: Transport) -> std::io::Result<()> {
+    client.give_back();
+    client.write_all(&said).await?;
+    let mut unread = Vec::new();
+    client.read_to_end(&mut unread).await?;
+    client.write_all(&unread).await?;
+    client.shutdown().await
+}
+
+impl Onward for Member {
+    fn can_carry(&self, wire: &Wire) -> bool {
+        wire.goes_back() || !self.begun.lifecycle.soft_stop().is_cancelled()
+    }
+
+    fn carry(self: Arc<Self>, stream: BoxFuture<'static, Option<Authenticated>>) {
+        let tasks = self.begun.lifecycle.tasks().clone();
+        tasks.spawn(self.clone().go(Box::pin(async move {
+            match stream.await {
+                Some(stream) => self.next(stream).await,
+                None => Next::Nowhere,
+            }
+        })));
+    }
+}

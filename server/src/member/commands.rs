@@ -1,0 +1,407 @@
+//! The `eider cluster` commands that a running member answers, and the cluster's metrics.
+
+use std::collections::HashMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_admin::commands::ClusterCommands;
+use eider_admin::operations::cluster::ClusterShow;
+use eider_admin::operations::{Operation, Request};
+use eider_admin::protocol::{
+    ClusterMember, ClusterStatus, Failure, FailureKind, NameHome, Reply, Talker,
+};
+use eider_base::clock;
+use eider_base::metrics::Metrics;
+use eider_base::slots::Slot;
+use eider_c2s::mirrors::Mirrors;
+use eider_cluster::{KeeperElection, Link, Rebalancer, Sight};
+use eider_core::peers::Peers;
+use eider_xmpp::jid::BareJid;
+use futures_util::future::BoxFuture;
+use raft_store::ids::MemberId;
+use raft_store::{MemberStatus, Role, Status, Store};
+use tokio::sync::{OnceCell, mpsc};
+use tokio::time::{Instant, timeout};
+
+use super::record;
+use super::requests::{self, COMMAND};
+
+/// How long the leader is waited for, where another member is asked what that alone knows.
+const ANSWER: Duration = Duration::from_secs(2);
+/// What is to be saved is read behind a round.
+const BARRIER: Duration = Duration::from_secs(20);
+
+/// Names that may be pinned: all stand in one record.
+const PINS_MAX: usize = 100;
+/// Names that are shown as the busiest.
+const BUSIEST: usize = 20;
+const STARTS: &str = "this member has not loaded the slot table yet; try again in a moment";
+
+const SEEN_HERE: ClusterShow = ClusterShow { seen_here: true };
+
+/// Answers `eider cluster` commands from this member's view of the Raft store and the slot table.
+pub struct MemberCommands {
+    /// The store.
+    pub store: Store,
+    /// Knows the keeper and the links to other members.
+    pub election: Arc<OnceCell<Arc<KeeperElection>>>,
+    /// Who has which slot.
+    pub spread: OnceCell<Arc<Rebalancer>>,
+    /// Which slot a name has.
+    pub peers: Peers,
+    /// What this member keeps of the sessions of others.
+    pub mirrors: Arc<Mirrors>,
+    /// The server's files.
+    pub data_directory: PathBuf,
+}
+
+pub(super) fn failure(error: impl ToString) -> Failure {
+    Failure::new(FailureKind::Failed, error.to_string()).hint("eider cluster status")
+}
+
+fn member_id(member: &str) -> Result<MemberId, Failure> {
+    u64::from_str_radix(member, 16).map(MemberId).map_err(|_| {
+        let what = format!("\"{member}\" is not a member id: an id has 16 hexadecimal digits");
+        Failure::new(FailureKind::Usage, what).hint("eider cluster status")
+    })
+}
+
+fn role(role: Role) -> &'static str {
+    match role {
+        Role::Leader => "leader",
+        Role::Voter => "voter",
+        Role::Learner => "learner",
+        Role::Joining => "joining",
+        Role::Dead => "dead",
+        Role::Removed => "removed",
+    }
+}
+
+const ROLES: [Role; 6] = [
+    Role::Leader,
+    Role::Voter,
+    Role::Learner,
+    Role::Joining,
+    Role::Dead,
+    Role::Removed,
+];
+
+impl MemberCommands {
+    /// Has the metrics show the cluster as this member sees it.
+    pub fn show(self: &Arc<Self>, metrics: &Metrics) {
+        // Weak: metrics outlive the store by the last scrape.
+        let operating = Arc::downgrade(self);
+        metrics.on_scrape(move |metrics| {
+            let operating = operating.upgrade();
+            let status = operating.and_then(|of| Some((of.store.status().ok()?, of)));
+            if let Some((status, operating)) = status {
+                operating.measure(&status, metrics);
+            }
+        });
+    }
+
+    fn measure(&self, status: &Status, metrics: &Metrics) {
+        metrics.member.get_or_init(|| status.member.to_string());
+        for of in ROLES {
+            let members = status.members.iter().filter(|member| member.role == of);
+            metrics.members(role(of), members.count() as i64);
+        }
+        let seen = self.seen(status);
+        for one in &seen.members {
+            if one.role != role(Role::Removed) {
+                metrics.cluster_member_up.set(&[&one.member], one.up.into());
+            }
+        }
+        let up = seen.members.iter().filter(|member| member.up).count();
+        let behind = seen.members.iter().filter_map(|member| member.behind).max();
+        let own = record::of(&self.store, status.member).unwrap_or_default();
+        let slots = seen
+            .members
+            .iter()
+            .find(|one| one.member == seen.member)
+            .map(|one| one.slots);
+        let is_this = |member: &Option<String>| i64::from(member.as_ref() == Some(&seen.member));
+        for (level, value) in [
+            (&metrics.cluster_members_up, up as i64),
+            (&metrics.cluster_members_unheard, own.unheard.len() as i64),
+            (&metrics.cluster_deaths_borne, seen.deaths_borne.into()),
+            (&metrics.cluster_serves, is_this(&seen.home)),
+            (&metrics.cluster_slots, slots.unwrap_or(0).into()),
+            (&metrics.cluster_mirrors, self.mirrors.count() as i64),
+            (&metrics.cluster_leads, status.leading.into()),
+            (
+                &metrics.cluster_behind_entries,
+                behind.unwrap_or(0).cast_signed(),
+            ),
+            (
+                &metrics.cluster_store_bytes,
+                status.store_bytes.cast_signed(),
+            ),
+        ] {
+            level.get_or_create(&[]).set(value);
+        }
+    }
+
+    /// The way to the leader, where that is another member.
+    fn leader(&self, status: &Status) -> Option<Arc<Link>> {
+        let mut members = status.members.iter();
+        let leader = members.find(|member| status.leader == Some(member.member))?;
+        self.link(leader)
+    }
+
+    /// The way to another member, while its run is there.
+    pub(super) fn link(&self, member: &MemberStatus) -> Option<Arc<Link>> {
+        let (run, _) = member.run?;
+        self.links().into_iter().find(|link| link.peer == run)
+    }
+
+    /// The link to the member with this id, or `None` if that is this member.
+    pub(super) fn link_to(&self, id: &str) -> Result<Option<Arc<Link>>, Failure> {
+        let (id, status) = (member_id(id)?, self.store.status().map_err(failure)?);
+        if id == status.member {
+            return Ok(None);
+        }
+        let Some(member) = status.members.iter().find(|one| one.member == id) else {
+            let what = format!("this cluster has no member {id}");
+            return Err(Failure::new(FailureKind::NotFound, what).hint("eider cluster status"));
+        };
+        let link = self.link(member);
+        link.map(Some)
+            .ok_or_else(|| failure(format!("member {id} is down or cannot be reached")))
+    }
+
+    /// The ways to all others.
+    pub(super) fn links(&self) -> Vec<Arc<Link>> {
+        let election = self.election.get();
+        election
+            .map(|election| election.links())
+            .unwrap_or_default()
+    }
+
+    /// A name as it was typed, and its slot.
+    fn named(&self, name: &str) -> Result<(String, Slot), Failure> {
+        if let Some(slot) = self.peers.named_node(name) {
+            return Ok((name.to_owned(), slot));
+        }
+        let jid = BareJid::parse(name).ok();
+        let named = |jid: BareJid| self.peers.named(&jid.to_jid());
+        jid.and_then(named).ok_or_else(|| {
+            let what = format!(
+                "\"{name}\" is not an account, a room or a remote domain, nor a host with keep_together; use a name such as juliet@example.org"
+            );
+            Failure::new(FailureKind::Usage, what)
+        })
+    }
+
+    fn sight(&self) -> Option<Sight> {
+        self.spread.get()?.sight()
+    }
+
+    fn seen(&self, status: &Status) -> ClusterStatus {
+        let sight = self.sight();
+        let count = |member: &MemberStatus, slots: &mut dyn Iterator<Item = Slot>| {
+            let has = sight.as_ref().zip(member.run);
+            let has = |slot: &Slot| has.is_some_and(|(sight, (run, _))| sight.home(*slot) == run.0);
+            slots.filter(has).count() as u32
+        };
+        let pinned = |member: MemberId| {
+            let pins = sight.iter().flat_map(|sight| sight.table.pins.values());
+            let pins = pins.filter(|(pinned, _)| *pinned == member.0);
+            pins.map(|(_, name)| name.clone()).collect()
+        };
+        let serving = self.election.get().and_then(|election| election.serving());
+        let serves = |run: Option<_>| run.is_some_and(|(run, up)| up && serving == Some(run));
+        let home = status.members.iter().find(|member| serves(member.run));
+        let is_up = |run: Option<(_, bool)>| run.is_some_and(|(_, up)| up);
+        let votes =
+            |member: &&raft_store::MemberStatus| matches!(member.role, Role::Leader | Role::Voter);
+        let voters = status.members.iter().filter(votes);
+        let up = voters.clone().filter(|member| is_up(member.run)).count();
+        let majority = voters.count() / 2 + 1;
+        let members = status.members.iter().map(|member| ClusterMember {
+            member: member.member.to_string(),
+            address: member.addresses.join(", "),
+            zone: member.zone.clone(),
+            role: role(member.role).to_owned(),
+            up: is_up(member.run),
+            behind: member.seen.as_ref().and_then(|seen| seen.behind_entries),
+            about: record::of(&self.store, member.member),
+            slots: count(member, &mut Slot::of_names()),
+            domain_slots: count(member, &mut Slot::of_domains()),
+            pinned: pinned(member.member),
+        });
+        let cluster = status.belonging.cluster;
+        let mut seen = ClusterStatus {
+            cluster: cluster.map(|id| id.to_string()).unwrap_or_default(),
+            member: status.member.to_string(),
+            home: home.map(|member| member.member.to_string()),
+            leader: status.leader.map(|leader| leader.to_string()),
+            deaths_borne: up.saturating_sub(majority) as u32,
+            next: status.next_step.clone(),
+            members: members.collect(),
+        };
+        // Two voters that cannot reach each other do not count together toward a majority.
+        let is_voter = |one: &ClusterMember| one.role == role(Role::Voter);
+        let gaps = seen.gaps().into_iter();
+        let gaps = gaps.filter(|(one, other)| is_voter(one) && is_voter(other));
+        seen.deaths_borne = seen.deaths_borne.saturating_sub(gaps.count() as u32);
+        seen
+    }
+}
+
+/// What another member answers; `None` where it does not, or has failed.
+pub(super) async fn ask<O: Operation>(link: &Link, operation: O) -> Option<O::Output> {
+    let request = Request::new(operation);
+    let (replies, mut answers) = mpsc::channel(1);
+    let wire = link.open(requests::purpose(COMMAND, &[]));
+    let asking = requests::command(wire, &request, &replies);
+    let answer = async { tokio::join!(asking, answers.recv()).1 };
+    match timeout(ANSWER, answer).await {
+        Ok(Some(Reply::Done { result })) => serde_json::from_value(result).ok(),
+        _ => None,
+    }
+}
+
+impl ClusterCommands for MemberCommands {
+    fn status(&self, seen_here: bool) -> BoxFuture<'_, Result<ClusterStatus, Failure>> {
+        Box::pin(async move {
+            let status = self.store.status().map_err(failure)?;
+            let mut seen = self.seen(&status);
+            if !seen_here
+                && let Some(link) = self.leader(&status)
+                && let Some(leader) = ask(&link, SEEN_HERE).await
+            {
+                seen.next = leader.next;
+                for member in &mut seen.members {
+                    let same = leader
+                        .members
+                        .iter()
+                        .find(|one| one.member == member.member);
+                    member.behind = same.and_then(|one| one.behind);
+                }
+            }
+            Ok(seen)
+        })
+    }
+
+    fn remove<'a>(&'a self, member: Option<&'a str>) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async move {
+            let Some(member) = member else {
+                let own = self.store.status().map_err(failure)?.member;
+                return self.take_out(own).await;
+            };
+            self.take_out(member_id(member)?).await
+        })
+    }
+
+    fn pin<'a>(
+        &'a self,
+        typed: &'a str,
+        member: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async move {
+            // A pinned host may have been erased, and added again without `keep_together`.
+            let stale = || {
+                let mut pins = self.sight()?.table.pins.into_iter();
+                let (slot, (_, name)) = pins.find(|(_, pin)| member.is_none() && pin.1 == typed)?;
+                Some((name, slot))
+            };
+            let (name, slot) = self.named(typed).or_else(|error| stale().ok_or(error))?;
+            let member = member.map(member_id).transpose()?;
+            let (spread, sight) = self
+                .spread
+                .get()
+                .zip(self.sight())
+                .ok_or_else(|| failure(STARTS))?;
+            if let Some(member) = member {
+                if slot == Slot::KEEPER {
+                    let what = format!(
+                        "{name} belongs to a component or a service, which cannot be pinned"
+                    );
+                    return Err(Failure::new(FailureKind::Usage, what));
+                }
+                if !sight.choice().spreads(slot) {
+                    let what = "one member has all slots: cluster.spread is off, or a member's version does not support it";
+                    return Err(failure(what));
+                }
+                if sight.living.values().all(|one| one.member != member.0) {
+                    let what = format!("member {member} is down or does not exist");
+                    return Err(
+                        Failure::new(FailureKind::NotFound, what).hint("eider cluster status")
+                    );
+                }
+                if sight.table.pins.len() >= PINS_MAX {
+                    return Err(failure(format!(
+                        "the limit of {PINS_MAX} pinned names is reached; unpin one first"
+                    )));
+                }
+            }
+            // Its host may be served no more, and its slot be another one by that.
+            let bare = BareJid::parse(typed).map(|bare| bare.to_string()).ok();
+            let changed = spread.change(BARRIER, |table| {
+                let same = table
+                    .pins
+                    .iter()
+                    .find(|(_, pin)| Some(&pin.1) == bare.as_ref());
+                let pinned = same.map_or(slot, |(pinned, _)| *pinned);
+                table.pins.remove(&pinned);
+                table
+                    .pins
+                    .extend(member.map(|member| (slot, (member.0, name.clone()))));
+            });
+            let failed = || failure("timed out waiting for the members to confirm the change");
+            changed.await.then_some(()).ok_or_else(failed)
+        })
+    }
+
+    fn homes(&self, names: &[String]) -> Result<Vec<NameHome>, Failure> {
+        let sight = self.sight().ok_or_else(|| failure(STARTS))?;
+        let home = |name: &String| {
+            let (name, slot) = self.named(name)?;
+            let home = sight.living.get(&sight.home(slot));
+            Ok(NameHome {
+                name,
+                slot: slot.index() as u32,
+                member: home.map(|home| MemberId(home.member).to_string()),
+            })
+        };
+        names.iter().map(home).collect()
+    }
+
+    fn member_of(&self, run: u64) -> Option<String> {
+        let members = self.store.status().ok()?.members;
+        let has_run = |one: &&MemberStatus| one.run.is_some_and(|(last, _)| last.0 == run);
+        Some(members.iter().find(has_run)?.member.to_string())
+    }
+
+    fn busiest(&self, others: Vec<(String, f64)>) -> Result<Vec<Talker>, Failure> {
+        let mut rates = HashMap::<String, f64>::new();
+        for (name, rate) in others.into_iter().chain(self.peers.talkers()) {
+            if let Ok((name, _)) = self.named(&name) {
+                *rates.entry(name).or_default() += rate;
+            }
+        }
+        let mut rates = Vec::from_iter(rates);
+        rates.sort_by(|a, b| b.1.total_cmp(&a.1));
+        let (names, rates): (Vec<_>, Vec<_>) = rates.into_iter().take(BUSIEST).unzip();
+        let talker = |(home, per_second)| Talker { home, per_second };
+        Ok(self
+            .homes(&names)?
+            .into_iter()
+            .zip(rates)
+            .map(talker)
+            .collect())
+    }
+
+    fn save(&self) -> BoxFuture<'_, Result<PathBuf, Failure>> {
+        Box::pin(async move {
+            let deadline = Instant::now() + BARRIER;
+            self.store.read_barrier(deadline).await.map_err(failure)?;
+            let seconds = clock::timestamp().0 / 1_000_000;
+            let name = PathBuf::from(format!("saved-{seconds}"));
+            self.store.save_snapshot(&name).await.map_err(failure)?;
+            Ok(eider_cluster::directory(&self.data_directory).join(name))
+        })
+    }
+}

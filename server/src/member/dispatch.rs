@@ -1,0 +1,238 @@
+//! Passes peer messages from other members to the part of the core that handles them, and reacts when slots change their home.
+
+mod handlers;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_admin::groups::SharedGroups;
+use eider_admin::runtime::reload::Reloader;
+use eider_admin::socket::Starting;
+use eider_base::slots::{NOBODY, Run, Slot, Slots, View};
+use eider_base::tasks;
+use eider_c2s::anonymous::Anonymous;
+use eider_c2s::mirrors::Mirrors;
+use eider_c2s::remote_rooms;
+use eider_c2s::session::SessionParts;
+use eider_core::account::cache::AccountCache;
+use eider_core::account::changes::AccountChanges;
+use eider_core::messages::federation::RemoteDomains;
+use eider_core::messages::notices::Notices;
+use eider_core::peers::{Arrival, Push, Taker, messages};
+use eider_core::roster::Rosters;
+use eider_core::sessions::control::Control;
+use eider_core::sessions::federation::Outbound;
+use eider_core::sessions::mailbox::Origin;
+use eider_core::sessions::remote_sessions::origin;
+use eider_muc::is_farewell;
+use eider_s2s::Federation;
+use eider_xep::file_proxy::FileProxy;
+use eider_xep::pep::Pep;
+use eider_xmpp::jid::Jid;
+use eider_xmpp::stanza::{Kind, Stanza, error_reply};
+use futures_util::future::BoxFuture;
+
+/// How long the mirrors of a dead run are kept. All its slots have a new home by then.
+const MIRRORS_KEPT: Duration = Duration::from_secs(120);
+
+/// The parts of the core that the handlers of peer messages use.
+pub(crate) struct Dispatcher {
+    pub parts: Arc<SessionParts>,
+    pub facts: Arc<AccountCache>,
+    pub rosters: Arc<Rosters>,
+    pub remote_domains: Arc<RemoteDomains>,
+    pub servers: Arc<Federation>,
+    pub pep: Arc<Pep>,
+    pub changes: AccountChanges,
+    pub notices: Arc<Notices>,
+    pub file_proxy: Arc<FileProxy>,
+    pub groups: Arc<SharedGroups>,
+    pub answers: Starting,
+    pub mirrors: Arc<Mirrors>,
+    pub anonymous: Anonymous,
+    pub reloader: Option<Arc<Reloader>>,
+}
+
+impl Taker for Dispatcher {
+    fn take(self: Arc<Self>, arrival: Arrival) -> BoxFuture<'static, ()> {
+        let Arrival {
+            source,
+            parcel,
+            receipt,
+        } = arrival;
+        parcel.dispatch(self, source, receipt)
+    }
+
+    fn pushed(&self, run: Run, key: u64, push: &Push) {
+        let session = self.parts.sessions.take_push(run, key, push);
+        let peers = &self.parts.sessions.peers;
+        if push.is_first
+            && !peers.is_own(run)
+            && let Some((session, from)) = session.as_ref().zip(push.stanza.from())
+        {
+            let bytes = push.stanza.as_bytes().len();
+            peers.count_pushed(from.domain(), session.bare.domain(), bytes);
+        }
+        // The session has left the room. A room does the same directly for sessions on its own member.
+        if let Some((session, from)) = session.zip(push.stanza.from())
+            && origin(push) == Some(Origin::Answer)
+            && is_farewell(&push.stanza)
+            && self.parts.presence.is_room(from)
+        {
+            session.remove_directed(from);
+        }
+    }
+
+    fn moved(&self, homes: &Slots, dead: &[Run]) -> Vec<(Slot, messages::Back)> {
+        let sessions = &self.parts.sessions;
+        let before = sessions.peers.views().map(|views| views.borrow().clone());
+        let before = before.unwrap_or_default();
+        let is_failed = |slot: &Slot| dead.contains(&before.home(*slot));
+        let failed: Slots = Slot::all().filter(is_failed).collect();
+        if !dead.is_empty() {
+            sessions.remote_sessions.are_dead(dead);
+            self.parts.router.rooms().await_absent();
+            // The dead members may have changed account data without invalidating our caches.
+            let peers = &sessions.peers;
+            self.facts
+                .forget_where(|name| !peers.serves(peers.slot(name)));
+            self.rosters.forget_all();
+            self.repeat_presence(&failed);
+            // A room's home may have died before it told the accounts' homes whom to wake.
+            self.parts.presence.push.recover(Slots::new());
+            let (mirrors, dead) = (self.mirrors.clone(), dead.to_vec());
+            tasks::spawn(async move {
+                tokio::time::sleep(MIRRORS_KEPT).await;
+                dead.into_iter().for_each(|run| mirrors.forget(run));
+            });
+        }
+        self.streams_ended(homes, &before, &failed);
+        if homes.is_empty() {
+            return Vec::new();
+        }
+        // The new homes have restored what they could. Mirrors left here could later bring back sessions that have ended.
+        let is_dead = |run| dead.contains(&run) || sessions.peers.mailboxes(run).is_none();
+        drop(self.mirrors.inherit(is_dead, homes));
+        self.seats(|room, own| homes.contains(&room) || homes.contains(&own))
+    }
+
+    fn have_heirs(&self, slots: &Slots) {
+        let sessions = &self.parts.sessions;
+        for session in sessions.all() {
+            if slots.contains(&sessions.peers.slot(session.bare.as_str())) {
+                let _ = session.mailbox.control(Control::Reconfigured);
+            }
+        }
+    }
+}
+
+impl Dispatcher {
+    /// Repeats the presence that the failed homes of these slots may have accepted, but not passed on.
+    fn repeat_presence(&self, failed: &Slots) {
+        if !failed.is_empty() {
+            let repeating = self.parts.presence.clone().repeat_recent(failed.clone());
+            tasks::spawn(
+                self.parts
+                    .draining
+                    .clone()
+                    .run_until_cancelled_owned(repeating),
+            );
+        }
+    }
+
+    /// Repairs presence and room state for remote servers and components whose previous home did not hand them over cleanly.
+    fn streams_ended(&self, homes: &Slots, before: &View, failed: &Slots) {
+        let outbound_slots = Slot::of_domains().chain([Slot::KEEPER]);
+        let died: Slots = outbound_slots
+            .filter(|slot| failed.contains(slot))
+            .collect();
+        let keeper = (homes.contains(&Slot::KEEPER)).then(|| before.home(Slot::KEEPER));
+        let has_ended = |slot: &Slot| {
+            let home = before.home(*slot);
+            died.contains(slot) || home == NOBODY || keeper == Some(home)
+        };
+        let moved = Slot::of_domains().filter(|slot| homes.contains(slot));
+        self.parts.presence.gap_in(moved.filter(has_ended));
+        if !died.is_empty() {
+            let sessions = &self.parts.sessions;
+            let is_affected = |domain: &str| died.contains(&sessions.peers.slot_of_domain(domain));
+            for session in sessions.all() {
+                remote_rooms::assume_missed(&self.parts, &session, is_affected);
+            }
+            self.parts.router.rooms().visitors_have_missed(died);
+        }
+    }
+
+    /// The messages that report local sessions' seats to their rooms. `is_wanted` receives the slots of the room and the session.
+    fn seats(&self, is_wanted: impl Fn(Slot, Slot) -> bool) -> Vec<(Slot, messages::Back)> {
+        let (sessions, mut all) = (&self.parts.sessions, Vec::new());
+        for session in sessions.all() {
+            let own = sessions.peers.slot(session.bare.as_str());
+            for seat in session.with_seats(|seats| seats.0.clone()) {
+                let room = sessions.peers.slot(seat.address.bare_str());
+                if is_wanted(room, own) {
+                    let (who, position) = (sessions.who(&session), seat.position());
+                    let address = seat.address;
+                    all.push((
+                        room,
+                        messages::Back {
+                            who,
+                            address,
+                            position,
+                        },
+                    ));
+                }
+            }
+        }
+        all
+    }
+
+    /// Records that a room on `run` has admitted the local session `key` as the occupant `address`.
+    fn seated(&self, run: Run, key: u64, address: Jid, position: i64) {
+        let sessions = &self.parts.sessions;
+        let Some(session) = sessions.remote_sessions.abroad(key) else {
+            return;
+        };
+        session.seat(&address, position);
+        // If the room moved before this message arrived, report the seat to its new home.
+        let (peers, room) = (&sessions.peers, sessions.peers.slot(address.bare_str()));
+        if peers
+            .views()
+            .is_some_and(|view| view.borrow().home(room) != run)
+        {
+            let back = messages::Back {
+                who: sessions.who(&session),
+                address,
+                position,
+            };
+            peers.send(room, &back, drop);
+        }
+    }
+
+    /// Sends another member's stanza to a remote server or a component. If that fails, notifies the room or sender concerned.
+    fn send_outward(&self, stanza: &Stanza) {
+        let Err(error) = self
+            .remote_domains
+            .deliver_locally(Outbound::fleeting(stanza.clone()))
+        else {
+            return;
+        };
+        let (peers, Some((from, to))) =
+            (&self.parts.sessions.peers, stanza.from().zip(stanza.to()))
+        else {
+            return;
+        };
+        if stanza.kind() != Kind::Iq && self.parts.presence.is_room(from) {
+            let missed = messages::Missed {
+                room: from.bare(),
+                visitor: to.clone(),
+            };
+            peers.send(peers.slot(from.bare_str()), &missed, drop);
+        } else if stanza.kind() == Kind::Iq && from.is_domain() {
+            peers
+                .tell_all(|| error_reply(stanza, &error).map(|stanza| messages::Answer { stanza }));
+        } else {
+            self.parts.router.bounce(stanza, &error);
+        }
+    }
+}

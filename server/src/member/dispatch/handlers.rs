@@ -1,0 +1,598 @@
+//! The handler of each message from another member, in the order of the message numbers.
+
+use std::sync::Arc;
+
+use eider_admin::operations::sessions::listing;
+use eider_admin::operations::{components, federation};
+use eider_base::tasks;
+use eider_core::account::clients::Clients;
+use eider_core::messages::cross_member::own_side;
+use eider_core::messages::writer::SERVICE_WEIGHT;
+use eider_core::peers::payload::Told;
+use eider_core::peers::{Handle, Receipt, ReplyKind, Source, messages};
+use eider_core::sessions::federation::OutboundRoute as _;
+use eider_core::sessions::resends::federation::doubt_of;
+use eider_net::stream::Kick;
+use eider_storage::AccountId;
+use eider_xmpp::stanza::{Kind, PresenceType};
+
+use super::Dispatcher;
+
+/// Runs work that may wait for other members or for clients in a separate task, so that it blocks neither the lane nor the
+/// sender's gate. `None` reports a failure.
+fn spawn_handler<K: ReplyKind>(
+    receipt: Receipt<K>,
+    work: impl Future<Output = Option<K::Value>> + Send + 'static,
+) {
+    drop(receipt.begun());
+    tasks::spawn(async move {
+        if let Some(value) = work.await {
+            receipt.answer(value);
+        }
+    });
+}
+
+impl Handle<Dispatcher> for messages::Message {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt<Self::Reply>) {
+        let doubt = doubt_of(self.doubt, source.repeated, &self.stanza);
+        let (router, sent) = (&home.parts.router, (self.weight, self.is_behind));
+        router
+            .receive(self.stanza, sent, (source.run, doubt), receipt)
+            .await;
+    }
+}
+
+impl Handle<Dispatcher> for messages::RoomMessage {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        let doubt = doubt_of(self.doubt, source.repeated, &self.stanza);
+        let from = home.parts.sessions.guest(source.run, self.who);
+        let (router, said) = (&home.parts.router, (self.stanza, self.kept));
+        router.receive_for_room(&from, said, doubt, receipt).await;
+    }
+}
+
+impl Handle<Dispatcher> for messages::Whispered {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        if let Some(own) = own_side(self.stanza, self.kept) {
+            let _ = home.parts.writer.submit(own, SERVICE_WEIGHT).await;
+        }
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::SessionStanza {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        let (router, stanza) = (&home.parts.router, self.stanza);
+        let from = home.parts.sessions.guest(source.run, self.who);
+        if stanza.kind() != Kind::Presence {
+            router.answer_remote_session(from, stanza, receipt);
+        } else if stanza.presence_type() == Ok(PresenceType::Probe) {
+            let presence = home.parts.presence.clone();
+            spawn_handler(
+                receipt,
+                async move { presence.probed(&from, &stanza).await },
+            );
+        } else {
+            let handled = router.rooms().presence_locally(&from, stanza).await;
+            tasks::spawn(async move {
+                let _ = handled.await;
+                receipt.done();
+            });
+        }
+    }
+}
+
+impl Handle<Dispatcher> for messages::Bounce {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.parts.router.bounce_locally(&self.error);
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Presence {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.parts
+            .presence
+            .tell_locally(&self.to, &self.stanza)
+            .await;
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Directed {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let presence = &home.parts.presence;
+        presence.deliver_locally(&self.to, &self.stanza).await;
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Show {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        let viewer = home.parts.sessions.guest(source.run, self.viewer);
+        let presence = &home.parts.presence;
+        presence
+            .show_to_remote_session(&viewer, &self.contact, self.before)
+            .await;
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Subscription {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        if let Some(follows) = home.parts.presence.receive_subscription(&self.stanza).await {
+            receipt.answer(follows);
+        }
+    }
+}
+
+impl Handle<Dispatcher> for messages::ShowAccount {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let presence = home.parts.presence.clone();
+        spawn_handler(receipt, async move {
+            let (from, to) = (&self.from, &self.to);
+            presence
+                .shown_locally(from, to, self.gone, self.is_news)
+                .await;
+            Some(())
+        });
+    }
+}
+
+impl Handle<Dispatcher> for messages::Resources {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(home.pep.resources(&self.account, &self.node));
+    }
+}
+
+impl Handle<Dispatcher> for messages::Notice {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let (to, notice) = (&self.to, &self.stanza);
+        match self.is_pep {
+            true => home.pep.notify_here(to, notice).await,
+            false => home.parts.router.pubsub().notify_here(to, notice).await,
+        }
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::LastItems {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.pep.show_last_items(&self.viewer, &self.account);
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Back {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        let remote = home.parts.sessions.guest(source.run, self.who);
+        let rooms = home.parts.router.rooms();
+        rooms.come_back(remote, self.address, self.position).await;
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Awake {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        let remote = home.parts.sessions.guest(source.run, self.who);
+        let rooms = home.parts.router.rooms();
+        rooms.awake_locally(&remote, &self.room).await;
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::RoomOrder {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let router = home.parts.router.clone();
+        spawn_handler(receipt, async move {
+            router.rooms().obey(&self.room, self.order.into()).await;
+            Some(())
+        });
+    }
+}
+
+impl Handle<Dispatcher> for messages::OccupantCounts {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(home.parts.router.rooms().occupant_counts(&self.service));
+    }
+}
+
+impl Handle<Dispatcher> for messages::RetractPage {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let rooms = home.parts.router.rooms().clone();
+        spawn_handler(receipt, async move { rooms.retract_page(self).await });
+    }
+}
+
+impl Handle<Dispatcher> for messages::Change {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let (changes, config) = (home.changes.clone(), home.parts.config.borrow().clone());
+        spawn_handler(receipt, async move {
+            Some(
+                changes
+                    .change_for_member(config, &self.account, self.change)
+                    .await,
+            )
+        });
+    }
+}
+
+impl Handle<Dispatcher> for messages::Kick {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let changes = home.changes.clone();
+        spawn_handler(receipt, async move {
+            Some(changes.kick_locally(&self.jid, Kick::Administrator).await)
+        });
+    }
+}
+
+impl Handle<Dispatcher> for messages::ResetSessions {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let changes = home.changes.clone();
+        spawn_handler(receipt, async move {
+            Some(
+                changes
+                    .kick_locally(&self.jid, Kick::CredentialsChanged)
+                    .await,
+            )
+        });
+    }
+}
+
+impl Handle<Dispatcher> for messages::Clients {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let clients = Clients::new(&home.changes);
+        spawn_handler(receipt, async move {
+            clients.at_home(self.account, self.revoke).await.ok()
+        });
+    }
+}
+
+impl Handle<Dispatcher> for messages::Arrived {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        // Awaited in the lane, because a broken stream and its successor may both have delivered this stanza.
+        let doubt = doubt_of(self.doubt, source.repeated, &self.stanza);
+        let router = &home.parts.router;
+        router
+            .arrive_from_member(self.stanza, source.run, doubt)
+            .await;
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Outward {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        if self.is_kept {
+            return home.remote_domains.keep_locally(self.stanza, receipt);
+        }
+        home.send_outward(&self.stanza);
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Returned {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(home.parts.router.keep_locally(&self.error).await);
+    }
+}
+
+impl Handle<Dispatcher> for messages::Answer {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let (router, reply) = (&home.parts.router, &self.stanza);
+        if let Some(from) = reply.from().filter(|_| !router.is_awaited(reply)) {
+            home.pep.answered(&home.remote_domains.visitor(from), reply);
+        }
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Gap {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.parts.presence.gap(&self.domain);
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Met {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.parts.resends.federation.stream_elsewhere(&self.domain);
+        home.parts.presence.met(&self.domain);
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::NotTold {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.parts.presence.not_told(&self.from, &self.to);
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::FactsChanged {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.facts.forget_locally(self.account.as_str());
+        home.parts.sessions.remote_sessions.may_block(&self.account);
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::RosterChanged {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.rosters.forget_locally(AccountId(self.account));
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::AccountGone {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let rooms = home.parts.router.rooms();
+        rooms.account_gone_locally(&self.account).await;
+        // Its nodes may have been deleted.
+        home.parts.router.pubsub().wake_here();
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::ComponentsChanged {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        if let Some(reloader) = &home.reloader
+            && let Err(error) = components::load_added(&*home.parts.storage, reloader).await
+        {
+            tracing::warn!(%error, "cannot load the components that were added on another member");
+        }
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::NoticesChanged {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.notices.refresh().await;
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Announce {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(home.notices.announce(&self.host, &self.text));
+    }
+}
+
+impl Handle<Dispatcher> for messages::AlertReport {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(eider_admin::monitoring::alerts::answer(&home.answers));
+    }
+}
+
+impl Handle<Dispatcher> for messages::Headline {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(home.notices.tell(&self.account, &self.text));
+    }
+}
+
+impl Handle<Dispatcher> for messages::BanList {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let (list, changes) = ((&*self.reader, &*self.list), (&*self.added, &*self.gone));
+        let rooms = home.parts.router.rooms();
+        rooms.ban_list_news(list, changes, self.is_purged).await;
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Sessions {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let account = self.account.as_deref();
+        receipt.answer(listing::local(&home.parts.sessions, account));
+    }
+}
+
+impl Handle<Dispatcher> for messages::SessionPage {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(listing::local_page(&home.parts.sessions, &self));
+    }
+}
+
+impl Handle<Dispatcher> for messages::Seated {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        home.seated(source.run, self.key, self.address, self.position);
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Full {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let remote_sessions = &home.parts.sessions.remote_sessions;
+        remote_sessions.is_full(&self.account, self.key, self.is_full);
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Gone {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.parts
+            .sessions
+            .remote_sessions
+            .is_gone(&self.account, self.key);
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Mirror {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        if home.mirrors.take(source.run, self.news) {
+            receipt.done();
+        }
+    }
+}
+
+impl Handle<Dispatcher> for messages::MirrorShared {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        if home.mirrors.take_shared(source.run, self) {
+            receipt.done();
+        }
+    }
+}
+
+impl Handle<Dispatcher> for messages::Unmirror {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        home.mirrors.remove(source.run, self.key);
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Reopened {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        for (room, back) in home.seats(|room, _| self.slots.contains(&room)) {
+            home.parts.sessions.peers.send(room, &back, drop);
+        }
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Missed {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let rooms = home.parts.router.rooms();
+        rooms.has_missed(&self.room, self.visitor).await;
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::HalfEmpty {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        spawn_handler(receipt, async move {
+            home.remote_domains.half_empty(&self.domain).await;
+            Some(())
+        });
+    }
+}
+
+impl Handle<Dispatcher> for messages::Anonymous {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        home.anonymous.keep(source.run, self.session);
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Federation {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(federation::local(&home.servers, &self.request));
+    }
+}
+
+impl Handle<Dispatcher> for messages::Talkers {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(home.parts.sessions.peers.talkers());
+    }
+}
+
+impl Handle<Dispatcher> for messages::HostTraffic {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(home.parts.sessions.peers.host_traffic());
+    }
+}
+
+impl Handle<Dispatcher> for messages::Scrape {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let metrics = home.parts.metrics.clone();
+        spawn_handler(receipt, async move {
+            let text = metrics.render();
+            Some((metrics.member.get().cloned(), text))
+        });
+    }
+}
+
+impl Handle<Dispatcher> for messages::RecentMetrics {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let metrics = &home.parts.metrics;
+        let rows = metrics.recent.rows(&self.keys, self.period);
+        receipt.answer((metrics.member.get().cloned(), rows));
+    }
+}
+
+impl Handle<Dispatcher> for messages::OccupantChanged {
+    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        let rooms = home.parts.router.rooms();
+        rooms.occupant_changed(source.run, &self.address);
+        receipt.done();
+    }
+}
+
+impl Handle<Dispatcher> for messages::Redeem {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let (changes, config) = (home.changes.clone(), home.parts.config.borrow().clone());
+        spawn_handler(receipt, async move {
+            let done = changes.redeem_locally(config, &self.account, self.change, self.invitation);
+            Some(done.await.map_err(Told::from))
+        });
+    }
+}
+
+impl Handle<Dispatcher> for messages::AddContact {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let presence = home.parts.presence.clone();
+        spawn_handler(receipt, async move {
+            let added = presence.add_contact_locally(&self.account, &self.contact, self.is_mutual);
+            added.await
+        });
+    }
+}
+
+impl Handle<Dispatcher> for messages::Wake {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let push = home.parts.presence.push.clone();
+        spawn_handler(receipt, async move { push.receive(self).await });
+    }
+}
+
+impl Handle<Dispatcher> for messages::HostsChanged {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        spawn_handler(receipt, async move {
+            let reloader = home.reloader.as_ref()?;
+            eider_admin::hosts::load(&*home.parts.storage, reloader)
+                .await
+                .ok()?;
+            Some(reloader.current().host(&self.host).is_some())
+        });
+    }
+}
+
+impl Handle<Dispatcher> for messages::HookStates {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let hooks = home.parts.sessions.hooks.clone();
+        spawn_handler(receipt, async move {
+            if self.reload {
+                hooks.reload().await.ok()?;
+            }
+            Some(hooks.all().iter().map(|hook| hook.state()).collect())
+        });
+    }
+}
+
+impl Handle<Dispatcher> for messages::ActivateBytestream {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let work = async move { Some(home.file_proxy.activate_here(&self.stream).await) };
+        spawn_handler(receipt, work);
+    }
+}
+
+impl Handle<Dispatcher> for messages::ApplyGroups {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        spawn_handler(receipt, async move {
+            home.groups.apply(&self.account).await;
+            Some(())
+        });
+    }
+}
+
+impl Handle<Dispatcher> for messages::Notices {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let pubsub = home.parts.router.pubsub().clone();
+        spawn_handler(receipt, async move { pubsub.receive(self).await });
+    }
+}
+
+impl Handle<Dispatcher> for messages::NoticesPending {
+    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        home.parts.router.pubsub().wake_here();
+        receipt.done();
+    }
+}

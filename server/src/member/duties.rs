@@ -1,0 +1,350 @@
+//! The cluster's callbacks into a member: becoming the keeper, taking and releasing slots, and accepting wires.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{Buf, Bytes};
+use eider_base::slots::{Run, Slots, View};
+use eider_base::{slots, tasks};
+use eider_cluster::{KeeperElection, Serving, Standing, Version, WireEnd};
+use eider_core::peers::{Peers, Pipe};
+use eider_net::stream::Transport;
+use eider_storage::Timestamp;
+use futures_util::future::BoxFuture;
+use raft_store::Expect;
+use raft_store::ids::MemberId;
+use tokio::sync::OnceCell;
+use tokio::time::Instant;
+
+use super::client_streams::{CLIENT, CLIENT_SINCE};
+use super::{EXIT_FENCED, Member, record, requests};
+use crate::server::core::Core;
+use crate::server::{self, Begun, session_transfer};
+
+/// Wire kind (the first byte of a wire): the channel of peer messages from another member.
+pub(super) const PEER_CHANNEL: u8 = b'p';
+/// Wire kind: a channel to forward to a member that the sender cannot reach. The receiving run and the sending run follow.
+pub(super) const FORWARDED_CHANNEL: u8 = b'P';
+/// A forwarded wire is closed after this time, so that its channel returns to the direct link once that works again.
+const FORWARD_LIFETIME: Duration = Duration::from_secs(30);
+/// The pause after a database error while taking slots or becoming the keeper.
+const RETRY: Duration = Duration::from_millis(500);
+/// The key in the Raft store of the last takeover's time, in microseconds. Older versions ignore it.
+const TAKEOVER: &[u8] = b"takeover";
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Creates the channels to the other members. Each uses the direct link, or goes through the leader if there is none.
+pub(super) fn peers(
+    begun: &Begun,
+    run: eider_storage::Run,
+    election: &Arc<OnceCell<Arc<KeeperElection>>>,
+) -> Peers {
+    let (election, own) = (election.clone(), run.incarnation);
+    let connect = move |to: Run| {
+        let (election, from) = (election.get()?, own.to_be_bytes());
+        let wire = match election.link(to) {
+            Some(link) => link.open(requests::purpose(PEER_CHANNEL, &from)),
+            None => {
+                let runs = [to.to_be_bytes(), from].concat();
+                election
+                    .detour(to)?
+                    .open(requests::purpose(FORWARDED_CHANNEL, &runs))
+            }
+        };
+        // The channel tracks delivery itself.
+        wire.relax();
+        wire.cork();
+        Some(Box::new(wire) as Box<dyn Pipe>)
+    };
+    let (config, metrics) = (begun.reloader.watch(), begun.metrics.clone());
+    let key = slots::key(run.cluster);
+    let peers = Peers::new(own, key, config, metrics, Box::new(connect));
+    let follow = peers.host_follower();
+    begun.reloader.in_turn(|config| {
+        follow(config);
+        begun.reloader.before(move |config| {
+            follow(config);
+            Vec::new()
+        });
+    });
+    peers
+}
+
+impl Member {
+    /// Carries a channel between two members that cannot reach each other. Without a link to the receiver the wire is
+    /// dropped, and the sender tries again.
+    pub(super) async fn forward(&self, mut runs: Bytes, mut sender: WireEnd) -> Option<()> {
+        let link = self.election.get()?.link(runs.try_get_u64().ok()?)?;
+        let mut receiver = link.open(requests::purpose(PEER_CHANNEL, &runs));
+        sender.relax();
+        receiver.relax();
+        let copying = tokio::io::copy_bidirectional(&mut sender, &mut receiver);
+        let _ = tokio::time::timeout(FORWARD_LIFETIME, copying).await;
+        Some(())
+    }
+
+    /// Runs work on the main runtime and waits for it. On the cluster's runtime, it could delay the heartbeats.
+    async fn with_clients<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> T {
+        match self.clients.spawn(work).await {
+            Ok(done) => done,
+            Err(error) if error.is_panic() => {
+                eider_cluster::Home::end(self, "a task that manages its slots panicked")
+            }
+            // The runtime is shutting down.
+            Err(_) => std::future::pending().await,
+        }
+    }
+
+    /// Retries until the database operation succeeds. Returns `None` if the server is told to stop meanwhile, and exits if this
+    /// run has been fenced.
+    async fn persist<T, F>(&self, mut attempt: impl FnMut() -> F) -> Option<T>
+    where
+        F: Future<Output = Result<T, eider_storage::Error>>,
+    {
+        loop {
+            match attempt().await {
+                Ok(done) => return Some(done),
+                Err(error) => self.wait_after(&error).await?,
+            }
+        }
+    }
+
+    async fn wait_after(&self, error: &eider_storage::Error) -> Option<()> {
+        if *error == eider_storage::Error::Fenced {
+            eider_cluster::Home::end(self, "the other members have declared it dead");
+        }
+        tracing::error!("cannot start serving yet, will retry: {error}");
+        let stop = self.begun.lifecycle.soft_stop();
+        stop.run_until_cancelled(tokio::time::sleep(RETRY)).await
+    }
+
+    /// Starts the keeper's services (components and maintenance) as soon as the database allows it.
+    async fn become_keeper(&self) -> Option<()> {
+        let _begins = self.begins.lock().await;
+        let (core, begun) = (self.core()?, &self.begun);
+        let opened = self.persist(|| async {
+            self.storage.claim().await?;
+            core.open_outbound().await
+        });
+        let stop = begun.lifecycle.soft_stop();
+        stop.run_until_cancelled(opened).await??;
+        server::start_maintenance(
+            &begun.reloader,
+            &core,
+            self.files.as_ref(),
+            &begun.lifecycle,
+        );
+        self.answer();
+        self.keeps.send_replace(true);
+        Some(())
+    }
+
+    /// Prepares to serve these slots: discards cached data about them, and restores their sessions.
+    async fn take_slots(&self, slots: &Slots, runs: &BTreeSet<Run>) -> Option<()> {
+        let _begins = self.begins.lock().await;
+        let core = self.core()?;
+        self.persist(|| self.storage.claim()).await?;
+        let (domains, names): (Slots, Slots) = slots.iter().partition(|slot| slot.is_of_domains());
+        let (domains, names) = (
+            self.take_domains(&core, &domains),
+            self.take_names(&core, &names, runs),
+        );
+        let (domains, names) = tokio::join!(domains, names);
+        domains.and(names)
+    }
+
+    async fn take_domains(&self, core: &Core, slots: &Slots) -> Option<()> {
+        if !slots.is_empty() {
+            // An account's messages to remote servers are cached for all domains together, so the cache lacks those for the new
+            // ones.
+            core.parts.resends.federation.forget_read(|_| true);
+            self.persist(|| core.take_up_domains(slots)).await?;
+            tracing::info!(slots = slots.len(), "took over slots of remote domains");
+        }
+        Some(())
+    }
+
+    /// When a member last took over slots of a failed one; the epoch if that is not known.
+    fn last_takeover(&self) -> Timestamp {
+        let found = self.store.get(TAKEOVER).ok().and_then(|(found, _)| found);
+        let micros = found.and_then(|found| found.value.first_chunk().copied());
+        Timestamp(micros.map_or(0, i64::from_be_bytes))
+    }
+
+    /// Records the current time for later homes of the slots. If the write fails, they report absent clients early.
+    fn note_takeover(&self) -> Timestamp {
+        let (store, now) = (self.store.clone(), eider_base::clock::timestamp());
+        tasks::spawn(async move {
+            let value = Bytes::copy_from_slice(&now.0.to_be_bytes());
+            let deadline = Instant::now() + TAKEOVER_TIMEOUT;
+            if let Err(error) = store
+                .put_if(TAKEOVER, value, Expect::Any, None, deadline)
+                .await
+            {
+                tracing::debug!(%error, "the time of a takeover is not recorded");
+            }
+        });
+        now
+    }
+
+    async fn take_names(&self, core: &Core, slots: &Slots, runs: &BTreeSet<Run>) -> Option<()> {
+        if slots.is_empty() {
+            return Some(());
+        }
+        let (parts, peers) = (&core.parts, &self.peers);
+        let is_new =
+            |name: &str| slots.contains(&peers.slot(name.split('/').next().unwrap_or(name)));
+        core.dispatcher.facts.forget_where(is_new);
+        core.dispatcher.rosters.forget_all();
+        core.extensions.avatars.forget_all();
+        parts.resends.suspect_all(is_new);
+        let mirrored = (core.dispatcher.mirrors).inherit(|run| !runs.contains(&run), slots);
+        let mut mirrored: Vec<_> = mirrored.collect();
+        let (mirrors, mut taken) = (mirrored.len(), Vec::new());
+        while let Err(error) =
+            session_transfer::take(parts, is_new, &mut mirrored, &mut taken).await
+        {
+            if self.wait_after(&error).await.is_none() {
+                break;
+            }
+        }
+        let sessions = session_transfer::restore(parts, taken);
+        parts.presence.push.recover(slots.clone());
+        tracing::info!(
+            slots = slots.len(),
+            sessions,
+            mirrors,
+            "took over slots of accounts and rooms"
+        );
+        let before = peers.views()?.borrow().clone();
+        let has_come = |slot, from| slots.contains(&slot) && before.home(slot) == from;
+        session_transfer::restore_anonymous(parts, core.dispatcher.anonymous.take(has_come));
+        let is_given = slots.iter().all(|slot| runs.contains(&before.home(*slot)));
+        let takeover = match is_given {
+            true => self.last_takeover(),
+            false => self.note_takeover(),
+        };
+        let telling = parts.presence.look_for_left(slots, is_given, takeover);
+        tasks::spawn(parts.draining.clone().run_until_cancelled_owned(telling));
+        Some(())
+    }
+}
+
+impl eider_cluster::Home for Member {
+    fn version(&self, member: MemberId) -> Version {
+        let about = record::of(&self.store, member).unwrap_or_default();
+        Version::parse(&about.version)
+    }
+
+    fn end(&self, why: &str) -> ! {
+        tracing::error!("this member is exiting: {why}");
+        std::process::exit(EXIT_FENCED);
+    }
+
+    fn begin(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let this = self.clone();
+            self.with_clients(async move { this.become_keeper().await })
+                .await;
+        })
+    }
+
+    fn runtime(&self) -> tokio::runtime::Handle {
+        self.clients.clone()
+    }
+
+    fn opened(self: Arc<Self>, mut purpose: Bytes, end: WireEnd) {
+        let Ok(kind) = purpose.try_get_u8() else {
+            return;
+        };
+        let (tasks, clients) = (self.begun.lifecycle.tasks().clone(), self.clients.clone());
+        if kind == CLIENT || kind == CLIENT_SINCE {
+            let since = (kind == CLIENT_SINCE).then(|| purpose.try_get_u64().ok());
+            let since = since.flatten();
+            let socket = Transport::relayed(end, since.is_some());
+            let serving = self.serve_relayed(purpose, since.unwrap_or_default(), socket);
+            tasks.spawn_on(serving, &clients);
+        } else {
+            // The drain must not wait for this task, because `eider trace` runs for as long as the server does.
+            let stop = self.begun.lifecycle.hard_stop().clone();
+            let serving = async move { self.serve_wire(kind, purpose, end).await };
+            clients.spawn(stop.run_until_cancelled_owned(serving));
+        }
+    }
+}
+
+impl Serving for Member {
+    fn standing(&self, member: MemberId) -> Standing {
+        let Some(about) = record::of(&self.store, member) else {
+            return Standing::Unknown;
+        };
+        match about.part {
+            None => Standing::Unknown,
+            Some(part) if !part.spreads => Standing::Together,
+            // Members that cannot reach each other cannot deliver messages between their users.
+            Some(_) if !about.unheard.is_empty() => Standing::Partitioned,
+            Some(part) if part.takes && about.unheard.is_empty() => Standing::Takes,
+            Some(_) => Standing::Waits,
+        }
+    }
+
+    fn knows_domains(&self, member: MemberId) -> bool {
+        let part = record::of(&self.store, member).and_then(|about| about.part);
+        part.is_some_and(|part| part.domains)
+    }
+
+    fn open(self: Arc<Self>, slots: Slots, runs: BTreeSet<Run>) -> BoxFuture<'static, bool> {
+        Box::pin(async move {
+            let this = self.clone();
+            let taken = async move { this.take_slots(&slots, &runs).await };
+            self.with_clients(taken).await.is_some()
+        })
+    }
+
+    fn follow(self: Arc<Self>, view: View, opened: Slots) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let (peers, storage) = (self.peers.clone(), self.storage.clone());
+            self.with_clients(async move {
+            let serves = |view: &View| view.homes.iter().any(|home| peers.is_own(*home));
+            let had_slots = peers.views().is_some_and(|before| serves(&before.borrow()));
+            let is_idle = had_slots && !serves(&view);
+            peers.follow(view, &opened);
+            // A member of an older version needs the archive lock exclusively to become the keeper.
+            if is_idle && let Err(error) = storage.release().await {
+                tracing::warn!(%error, "this member has no slots, but cannot release the archive lock");
+            }
+        })
+        .await;
+        })
+    }
+
+    fn close(self: Arc<Self>, slots: Slots, time_limit: Duration) -> BoxFuture<'static, Slots> {
+        Box::pin(async move {
+            let Some(core) = self.core() else {
+                return Slots::new();
+            };
+            let onward = self.clone();
+            let giving = async move {
+                match slots.iter().all(|slot| slot.is_of_domains()) {
+                    true => {
+                        session_transfer::give_domains(
+                            &core.parts,
+                            &core.dispatcher.servers,
+                            slots,
+                            time_limit,
+                        )
+                        .await
+                    }
+                    false => {
+                        session_transfer::give_away(&core.parts, slots, time_limit, onward).await
+                    }
+                }
+            };
+            self.with_clients(giving).await
+        })
+    }
+}

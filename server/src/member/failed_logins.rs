@@ -1,0 +1,74 @@
+//! Shares the results of login attempts between members, so that the limits on failed logins apply to the whole cluster.
+
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use eider_base::tasks;
+use eider_cluster::{KeeperElection, Link, WireEnd};
+use eider_config::ConfigWatch;
+use eider_net::access::{AttemptLimits, Attempts};
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::sync::broadcast::error::RecvError;
+use tokio::sync::broadcast::{self};
+
+use super::requests::purpose;
+
+/// What a wire is for, in its first byte: what becomes of tries to log in.
+pub const FAILED_LOGINS: u8 = b'f';
+
+/// How often news are told.
+const PERIOD: Duration = Duration::from_secs(1);
+/// Who takes nothing for so many periods misses the first.
+const PERIODS: usize = 16;
+
+/// Tells all other members, as long as the server runs.
+pub async fn tell(election: Arc<KeeperElection>, attempts: Arc<Attempts>) {
+    let news = broadcast::Sender::<Arc<str>>::new(PERIODS);
+    let mut told: Vec<Arc<Link>> = Vec::new();
+    loop {
+        tokio::time::sleep(PERIOD).await;
+        let now = Instant::now();
+        let new = attempts.news(now);
+        if !new.is_empty() {
+            // There may be no other member.
+            let _ = news.send(new.into());
+        }
+        let links = election.links();
+        let is_told = |link: &Arc<Link>| told.iter().any(|told| Arc::ptr_eq(told, link));
+        for link in links.iter().filter(|link| !is_told(link)) {
+            let wire = link.open(purpose(FAILED_LOGINS, &[]));
+            tasks::spawn(tell_one(wire, attempts.all(now), news.subscribe()));
+        }
+        told = links;
+    }
+}
+
+/// Tells one all that counts, then what is new. An older version takes nothing of it.
+async fn tell_one(
+    mut wire: WireEnd,
+    all: String,
+    mut news: broadcast::Receiver<Arc<str>>,
+) -> io::Result<()> {
+    wire.write_all(all.as_bytes()).await?;
+    drop(all);
+    loop {
+        match news.recv().await {
+            Ok(news) => wire.write_all(news.as_bytes()).await?,
+            Err(RecvError::Lagged(_)) => {}
+            Err(RecvError::Closed) => return Ok(()),
+        }
+    }
+}
+
+/// Counts what another member tells.
+pub async fn learn(attempts: &Attempts, config: &ConfigWatch, wire: WireEnd) {
+    let mut lines = BufReader::new(wire).lines();
+    while let Ok(Some(line)) = lines.next_line().await {
+        let limits = {
+            let config = config.borrow();
+            AttemptLimits::new(&config.login, &config.limits)
+        };
+        attempts.learn(&line, &limits, Instant::now());
+    }
+}

@@ -1,0 +1,299 @@
+//! Recovery of a cluster of which only the database is left.
+//!
+//! A new member waits for the cluster, and detects that no other member is running. It creates a new cluster only after an
+//! operator has confirmed with `eider cluster recover` that all disks are lost.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_admin::commands::{Recovery, Replies, running};
+use eider_admin::protocol::{Failure, FailureKind, Reply};
+use eider_cluster::Opened;
+use eider_storage::{Error, Members, Timestamp};
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use raft_store::Store;
+use raft_store::ids::{ClusterId, MemberId};
+use raft_store::random::SystemRandom;
+use tokio::time::{Instant, sleep};
+
+/// Nobody is left where nothing was heard for so long: each member says every ten seconds where it is.
+const SILENCE: Duration = Duration::from_secs(30);
+/// Between two looks into the database.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+const PROGRESS: Duration = Duration::from_secs(1);
+
+/// Watches the database for signs of other members while this member waits to join, and answers `eider cluster recover`.
+pub(super) struct LostCluster {
+    members: Arc<Members>,
+    store: Store,
+    own: MemberId,
+    program: String,
+    /// `None`: the database did not answer, or belongs to no cluster.
+    watched: Mutex<Option<Watched>>,
+}
+
+/// What the database says of a cluster. It is compared with what it said before and with no clock: so neither rows that
+/// nobody has removed nor a database that was set back make anybody live, or hide who does.
+#[derive(Debug, Clone, PartialEq)]
+struct Signs {
+    /// Its UUID, and who may found it.
+    founding: ([u8; 16], u64),
+    /// Where members have last said that they are.
+    announced: Vec<(String, Timestamp)>,
+    /// From where members are connected.
+    connected: Vec<String>,
+}
+
+/// How the signs have changed.
+#[derive(Debug, Clone, PartialEq)]
+struct Watched {
+    signs: Signs,
+    /// Nothing was heard since then.
+    since: Instant,
+    /// Who was heard then.
+    heard: Vec<String>,
+}
+
+impl Watched {
+    fn new(before: Option<&Watched>, signs: Signs, now: Instant) -> Watched {
+        let mut heard = signs.connected.clone();
+        let before = before.filter(|before| before.signs.founding == signs.founding);
+        if let Some(before) = before {
+            let news = signs.announced.iter();
+            let news = news.filter(|sign| !before.signs.announced.contains(sign));
+            heard.extend(news.map(|(address, _)| address.clone()));
+            if heard.is_empty() && before.signs == signs {
+                return before.clone();
+            }
+        }
+        Watched {
+            signs,
+            since: now,
+            heard,
+        }
+    }
+
+    /// For how long nothing has to be heard yet until nobody is left.
+    fn rest(&self, now: Instant) -> Duration {
+        SILENCE.saturating_sub(now - self.since)
+    }
+
+    fn cluster(&self) -> ClusterId {
+        ClusterId(self.signs.founding.0)
+    }
+}
+
+impl LostCluster {
+    pub(super) fn new(members: Arc<Members>, opened: &Opened, program: &str) -> Arc<LostCluster> {
+        Arc::new(LostCluster {
+            members,
+            store: opened.store.clone(),
+            own: opened.member,
+            program: program.to_owned(),
+            watched: Mutex::default(),
+        })
+    }
+
+    /// Looks again and again who is there.
+    pub(super) async fn follow(&self) -> Infallible {
+        let mut told = false;
+        loop {
+            let signs = self.signs().await.ok().flatten();
+            {
+                let mut watched = self.watched.lock();
+                *watched = signs.map(|signs| Watched::new(watched.as_ref(), signs, Instant::now()));
+            }
+            let advice = self.advice();
+            if let (Some(advice), false) = (&advice, told) {
+                tracing::warn!("this member is {advice}");
+            }
+            told = advice.is_some();
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    async fn signs(&self) -> Result<Option<Signs>, Error> {
+        if !self.waits() {
+            return Ok(None);
+        }
+        let Some(founding) = self.members.founding().await? else {
+            return Ok(None);
+        };
+        Ok(Some(Signs {
+            founding,
+            announced: self.members.announced().await?,
+            connected: self.members.connected().await?,
+        }))
+    }
+
+    /// Whether this member is new, and has found no cluster yet.
+    fn waits(&self) -> bool {
+        self.store.belonging().cluster.is_none()
+    }
+
+    /// What a person can do, once nobody is left.
+    pub(super) fn advice(&self) -> Option<String> {
+        let watched = self.watched.lock();
+        let lost = watched.as_ref().filter(|_| self.waits())?;
+        lost.rest(Instant::now()).is_zero().then(|| {
+            format!(
+                "waiting for cluster {}, but no member is running; if the disks of all members are lost, create a new \
+                 cluster with: {} cluster recover",
+                lost.cluster(),
+                self.program
+            )
+        })
+    }
+
+    /// Puts another cluster into the place of `old`, for this member to found. Whatever of the old one comes back can write
+    /// nothing any more, also what has registered while the row changed.
+    async fn replace(&self, old: ClusterId) -> Result<ClusterId, Failure> {
+        let new = raft_store::mint(&SystemRandom);
+        self.members.kill_all(old.0).await?;
+        let replaced = self.members.refound(old.0, new.0, self.own.0).await;
+        if !matches!(replaced, Ok(true) | Err(Error::Unknown(_)))
+            || self.members.founding().await? != Some((new.0, self.own.0))
+        {
+            replaced?;
+            let what =
+                "a new cluster has already replaced the lost one, and this member will join it";
+            return Err(Failure::new(FailureKind::Failed, what).hint("eider cluster status"));
+        }
+        self.members.kill_all(old.0).await?;
+        tracing::warn!(cluster = %new, lost = %old, "created a new cluster at an operator's request");
+        Ok(new)
+    }
+}
+
+impl Recovery for LostCluster {
+    fn recover<'a>(
+        &'a self,
+        replaces: Option<&'a str>,
+        replies: &'a Replies,
+    ) -> BoxFuture<'a, Result<String, Failure>> {
+        Box::pin(async move {
+            loop {
+                if !self.waits() {
+                    return Err(running("a new cluster"));
+                }
+                let watched = self.watched.lock().clone();
+                let rest = watched.as_ref().map(|seen| seen.rest(Instant::now()));
+                if let Some(seen) = watched {
+                    let cluster = seen.cluster();
+                    if replaces.is_some_and(|replaces| replaces != cluster.to_string()) {
+                        let what = format!("the database belongs to another cluster, {cluster}");
+                        return Err(Failure::new(FailureKind::Failed, what));
+                    }
+                    if rest.is_some_and(|rest| rest.is_zero()) {
+                        return self.replace(cluster).await.map(|new| new.to_string());
+                    }
+                    if !seen.heard.is_empty() {
+                        return Err(lives(&seen.heard));
+                    }
+                }
+                let seconds = rest.unwrap_or(SILENCE).as_secs();
+                let what = match rest {
+                    Some(_) => "seconds until it is certain that no member is running",
+                    None => "seconds to wait once the database answers",
+                };
+                let what = what.to_owned();
+                let told = replies.send(Reply::Progress {
+                    silent: Vec::new(),
+                    what,
+                    done: seconds,
+                });
+                if told.await.is_err() {
+                    return Err(Failure::new(
+                        FailureKind::Failed,
+                        "the command was cancelled",
+                    ));
+                }
+                sleep(PROGRESS).await;
+            }
+        })
+    }
+}
+
+fn lives(heard: &[String]) -> Failure {
+    let what = format!("members of the cluster are running: {}", heard.join(", "));
+    Failure::new(FailureKind::Failed, what).hint(format!(
+        "make them reachable from this machine; if their disks are lost too, stop them and retry after {} seconds",
+        SILENCE.as_secs()
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn signs(cluster: u8, announced: &[(&str, i64)]) -> Signs {
+        let announced = announced.iter();
+        Signs {
+            founding: ([cluster; 16], 1),
+            announced: announced
+                .map(|(address, at)| ((*address).to_owned(), Timestamp(*at)))
+                .collect(),
+            connected: Vec::new(),
+        }
+    }
+
+    /// What is heard of and how long that takes, after these signs, ten seconds between two of them.
+    fn after(all: &[Signs]) -> (Vec<String>, u64) {
+        let begun = Instant::now();
+        let mut watched: Option<Watched> = None;
+        let mut now = begun;
+        for signs in all {
+            now += Duration::from_secs(10);
+            watched = Some(Watched::new(watched.as_ref(), signs.clone(), now));
+        }
+        let watched = watched.expect("there are signs");
+        (watched.heard.clone(), watched.rest(now).as_secs())
+    }
+
+    #[test]
+    fn rows_that_nobody_renews_are_no_members() {
+        let all = vec![signs(1, &[("a:1", i64::MAX), ("b:1", 5)]); 4];
+        assert_eq!(after(&all[..1]), (vec![], 30));
+        assert_eq!(after(&all), (vec![], 0));
+    }
+
+    #[test]
+    fn who_says_where_it_is_lives() {
+        let (before, renewed) = (
+            signs(1, &[("a:1", 9), ("b:1", 5)]),
+            signs(1, &[("a:1", 9), ("b:1", 6)]),
+        );
+        let heard = vec!["b:1".to_owned()];
+        assert_eq!(
+            after(&[before.clone(), renewed.clone()]),
+            (heard.clone(), 30)
+        );
+        assert_eq!(
+            after(&[before.clone(), renewed.clone(), renewed]),
+            (heard, 20)
+        );
+        // The database was set back, and nobody has reached it yet.
+        let back = signs(1, &[("a:1", 2)]);
+        assert_eq!(after(&[before.clone(), before, back]).1, 30);
+    }
+
+    #[test]
+    fn who_is_connected_lives_however_silent_it_is() {
+        let connected = Signs {
+            connected: vec!["10.0.0.5".to_owned()],
+            ..signs(1, &[])
+        };
+        assert_eq!(
+            after(&vec![connected; 9]),
+            (vec!["10.0.0.5".to_owned()], 30)
+        );
+    }
+
+    #[test]
+    fn a_cluster_that_has_begun_is_given_time() {
+        let all = [signs(1, &[]), signs(1, &[]), signs(2, &[])];
+        assert_eq!(after(&all), (vec![], 30));
+    }
+}

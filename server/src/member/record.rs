@@ -1,0 +1,300 @@
+//! The record that each member publishes about itself in the Raft store: its version, configuration, certificates, clock and
+//! health.
+//!
+//! The record lasts as long as the member's run, and is rewritten whenever its content changes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_admin::about::{About, Certificate, Clock, Part};
+use eider_admin::accounts::date;
+use eider_base::lifecycle::Readiness;
+use eider_base::{clock, tasks};
+use eider_cluster::KeeperElection;
+use eider_config::{Config, ConfigWatch};
+use eider_core::peers::{FeatureLevel, Peers};
+use eider_net::calls::Calls;
+use eider_net::stream::StreamParts;
+use eider_storage::{Members, Timestamp};
+use eider_tls::TlsContext;
+use futures_util::FutureExt as _;
+use raft_store::ids::MemberId;
+use raft_store::{Expect, Store};
+use tokio::sync::{OnceCell, watch};
+use tokio::time::{Instant, sleep};
+
+use super::Member;
+
+/// How often the certificates and the clock are checked.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
+/// A member without a link for this long is reported as unreachable. The lease of a failed member expires earlier.
+const UNREACHABLE_AFTER: Duration = Duration::from_secs(10);
+const LINK_POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The pause after a failed write to the Raft store.
+const RETRY: Duration = Duration::from_secs(1);
+/// The timeout for a write to the Raft store.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The number of hosts whose certificates are published. The size of a record is limited.
+const HOSTS: usize = 200;
+/// A smaller change of the clock offset is not published.
+const CLOCK_TOLERANCE_MS: u64 = 100;
+
+/// The sources of this member's record.
+struct OwnRecord {
+    store: Store,
+    /// The database's clock is the reference for the clock offset.
+    members: Arc<Members>,
+    config: ConfigWatch,
+    tls: Arc<TlsContext>,
+    calls: Arc<Calls>,
+    election: Arc<OnceCell<Arc<KeeperElection>>>,
+    readiness: watch::Receiver<Readiness>,
+    /// The time from which this member accepts slots (`cluster.settle_seconds`).
+    settled: Instant,
+}
+
+/// Starts a task that keeps this member's record up to date until the server stops.
+pub(super) fn keep(member: &Member, members: &Arc<Members>, streams: &StreamParts) {
+    let (calls, store) = (member.begun.calls.clone(), member.store.clone());
+    calls.join(move || all(&store).filter_map(|about| about.turn).collect());
+    let mut record = OwnRecord {
+        store: member.store.clone(),
+        calls,
+        members: members.clone(),
+        config: streams.config.clone(),
+        tls: streams.tls.clone(),
+        election: member.election.clone(),
+        readiness: member.begun.lifecycle.readiness(),
+        settled: Instant::now()
+            + Duration::from_secs(streams.config.borrow().cluster.settle_seconds.into()),
+    };
+    let stop = streams.stop.clone();
+    let polling = poll_common_level(member.store.clone(), member.peers.clone());
+    tasks::spawn(stop.clone().run_until_cancelled_owned(polling));
+    tasks::spawn(async move {
+        stop.run_until_cancelled(record.keep()).await;
+        record.withdraw().await;
+    });
+}
+
+pub(super) fn key(member: MemberId) -> Vec<u8> {
+    format!("m/{member}").into_bytes()
+}
+
+/// A member's record, if its run is alive and its version publishes one.
+pub fn of(store: &Store, member: MemberId) -> Option<About> {
+    let (found, _) = store.get(&key(member)).ok()?;
+    let found = found.filter(|found| !found.orphaned)?;
+    About::decode(&found.value)
+}
+
+/// The records of all members that have published one.
+fn all(store: &Store) -> impl Iterator<Item = About> {
+    let members = store.status().into_iter().flat_map(|status| status.members);
+    members.filter_map(|one| of(store, one.member))
+}
+
+/// Keeps the level behind [`Peers::all_support`] up to date.
+async fn poll_common_level(store: Store, peers: Peers) {
+    let mut common = FeatureLevel::V0_1;
+    loop {
+        if let Ok(status) = store.status() {
+            let others = status
+                .members
+                .iter()
+                .filter(|one| one.member != status.member);
+            // A member without a record may be an older one that is restarting, so it keeps the level from rising.
+            let levels = others.map(|one| of(&store, one.member).map_or(common, level_of));
+            common = levels.fold(FeatureLevel::CURRENT, Ord::min);
+            peers.set_common_level(common);
+        }
+        sleep(LINK_POLL_INTERVAL).await;
+    }
+}
+
+fn level_of(about: About) -> FeatureLevel {
+    let level = about.part.and_then(|part| part.level);
+    level.map_or(FeatureLevel::V0_1, FeatureLevel)
+}
+
+/// Ids of the members to which this one has had no link for a while. Members that are still starting have no record.
+fn unreachable(store: &Store, election: &OnceCell<Arc<KeeperElection>>) -> BTreeSet<String> {
+    let unlinked = election
+        .get()
+        .map(|election| election.unlinked(UNREACHABLE_AFTER));
+    let members = unlinked.into_iter().flatten().map(|(member, _)| member);
+    let serving = members.filter(|member| of(store, *member).is_some());
+    serving.map(|member| member.to_string()).collect()
+}
+
+impl OwnRecord {
+    async fn keep(&mut self) {
+        let mut told = About::default();
+        loop {
+            let config = self.config.borrow_and_update().clone();
+            let about = self.look(&config, told.clock).await;
+            let is_degraded = about.degraded.is_some();
+            let waits = about.part.as_ref().is_some_and(|part| !part.takes);
+            let settles = self.settled.saturating_duration_since(Instant::now());
+            let mut pause = if waits {
+                REFRESH_INTERVAL.min(settles)
+            } else {
+                REFRESH_INTERVAL
+            };
+            if about != told {
+                match self.tell(&about).await {
+                    Ok(()) => told = about,
+                    Err(error) => {
+                        tracing::debug!("the others do not know yet how this member is: {error}");
+                        pause = RETRY;
+                    }
+                }
+            }
+            let links_change = async {
+                loop {
+                    sleep(LINK_POLL_INTERVAL).await;
+                    if unreachable(&self.store, &self.election) != told.unheard {
+                        break;
+                    }
+                }
+            };
+            // The reason can change every second, so a change of the reason alone waits for the next round.
+            let has_changed = |now: &Readiness| now.reason().is_some() != is_degraded;
+            tokio::select! {
+                () = sleep(pause) => {}
+                () = links_change => {}
+                Ok(()) = self.config.changed() => {}
+                true = self.readiness.wait_for(has_changed).map(|seen| seen.is_ok()) => {}
+            }
+        }
+    }
+
+    /// The listeners are closed, so other members must neither redirect clients here nor pass their vote here.
+    async fn withdraw(&self) {
+        let own = self.store.status().ok();
+        let Some(mut about) = own.and_then(|own| of(&self.store, own.member)) else {
+            return;
+        };
+        let Some(part) = about.part.as_mut() else {
+            return;
+        };
+        // If slots are spread, the slot table tells the voter that this member is leaving.
+        let had_relay = about.turn.take().is_some();
+        if part.client_address.take().is_some() || had_relay || !part.spreads {
+            part.takes_vote = false;
+            // Without a majority, this write must not delay the shutdown.
+            let _ = tokio::time::timeout(RETRY, self.tell(&about)).await;
+        }
+    }
+
+    async fn tell(&self, about: &About) -> Result<(), raft_store::Error> {
+        let own = self.store.status()?;
+        let (key, deadline) = (key(own.member), Instant::now() + WRITE_TIMEOUT);
+        let run = own.incarnation;
+        let told = self
+            .store
+            .put_if(&key, about.encode(), Expect::Any, run, deadline);
+        told.await.map(drop)
+    }
+
+    async fn look(&self, config: &Config, clock: Option<Clock>) -> About {
+        let clock = self.clock(clock).await;
+        let degraded = self.readiness.borrow().reason().map(str::to_owned);
+        About {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            configuration: config.digests(),
+            certificates: self.certificates(config),
+            clock,
+            unheard: unreachable(&self.store, &self.election),
+            part: Some(Part {
+                spreads: config.cluster.spread,
+                takes: self.settled <= Instant::now(),
+                domains: true,
+                sasl2: true,
+                takes_vote: true,
+                avoids_gaps: true,
+                level: Some(FeatureLevel::CURRENT.0),
+                client_address: config
+                    .cluster
+                    .client_address
+                    .clone()
+                    .filter(|_| degraded.is_none()),
+            }),
+            // A member's own name or address does not depend on the host.
+            turn: self
+                .calls
+                .endpoint(config, "")
+                .filter(|_| config.calls.enabled),
+            degraded,
+        }
+    }
+
+    fn certificates(&self, config: &Config) -> BTreeMap<String, Certificate> {
+        let shown = self.tls.current();
+        let local = eider_tls::local::directory(&config.data_directory);
+        let tell = |host: &String| {
+            let shown = shown.for_domain(host)?;
+            // Certificates from the shared local CA differ between members by design, so they are not compared.
+            if shown.source.starts_with(&local) {
+                return None;
+            }
+            let digest = shown.end_point.as_deref().unwrap_or_default();
+            let digest = digest.first_chunk().copied().map(u64::from_be_bytes);
+            let certificate = Certificate {
+                digest: digest.map_or(String::new(), |digest| format!("{digest:016x}")),
+                until: date(Timestamp::from_system(shown.not_after)),
+            };
+            Some((host.clone(), certificate))
+        };
+        let hosts = config.hosts.iter().map(|host| &host.name);
+        hosts.take(HOSTS).filter_map(tell).collect()
+    }
+
+    /// Measures this machine's clock offset. Keeps the published value while it is still accurate.
+    async fn clock(&self, told: Option<Clock>) -> Option<Clock> {
+        let (began, local) = (Instant::now(), clock::timestamp());
+        let Ok(database) = self.members.clock().await else {
+            return told;
+        };
+        let now = clock_offset(local, database, began.elapsed());
+        told.filter(|told| holds(*told, now)).or(Some(now))
+    }
+}
+
+/// The offset of a clock that showed `local` at the start of a query, which took `took` and returned the time `database`.
+fn clock_offset(local: Timestamp, database: Timestamp, took: Duration) -> Clock {
+    // The database read its clock at some point during the query. The midpoint is the best estimate, and is off by at most half.
+    let half = took.as_micros() as i64 / 2;
+    Clock {
+        ahead_ms: (local.0 + half - database.0) / 1_000,
+        within_ms: half.cast_unsigned() / 1_000 + CLOCK_TOLERANCE_MS,
+    }
+}
+
+/// Whether the published clock offset is as accurate as the new measurement.
+fn holds(told: Clock, now: Clock) -> bool {
+    told.ahead_ms.abs_diff(now.ahead_ms) <= CLOCK_TOLERANCE_MS
+        && told.within_ms <= now.within_ms + CLOCK_TOLERANCE_MS
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_clock_is_told_as_exactly_as_it_is_known() {
+        let at = |seconds: i64| Timestamp(seconds * 1_000_000);
+        let clock = |ahead_ms, within_ms| Clock {
+            ahead_ms,
+            within_ms,
+        };
+        let quick = clock_offset(at(1_003), at(1_000), Duration::from_millis(2));
+        assert_eq!(quick, clock(3_001, 101));
+        let slow = clock_offset(at(995), at(1_000), Duration::from_secs(2));
+        assert_eq!(slow, clock(-4_000, 1_100));
+        assert!(holds(clock(40, 101), clock(-40, 105)));
+        assert!(!holds(clock(80, 101), clock(-80, 101)), "it goes astray");
+        assert!(!holds(slow, clock(-4_000, 101)), "it is known better");
+    }
+}

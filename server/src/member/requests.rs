@@ -1,0 +1,320 @@
+//! Requests that a member forwards over a wire: registrations and operator commands to the keeper, and BOSH requests to all
+//! members.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{BufMut, Bytes, BytesMut};
+use eider_admin::commands::{CommandForwarder, Replies};
+use eider_admin::operations::{Placement, Request};
+use eider_admin::protocol::{Failure, FailureKind, Reply};
+use eider_base::errors::unconfirmed;
+use eider_cluster::{KeeperElection, KeeperLocation, WireEnd};
+use eider_config::ConfigWatch;
+use eider_core::peers::Peers;
+use eider_net::access::Policy;
+use eider_net::stream::BeforeLogin;
+use eider_net::web::{Bosh, BoshForwarder};
+use eider_xep::register;
+use eider_xmpp::jid::Jid;
+use eider_xmpp::stanza::{Stanza, error_reply};
+use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::sync::OnceCell;
+use tokio::time::timeout;
+
+use super::commands::MemberCommands;
+
+/// What a wire is for, in its first byte: a registration.
+pub const REGISTRATION: u8 = b'r';
+/// A command of an administrator.
+pub const COMMAND: u8 = b'a';
+/// A request of BOSH, whose session is not with the member that has got it.
+pub const BOSH: u8 = b'b';
+
+/// How long to wait for a keeper, and then for its answer.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// The longest answer to a registration.
+const ANSWER_BYTES: u64 = 64 * 1024;
+
+/// What a wire is for, and what it begins with.
+pub fn purpose(kind: u8, said: &[u8]) -> Bytes {
+    let mut bytes = BytesMut::with_capacity(1 + said.len());
+    bytes.put_u8(kind);
+    bytes.put_slice(said);
+    bytes.freeze()
+}
+
+/// The keeper election, once it has started.
+type Known = Arc<OnceCell<Arc<KeeperElection>>>;
+
+/// A wire to the keeper. Returns `None` if no keeper is found in time, or if this member is the keeper.
+async fn wire(election: &Known, kind: u8, said: &[u8]) -> Option<WireEnd> {
+    let election = election.get()?;
+    match timeout(REQUEST_TIMEOUT, election.found()).await.ok()? {
+        KeeperLocation::There(link) => Some(link.open(purpose(kind, said))),
+        KeeperLocation::Here | KeeperLocation::Nowhere => None,
+    }
+}
+
+/// A registration request that is forwarded to the keeper.
+#[derive(Serialize, Deserialize)]
+struct RegistrationRequest {
+    host: String,
+    peer: SocketAddr,
+    stanza: String,
+}
+
+/// Handles in-band registration on a member, which may not be the keeper.
+pub struct Registrations {
+    /// The configuration valid now.
+    pub config: ConfigWatch,
+    /// Access rules.
+    pub policy: Arc<Policy>,
+    /// Finds the keeper.
+    pub election: Known,
+    /// Returns the local handler if this member is the keeper.
+    pub local: Arc<dyn Fn() -> Option<Arc<dyn BeforeLogin>> + Send + Sync>,
+}
+
+impl BeforeLogin for Registrations {
+    fn is_offered(&self, host: &str, peer: SocketAddr) -> bool {
+        register::is_offered(&self.config.borrow(), &self.policy, host, peer)
+    }
+
+    fn answer<'a>(
+        &'a self,
+        host: &'a str,
+        peer: SocketAddr,
+        request: &'a Stanza,
+    ) -> BoxFuture<'a, Option<Stanza>> {
+        Box::pin(async move {
+            if let Some(local) = (self.local)() {
+                return local.answer(host, peer, request).await;
+            }
+            let asker = RegistrationRequest {
+                host: host.to_owned(),
+                peer,
+                stanza: String::from_utf8_lossy(request.as_bytes()).into_owned(),
+            };
+            let asker = serde_json::to_vec(&asker).expect("texts");
+            let (mut answer, mut is_whole) = (Vec::new(), false);
+            if let Some(home) = wire(&self.election, REGISTRATION, &asker).await {
+                let mut home = home.take(ANSWER_BYTES);
+                let reading = home.read_to_end(&mut answer);
+                is_whole = matches!(timeout(REQUEST_TIMEOUT, reading).await, Ok(Ok(_)));
+            }
+            if !is_whole {
+                // An answer that breaks off is none.
+                answer.clear();
+            } else if answer.is_empty() {
+                return None;
+            }
+            Stanza::parse_stored(answer.into())
+                .ok()
+                .or_else(|| error_reply(request, &unconfirmed()))
+        })
+    }
+}
+
+/// Answers a registration that another member was asked for; without a word where the stanza is none.
+pub async fn register(registration: &dyn BeforeLogin, said: &[u8], mut asker: WireEnd) {
+    let Ok(forwarded) = serde_json::from_slice::<RegistrationRequest>(said) else {
+        return;
+    };
+    let Ok(stanza) = Stanza::parse_stored(forwarded.stanza.into()) else {
+        return;
+    };
+    let answer = registration
+        .answer(&forwarded.host, forwarded.peer, &stanza)
+        .await;
+    if let Some(answer) = answer {
+        // Who asked may be gone.
+        let _ = asker.write_all(answer.as_bytes()).await;
+    }
+    // A shutdown would wait until a client has taken the answer.
+    asker.close();
+}
+
+/// Forwards an operation to the keeper, a home or a named member.
+pub struct AtHome {
+    pub config: ConfigWatch,
+    pub members: Arc<MemberCommands>,
+    pub election: Known,
+    pub peers: Peers,
+    /// Whether this member is the keeper.
+    pub keeps: bool,
+}
+
+impl AtHome {
+    /// A wire to the home of an account; `None` where that is this member.
+    fn to_home(&self, account: &str) -> Option<Option<WireEnd>> {
+        let slot = self.peers.slot(Jid::parse(account).ok()?.bare_str());
+        let home = self.peers.views()?.borrow().home(slot);
+        let link = self.election.get().and_then(|election| election.link(home));
+        (!self.peers.is_own(home)).then(|| link.map(|link| link.open(purpose(COMMAND, &[]))))
+    }
+}
+
+impl CommandForwarder for AtHome {
+    fn ask<'a>(&'a self, request: &'a Request, replies: &'a Replies) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            let config = self.config.borrow().clone();
+            let place = request.0.destination(&config);
+            let way = match request.declaration().placement {
+                Placement::Home => place.and_then(|name| self.to_home(name)),
+                Placement::Member => match place.map_or(Ok(None), |id| self.members.link_to(id)) {
+                    Ok(link) => link.map(|link| Some(link.open(purpose(COMMAND, &[])))),
+                    Err(failure) => {
+                        // The asker may be gone.
+                        let _ = replies.send(Reply::Failed { failure }).await;
+                        return true;
+                    }
+                },
+                Placement::Keeper | Placement::SessionOrKeeper if !self.keeps => {
+                    Some(wire(&self.election, COMMAND, &[]).await)
+                }
+                Placement::Here | Placement::Keeper | Placement::SessionOrKeeper => None,
+            };
+            let Some(way) = way else { return false };
+            let (kind, what) = match way {
+                None => (
+                    FailureKind::Failed,
+                    "the member that handles this command cannot be reached",
+                ),
+                Some(home) => {
+                    if command(home, request, replies).await {
+                        return true;
+                    }
+                    let what = "lost the connection to the member that handles this command; it may or may not have taken effect";
+                    (FailureKind::OutcomeUnknown, what)
+                }
+            };
+            let failure = Failure::new(kind, what).hint("eider cluster status");
+            // The asker may be gone.
+            let _ = replies.send(Reply::Failed { failure }).await;
+            true
+        })
+    }
+}
+
+/// Asks the member at the other end of a wire for [`COMMAND`], and passes every reply on; false where the last is missing.
+pub async fn command(mut member: WireEnd, request: &Request, replies: &Replies) -> bool {
+    let mut line = serde_json::to_vec(request).unwrap_or_default();
+    line.push(b'\n');
+    let mut sent = member.write_all(&line).await.is_ok();
+    let mut lines = BufReader::new(member).lines();
+    while sent {
+        let reply = tokio::select! {
+            line = lines.next_line() => line.ok().flatten(),
+            () = replies.closed() => return true,
+        };
+        let reply = reply.and_then(|line| serde_json::from_str::<Reply>(&line).ok());
+        let Some(reply) = reply.map(explain_older) else {
+            return false;
+        };
+        let is_last = matches!(reply, Reply::Done { .. } | Reply::Failed { .. });
+        sent = replies.send(reply).await.is_ok();
+        if is_last {
+            return true;
+        }
+    }
+    false
+}
+
+/// Replaces the reply of a member that does not know an operation. Such a member has done nothing.
+fn explain_older(reply: Reply) -> Reply {
+    let is_unknown = |failure: &Failure| {
+        failure.kind == FailureKind::Usage
+            && failure
+                .what
+                .starts_with("the server cannot parse the request")
+    };
+    match reply {
+        Reply::Failed { failure } if is_unknown(&failure) => {
+            let what = "the member that handles this command runs an older version; finish the upgrade of the cluster first";
+            let failure = Failure::new(FailureKind::Failed, what).hint("eider cluster status");
+            Reply::Failed { failure }
+        }
+        reply => reply,
+    }
+}
+
+/// The members among which a request's session may be: a balancer knows nothing of sessions.
+pub struct OtherMembers(pub Arc<KeeperElection>);
+
+impl BoshForwarder for OtherMembers {
+    fn ask<'a>(&'a self, request: &'a Bytes) -> BoxFuture<'a, Option<Bytes>> {
+        Box::pin(async move {
+            let links = self.0.links();
+            let answers = links.iter().map(|link| {
+                let mut member = link.open(purpose(BOSH, request));
+                Box::pin(async move {
+                    let mut answer = Vec::new();
+                    // An answer that breaks off is none.
+                    member.read_to_end(&mut answer).await.ok()?;
+                    (!answer.is_empty()).then_some(answer)
+                })
+            });
+            let mut answers: FuturesUnordered<_> = answers.collect();
+            while let Some(answer) = answers.next().await {
+                if let Some(answer) = answer {
+                    return Some(answer.into());
+                }
+            }
+            None
+        })
+    }
+}
+
+/// Answers a request that another member has got; without a word where its session is not here.
+pub async fn bosh(bosh: &Bosh, request: &[u8], mut asker: WireEnd) {
+    if let Some(answer) = bosh.ask(request).await {
+        // Who asked may be gone, and asks again.
+        let _ = asker.write_all(&answer).await;
+    }
+    asker.close();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::member::client_streams::{CLIENT, CLIENT_SINCE};
+    use crate::member::duties::PEER_CHANNEL;
+    use crate::member::failed_logins::FAILED_LOGINS;
+    use crate::member::server_streams::{COMPONENT, SERVER, SERVER_HANDED};
+
+    /// The first byte of a wire is read by another member, which may run another version.
+    #[test]
+    fn wires_keep_their_kinds() {
+        assert_eq!(
+            [CLIENT, CLIENT_SINCE, PEER_CHANNEL, FAILED_LOGINS],
+            *b"cCpf"
+        );
+        assert_eq!([REGISTRATION, COMMAND, BOSH], *b"rab");
+        assert_eq!([COMPONENT, SERVER, SERVER_HANDED], *b"ksS");
+    }
+
+    #[test]
+    fn an_operation_that_an_older_member_does_not_know_asks_for_the_upgrade() {
+        let explained = |what: &str| {
+            let failure = Failure::new(FailureKind::Usage, what);
+            format!("{:?}", explain_older(Reply::Failed { failure }))
+        };
+        // The reply of deedcc91.
+        let unknown = "the server cannot parse the request: unknown variant `message-send`";
+        assert!(explained(unknown).contains("finish the upgrade"));
+        assert!(explained("the message is empty").contains("the message is empty"));
+    }
+
+    #[test]
+    fn a_registration_keeps_its_json() {
+        let pinned = r#"{"host":"h","peer":"192.0.2.1:4711","stanza":"<iq/>"}"#;
+        let asker: RegistrationRequest = serde_json::from_str(pinned).expect("it is read");
+        assert_eq!(serde_json::to_string(&asker).expect("JSON"), pinned);
+    }
+}

@@ -1,0 +1,255 @@
+//! Routes the incoming streams of remote servers and external components.
+//!
+//! Any member accepts them. A server's stream is forwarded to the home of its domain, and a component's stream to the keeper.
+
+use std::net::SocketAddr;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use eider_admin::operations::federation::FederationRequest;
+use eider_base::slots::Run;
+use eider_cluster::{KeeperLocation, Link, WireEnd};
+use eider_config::{TlsMode, WebTls};
+use eider_core::peers::messages;
+use eider_gateways::Components;
+use eider_net::access::ConnectionPermit;
+use eider_net::listener::Admitted;
+use eider_net::stream;
+use eider_s2s::{Federation, Onward};
+use futures_util::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use super::{Member, requests};
+use crate::server::listeners::StreamKind;
+
+/// What a wire is for, in its first byte: a component, whose TLS ends at the keeper.
+pub(crate) const COMPONENT: u8 = b'k';
+/// The same for another server, where one of both members knows no slots of domains.
+pub(crate) const SERVER: u8 = b's';
+/// Another server behind TLS.
+pub(crate) const SERVER_HANDED: u8 = b'S';
+/// Between two tries to find the home of a domain.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How long the home of a stream is given to end it when the member with its socket stops.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// What the keeper is told of a connection.
+#[derive(Serialize, Deserialize)]
+struct RelayedConnection {
+    peer: SocketAddr,
+    /// Whether it begins with TLS.
+    direct: bool,
+}
+
+/// What serves them.
+#[derive(Clone)]
+pub(crate) struct Hosts {
+    /// Other servers.
+    pub servers: Arc<Federation>,
+    /// External components.
+    pub components: Arc<Components>,
+}
+
+impl Hosts {
+    /// Serves those that connect to listeners of a server that has its database for itself.
+    pub(crate) fn meet(
+        self,
+    ) -> impl Fn(Admitted, StreamKind) -> BoxFuture<'static, ()> + Clone + use<> {
+        move |connection, stream_kind| {
+            let hosts = self.clone();
+            let (servers, components) = (hosts.servers, Some(hosts.components));
+            Box::pin(async move {
+                drop(serve(&servers, components, connection.into(), stream_kind).await)
+            })
+        }
+    }
+}
+
+/// A connection that a listener has let in, here or at another member.
+struct Connection {
+    socket: Box<dyn stream::Bytes>,
+    peer: SocketAddr,
+    permit: Option<ConnectionPermit>,
+}
+
+impl From<Admitted> for Connection {
+    fn from(admitted: Admitted) -> Connection {
+        Connection {
+            socket: Box::new(admitted.socket),
+            peer: admitted.peer,
+            permit: Some(admitted.permit),
+        }
+    }
+}
+
+/// Serves a connection until it ends. Returns it instead if it is from a server whose domain has another home.
+async fn serve(
+    servers: &Federation,
+    components: Option<Arc<Components>>,
+    connection: Connection,
+    stream_kind: StreamKind,
+) -> Option<Onward> {
+    let Connection {
+        socket,
+        peer,
+        permit,
+    } = connection;
+    match stream_kind {
+        StreamKind::Server(mode) => {
+            let accepted = eider_s2s::Accepted {
+                socket,
+                peer,
+                permit,
+                mode,
+            };
+            servers.accept(accepted).await
+        }
+        StreamKind::Component(tls) => {
+            let accepted = eider_gateways::Accepted {
+                socket,
+                peer,
+                permit,
+                has_tls: tls == WebTls::Direct,
+            };
+            components?.accept(accepted).await;
+            None
+        }
+    }
+}
+
+impl Member {
+    /// Serves who has connected to a listener here.
+    pub async fn meet(&self, connection: Admitted, stream_kind: StreamKind) -> Option<()> {
+        let (place, views) = (self.election.get()?.found().await, self.peers.views()?);
+        let is_keepers = |keeper: &Link| match stream_kind {
+            StreamKind::Server(_) => !views.borrow().knows_domains(keeper.peer.0),
+            StreamKind::Component(_) => true,
+        };
+        match place {
+            KeeperLocation::There(keeper) if is_keepers(&keeper) => {
+                self.relay(connection, stream_kind, &keeper).await
+            }
+            KeeperLocation::Here | KeeperLocation::There(_) => {
+                self.serve_connection(connection.into(), stream_kind).await
+            }
+            KeeperLocation::Nowhere => None,
+        }
+    }
+
+    /// The same for a wire of one of the kinds above.
+    pub async fn meet_relayed(&self, kind: u8, said: &Bytes, wire: WireEnd) -> Option<()> {
+        let socket = Box::new(wire);
+        if kind == SERVER_HANDED {
+            let servers = self.core()?.dispatcher.servers.clone();
+            // One that is not served here is dropped, and its member looks anew.
+            return servers.accept_handed(said, socket).await.map(drop);
+        }
+        let RelayedConnection { peer, direct } = serde_json::from_slice(said).ok()?;
+        let stream_kind = match (kind, direct) {
+            (COMPONENT, true) => StreamKind::Component(WebTls::Direct),
+            (COMPONENT, false) => StreamKind::Component(WebTls::None),
+            (_, true) => StreamKind::Server(TlsMode::Direct),
+            (_, false) => StreamKind::Server(TlsMode::Starttls),
+        };
+        let connection = Connection {
+            socket,
+            peer,
+            permit: None,
+        };
+        self.serve_connection(connection, stream_kind).await
+    }
+
+    async fn serve_connection(
+        &self,
+        connection: Connection,
+        stream_kind: StreamKind,
+    ) -> Option<()> {
+        let core = self.core()?;
+        let servers = core.dispatcher.servers.clone();
+        let components = core.hosts().map(|hosts| hosts.components);
+        // The writer ends once nobody holds it.
+        drop(core);
+        let onward = serve(&servers, components, connection, stream_kind).await?;
+        self.hand_on(&servers, onward).await
+    }
+
+    /// Forwards the raw bytes to the keeper. However that ends, both sides see a broken stream and open a new one.
+    async fn relay(
+        &self,
+        mut connection: Admitted,
+        stream_kind: StreamKind,
+        keeper: &Link,
+    ) -> Option<()> {
+        let (kind, direct) = match stream_kind {
+            StreamKind::Server(mode) => (SERVER, mode == TlsMode::Direct),
+            StreamKind::Component(tls) => (COMPONENT, tls == WebTls::Direct),
+        };
+        let peer = connection.peer;
+        let said = serde_json::to_vec(&RelayedConnection { peer, direct }).ok()?;
+        let mut wire = keeper.open(requests::purpose(kind, &said));
+        let relaying = tokio::io::copy_bidirectional(&mut connection.socket, &mut wire);
+        let stop = self.begun.lifecycle.soft_stop();
+        stop.run_until_cancelled(relaying).await.map(drop)
+    }
+
+    /// Finds the home of a server's domain, which may be on its way from one member to another.
+    async fn hand_on(&self, servers: &Federation, mut onward: Onward) -> Option<()> {
+        let seconds = self.begun.reloader.current().federation.attempt_seconds;
+        let deadline = Instant::now() + Duration::from_secs(seconds.into());
+        let (slot, _permit) = (
+            self.peers.slot_of_domain(&onward.domain),
+            onward.permit.take(),
+        );
+        let stop = self.begun.lifecycle.soft_stop();
+        while Instant::now() < deadline && !stop.is_cancelled() {
+            if self.peers.serves(slot) {
+                onward = servers
+                    .accept_handed(&onward.said, onward.connection)
+                    .await?;
+                continue;
+            }
+            let home = self.peers.views()?.borrow().home(slot);
+            if let Some(link) = self.election.get()?.link(home) {
+                let mut wire = link.open(requests::purpose(SERVER_HANDED, &onward.said));
+                // Who takes it answers its header.
+                if let Ok(first) = timeout_at(deadline, wire.read_u8()).await.ok()? {
+                    onward.connection.write_u8(first).await.ok()?;
+                    return self.relay_handed(onward, (home, wire)).await;
+                }
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        None
+    }
+
+    /// Passes its bytes on. The home ends the stream cleanly when this member stops.
+    async fn relay_handed(&self, onward: Onward, (home, wire): (Run, WireEnd)) -> Option<()> {
+        drop(onward.said);
+        let mut relaying = pin!(eider_cluster::relay(onward.connection, wire));
+        let stop = self.begun.lifecycle.soft_stop();
+        if stop.run_until_cancelled(&mut relaying).await.is_none() {
+            let domain = onward.domain;
+            let request = FederationRequest::Close { domain };
+            self.peers.tell_run(home, &messages::Federation { request });
+            timeout(CLOSE_TIMEOUT, relaying).await.ok()?;
+        }
+        Some(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// It is read by another member, which may run another version.
+    #[test]
+    fn a_relayed_connection_keeps_its_json() {
+        let pinned = r#"{"peer":"192.0.2.1:4711","direct":true}"#;
+        let said: RelayedConnection = serde_json::from_str(pinned).expect("it is read");
+        assert_eq!(serde_json::to_string(&said).expect("JSON"), pinned);
+    }
+}

@@ -1,0 +1,398 @@
+//! The client and the server that the negotiation tests use.
+
+use std::fs;
+use std::num::NonZeroU32;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use aws_lc_rs::rand::SystemRandom;
+use aws_lc_rs::{digest, hmac, pbkdf2};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use eider_base::clock;
+use eider_base::metrics::Metrics;
+use eider_config::{C2sListener, Config, Host, Listener, Listeners, TlsMode};
+use eider_core::account::changes::AccountChanges;
+use eider_core::account::sourced::SourcedAccounts;
+use eider_net::access::{Admission, Attempts, Policy};
+use eider_net::listener;
+use eider_net::stream::{Authenticated, LoginKeys, PasswordWorkers, StreamParts};
+use eider_sources::AccountSources;
+use eider_storage::{AccountId, Credentials, SqliteConfig, Timestamp};
+use eider_tls::{TlsContext, local};
+use eider_xmpp::sasl;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{ClientConfig, RootCertStore, SupportedProtocolVersion};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::sync::{mpsc, watch};
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+/// The header a well-behaved client sends.
+pub const HEADER: &str = "<?xml version='1.0'?><stream:stream to='localhost' version='1.0' \
+     xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'>";
+pub const STARTTLS: &str = "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>";
+pub const PASSWORD: &str = "Wherefore art thou";
+
+/// A client's certificate with its key.
+pub type Identity = (CertificateDer<'static>, PrivateKeyDer<'static>);
+
+/// A server that takes clients up to login, with the account `juliet@localhost`.
+pub struct Server {
+    pub starttls: std::net::SocketAddr,
+    pub direct: std::net::SocketAddr,
+    pub logins: mpsc::UnboundedReceiver<Authenticated>,
+    pub parts: Arc<StreamParts>,
+    pub account: AccountId,
+    directory: PathBuf,
+    _config: watch::Sender<Arc<Config>>,
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.parts.stop.cancel();
+        let _ = fs::remove_dir_all(&self.directory);
+    }
+}
+
+impl Server {
+    pub async fn start(change: impl FnOnce(&mut Config)) -> Server {
+        let mut random = [0u8; 8];
+        aws_lc_rs::rand::fill(&mut random).expect("randomness of the system");
+        let name = format!("eider-stream-{:016x}", u64::from_ne_bytes(random));
+        let directory = std::env::temp_dir().join(name);
+        fs::create_dir(&directory).expect("a new directory");
+        let mut config = Config {
+            data_directory: directory.clone(),
+            ..Config::default()
+        };
+        config.hosts.push(Host::named("other.example"));
+        config.login.iterations = 1000;
+        change(&mut config);
+        let storage = SqliteConfig::new(config.sqlite_file());
+        let storage = eider_storage::open(&eider_storage::Config::Sqlite(storage)).await;
+        let storage = storage.expect("a new database");
+        let keys = credentials(PASSWORD);
+        let created = storage.account_create("localhost", "juliet", &keys, Timestamp(0), &[]);
+        let account = created.await.expect("a new account");
+        let (tls, findings) = TlsContext::load(&config, clock::now()).expect("TLS");
+        assert!(findings.is_empty(), "{findings:?}");
+        let random = Arc::new(SystemRandom::new());
+        let (sender, watched) = watch::channel(Arc::new(config.clone()));
+        let sources = Arc::new(AccountSources::new(watched.clone()));
+        let changes = AccountChanges::of_no_server(storage.clone(), Arc::new(config.clone()));
+        let parts = Arc::new(StreamParts {
+            accounts: Arc::new(SourcedAccounts::new(sources, watched.clone(), changes)),
+            config: watched,
+            tls: Arc::new(tls),
+            policy: Arc::new(Policy::new(&config)),
+            admission: Arc::new(Admission::default()),
+            attempts: Arc::new(Attempts::default()),
+            storage,
+            revocations: Arc::default(),
+            metrics: Arc::new(Metrics::new()),
+            passwords: PasswordWorkers::new(2),
+            keys: LoginKeys::in_directory(&directory, &*random).expect("written"),
+            withheld: Arc::default(),
+            random,
+            features: Arc::new(|host| format!("<c host='{host}'/>")),
+            before_login: None,
+            may_speak: None,
+            stop: CancellationToken::new(),
+        });
+        let (sent, logins) = mpsc::unbounded_channel();
+        Server {
+            starttls: listen(&parts, TlsMode::Starttls, &sent),
+            direct: listen(&parts, TlsMode::Direct, &sent),
+            logins,
+            parts,
+            account,
+            directory,
+            _config: sender,
+        }
+    }
+
+    /// A connection in the clear.
+    pub async fn connect(&self) -> Client<TcpStream> {
+        Client::new(TcpStream::connect(self.starttls).await.expect("connects"))
+    }
+
+    /// A connection with direct TLS, its stream opened and the features read.
+    pub async fn connect_tls(&self) -> Client<TlsStream<TcpStream>> {
+        let socket = TcpStream::connect(self.direct).await.expect("connects");
+        let mut client = self.tls(socket).await;
+        client.send(HEADER).await;
+        client.until("</stream:features>").await;
+        client
+    }
+
+    /// TLS over a socket, trusting the server's own authority.
+    pub async fn tls(&self, socket: TcpStream) -> Client<TlsStream<TcpStream>> {
+        self.tls_as(socket, None).await.expect("handshake")
+    }
+
+    /// The same, showing a certificate.
+    pub async fn tls_as(
+        &self,
+        socket: TcpStream,
+        identity: Option<Identity>,
+    ) -> std::io::Result<Client<TlsStream<TcpStream>>> {
+        let connector = TlsConnector::from(Arc::new(self.trusting(rustls::ALL_VERSIONS, identity)));
+        let name = ServerName::try_from("localhost").expect("a name");
+        Ok(Client::new(connector.connect(name, socket).await?))
+    }
+
+    /// The TLS settings of a client that trusts the server's own authority.
+    pub fn trusting(
+        &self,
+        versions: &[&'static SupportedProtocolVersion],
+        identity: Option<Identity>,
+    ) -> ClientConfig {
+        let mut roots = RootCertStore::empty();
+        let authority = CertificateDer::from_pem_file(local::authority_file(&self.directory));
+        roots.add(authority.expect("authority")).expect("trusted");
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        let builder = ClientConfig::builder_with_provider(provider.clone())
+            .with_protocol_versions(versions)
+            .expect("versions")
+            .with_root_certificates(roots);
+        match identity {
+            Some((certificate, key)) => {
+                // Whatever it is: servers see certificates that no client should show.
+                let key = provider.key_provider.load_private_key(key).expect("a key");
+                let shown = SingleCertAndKey::from(CertifiedKey::new(vec![certificate], key));
+                builder.with_client_cert_resolver(Arc::new(shown))
+            }
+            None => builder.with_no_client_auth(),
+        }
+    }
+
+    /// Reads configuration and certificates again after the host's certificate was renewed, or not.
+    pub fn reload(&self, renewed: bool) {
+        let config = self.parts.config.borrow().clone();
+        if renewed {
+            let certificates = self.parts.tls.current();
+            let shown = certificates.for_domain("localhost").expect("there");
+            fs::remove_file(&shown.source).expect("the local authority's");
+        }
+        let findings = self.parts.tls.reload(&config, clock::now());
+        assert!(findings.expect("reads").is_empty());
+    }
+}
+
+/// A listener on a free port, whose logins go to the test.
+fn listen(
+    parts: &Arc<StreamParts>,
+    tls: TlsMode,
+    logins: &mpsc::UnboundedSender<Authenticated>,
+) -> std::net::SocketAddr {
+    let settings = C2sListener {
+        address: "127.0.0.1".to_owned(),
+        port: 0,
+        ..parts.config.borrow().listeners.c2s[0].clone()
+    };
+    let listeners = Listeners {
+        c2s: vec![settings],
+        ..Listeners::default()
+    };
+    let bound = listener::bind(&listeners, Listener::C2s(0)).expect("a free port");
+    let (address, logins) = (bound.address, logins.clone());
+    let serve = move |authenticated| {
+        let _ = logins.send(authenticated);
+        std::future::ready(())
+    };
+    let begin = move |parts, connection| listener::xmpp(parts, connection, tls);
+    let open = tokio::sync::watch::Sender::new(true);
+    tokio::spawn(listener::serve(
+        bound,
+        open.subscribe(),
+        parts.clone(),
+        TaskTracker::new(),
+        (begin, serve),
+    ));
+    address
+}
+
+/// The keys of a password.
+pub fn credentials(password: &str) -> Credentials {
+    let iterations = NonZeroU32::new(1000).expect("not zero");
+    let password = sasl::prepare_password(password).expect("accepted");
+    let keys = sasl::ScramKeys::derive_all(&password, [[1; 16], [2; 16], [3; 16]], iterations);
+    let [sha1, sha256, sha512] = keys.map(|keys| {
+        Some(eider_storage::ScramKeys {
+            salt: keys.salt,
+            iterations: keys.iterations.get(),
+            stored_key: keys.stored_key,
+            server_key: keys.server_key,
+        })
+    });
+    Credentials {
+        sha1,
+        sha256,
+        sha512,
+    }
+}
+
+/// One end of a stream, with what was read and not yet looked for.
+pub struct Client<S> {
+    pub stream: S,
+    read: String,
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
+    pub fn new(stream: S) -> Self {
+        Client {
+            stream,
+            read: String::new(),
+        }
+    }
+
+    pub async fn send(&mut self, text: &str) {
+        self.stream
+            .write_all(text.as_bytes())
+            .await
+            .expect("written");
+        self.stream.flush().await.expect("flushed");
+    }
+
+    /// Reads up to and with a piece of text.
+    pub async fn until(&mut self, end: &str) -> String {
+        loop {
+            if let Some(at) = self.read.find(end) {
+                let rest = self.read.split_off(at + end.len());
+                return std::mem::replace(&mut self.read, rest);
+            }
+            assert!(self.more().await, "{end} is not in {}", self.read);
+        }
+    }
+
+    /// Reads to the end of the connection.
+    pub async fn rest(&mut self) -> String {
+        while self.more().await {}
+        std::mem::take(&mut self.read)
+    }
+
+    async fn more(&mut self) -> bool {
+        let mut buffer = [0; 4096];
+        let reading = tokio::time::timeout(Duration::from_secs(20), self.stream.read(&mut buffer));
+        let read = reading.await.expect("something within 20 s").unwrap_or(0);
+        self.read
+            .push_str(std::str::from_utf8(&buffer[..read]).expect("UTF-8"));
+        read > 0
+    }
+
+    /// Sends `<auth/>` with the initial response and reads the whole answer.
+    pub async fn auth(&mut self, mechanism: &str, message: &str) -> String {
+        let message = STANDARD.encode(message);
+        self.auth_raw(mechanism, &message).await
+    }
+
+    pub async fn auth_raw(&mut self, mechanism: &str, text: &str) -> String {
+        self.send(&format!(
+            "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='{mechanism}'>{text}</auth>"
+        ))
+        .await;
+        self.answer().await
+    }
+
+    /// Sends `<response/>` and reads the whole answer.
+    pub async fn respond(&mut self, message: &str) -> String {
+        let message = STANDARD.encode(message);
+        self.send(&format!(
+            "<response xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>{message}</response>"
+        ))
+        .await;
+        self.answer().await
+    }
+
+    /// A challenge, success or failure.
+    pub async fn answer(&mut self) -> String {
+        loop {
+            for end in [
+                "</challenge>",
+                "</success>",
+                "</failure>",
+                "sasl'/>",
+                "</stream:stream>",
+            ] {
+                if self.read.contains(end) {
+                    return self.until(end).await;
+                }
+            }
+            assert!(self.more().await, "the stream ended after {}", self.read);
+        }
+    }
+
+    /// A whole SCRAM-SHA-256 exchange; the last answer and what it should hold.
+    pub async fn scram(
+        &mut self,
+        user: &str,
+        password: &str,
+        binding: Option<(&str, &[u8])>,
+    ) -> String {
+        let (mechanism, header) = match binding {
+            Some((kind, _)) => ("SCRAM-SHA-256-PLUS", format!("p={kind},,")),
+            None => ("SCRAM-SHA-256", "n,,".to_owned()),
+        };
+        let bare = format!("n={user},r=clientnonce");
+        let challenge = self.auth(mechanism, &format!("{header}{bare}")).await;
+        let server_first = text_of(&challenge);
+        let data = binding.map_or(&[][..], |(_, data)| data);
+        let c = STANDARD.encode([header.as_bytes(), data].concat());
+        let (last, verifier) = client_final(&bare, &server_first, &c, password);
+        let answer = self.respond(&last).await;
+        if answer.starts_with("<success") {
+            assert_eq!(text_of(&answer), verifier);
+        }
+        answer
+    }
+}
+
+/// The decoded character data of an answer.
+pub fn text_of(answer: &str) -> String {
+    let start = answer.find('>').expect("a tag") + 1;
+    let end = answer.rfind("</").expect("an end");
+    String::from_utf8(STANDARD.decode(&answer[start..end]).expect("base64")).expect("UTF-8")
+}
+
+/// client-final-message, and the verifier that must come back.
+pub fn client_final(bare: &str, server_first: &str, c: &str, password: &str) -> (String, String) {
+    let part = |name: &str| {
+        let value = server_first
+            .split(',')
+            .find_map(|part| part.strip_prefix(name));
+        value
+            .unwrap_or_else(|| panic!("{name} is not in {server_first}"))
+            .to_owned()
+    };
+    let salt = STANDARD.decode(part("s=")).expect("base64");
+    let rounds = NonZeroU32::new(part("i=").parse().expect("number")).expect("not zero");
+    let mut salted = [0; 32];
+    let algorithm = pbkdf2::PBKDF2_HMAC_SHA256;
+    pbkdf2::derive(algorithm, rounds, &salt, password.as_bytes(), &mut salted);
+    let mac = |key: &[u8], data: &str| {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, key);
+        hmac::sign(&key, data.as_bytes()).as_ref().to_vec()
+    };
+    let client_key = mac(&salted, "Client Key");
+    let stored_key = digest::digest(&digest::SHA256, &client_key);
+    let without = format!("c={c},r={}", part("r="));
+    let message = format!("{bare},{server_first},{without}");
+    let signature = mac(stored_key.as_ref(), &message);
+    let proof: Vec<u8> = client_key
+        .iter()
+        .zip(&signature)
+        .map(|(key, sign)| key ^ sign)
+        .collect();
+    let verifier = mac(&mac(&salted, "Server Key"), &message);
+    (
+        format!("{without},p={}", STANDARD.encode(proof)),
+        format!("v={}", STANDARD.encode(verifier)),
+    )
+}

@@ -1,8 +1,0 @@
-//! HTTP File Upload (XEP-0363).
-//!
-//! `request` answers a client's request for an upload URL, `http` receives and serves the files, and `store` keeps their bytes
-//! in a directory or an S3 bucket. Expired files are deleted by `admin/maintenance/files.rs`.
-
-pub mod http;
-pub mod request;
-pub mod store;

@@ -1,0 +1,117 @@
+//! RFC 8555: obtains certificates from a public CA with ACME.
+//!
+//! `orders` decides the next step, `orderer` performs it, and `records` stores each step before the next begins. Only one
+//! process orders certificates. Every member reads the records through [`Published`], to present the certificates and to
+//! respond to the CA's challenges.
+
+mod account;
+mod client;
+mod dns;
+mod dns_command;
+mod orderer;
+mod orders;
+mod protocol;
+mod published;
+mod records;
+mod renewal;
+
+use aws_lc_rs::digest;
+use eider_config::{Acme, Config};
+pub use orderer::run;
+pub use orders::{Answer, Issued, Record};
+pub use published::Published;
+pub use records::{Error, PURPOSE, Records, Rows, Vault, Versioned, own_seal};
+
+use crate::ascii;
+
+/// Where the record of a host lies.
+pub const HOSTS: &str = "host/";
+
+fn host_key(host: &str) -> String {
+    format!("{HOSTS}{host}")
+}
+
+/// Where the account lies: each authority has another, and each binding its own.
+fn account_key(config: &Acme) -> String {
+    let binding = config.external_account.as_deref().unwrap_or_default();
+    let whole = format!("{}\n{binding}", config.authority);
+    let whole = digest::digest(&digest::SHA256, whole.as_bytes());
+    let short = whole.as_ref().first_chunk().expect("32 bytes");
+    format!("account/{:016x}", u64::from_be_bytes(*short))
+}
+
+/// What is kept of a host.
+///
+/// # Errors
+/// [`Error`] where it cannot be read.
+pub async fn record(vault: &Vault, host: &str) -> Result<Record, Error> {
+    Ok(vault.read(&host_key(host)).await?.0)
+}
+
+/// Has a new certificate ordered for a host now.
+///
+/// # Errors
+/// [`Error`] where that cannot be written.
+pub async fn renew(vault: &Vault, host: &str) -> Result<(), Error> {
+    loop {
+        let (mut record, version) = vault.read::<Record>(&host_key(host)).await?;
+        record.hurry();
+        match vault.write(&host_key(host), &record, version).await {
+            Err(Error::Changed) => {}
+            written => return written.map(|_| ()),
+        }
+    }
+}
+
+/// The domains by which the authority knows itself in CAA records (RFC 8555 §7.1.1).
+///
+/// # Errors
+/// Why it cannot be asked.
+pub async fn identities(config: &Acme) -> Result<Vec<String>, String> {
+    let asked = async {
+        let http = client::Http::new(config.trusted_authorities.as_deref())?;
+        account::identities(config, &http).await
+    };
+    asked.await.map_err(|refusal| refusal.what)
+}
+
+/// Where `eider check` looks whether a name leads here, and what it finds: no token is as short.
+pub const NO_PROOF_PATH: &str = "/.well-known/acme-challenge/none";
+/// What is answered where there is no proof.
+pub const NO_PROOF: &str = "This Eider has no such proof.\n";
+
+/// The names that the certificate of a host has to stand for, in ASCII form. The host's own comes first.
+pub fn names_of(config: &Config, host: &str) -> Vec<String> {
+    let Some(host) = config.host(host) else {
+        return Vec::new();
+    };
+    let mut names = vec![ascii(&host.name)];
+    let files = host.upload_address.as_deref().and_then(domain_of);
+    let further = host.further_names.iter().map(String::as_str);
+    // One certificate is enough for the name that all hosts share.
+    let is_first = config
+        .hosts
+        .first()
+        .is_some_and(|first| first.name == host.name);
+    let public = config.public_name.as_deref();
+    let public = public.filter(|name| is_first && config.host(name).is_none());
+    for name in public.into_iter().chain(further).chain(files).map(ascii) {
+        if !names.contains(&name) {
+            names.push(name);
+        }
+    }
+    // Other servers believe a service by its own name alone.
+    if config.federation.enabled {
+        names.extend(host.service_domains().map(|name| ascii(&name)));
+        names.extend(config.components_of(&host.name).map(ascii));
+    }
+    names
+}
+
+/// The domain in an address, as `https://upload.example.org:5443`.
+fn domain_of(address: &str) -> Option<&str> {
+    let (_, rest) = address.split_once("://")?;
+    rest.split([':', '/'])
+        .next()
+        .filter(|name| !name.is_empty())
+}

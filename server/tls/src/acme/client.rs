@@ -1,0 +1,187 @@
+//! RFC 8555 §6: the HTTP client for a CA, which may be slow, unreachable or rate limiting.
+
+use std::path::Path;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, USER_AGENT};
+use axum::http::{HeaderValue, Method, Request, Response};
+use bytes::Bytes;
+use eider_base::https::Https;
+use eider_base::{clock, https};
+use instant_acme::{BodyWrapper, BytesResponse, HttpClient, Problem};
+use parking_lot::Mutex;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc2822;
+
+/// How long one answer may take, its body included.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+const AGENT: &str = concat!("eider/", env!("CARGO_PKG_VERSION"));
+
+/// Why the authority has not done what was asked.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{what}")]
+pub struct Refusal {
+    /// In words.
+    pub what: String,
+    /// The kind of problem (RFC 8555 §6.7), as `rateLimited`; `None` where there was no answer of the authority.
+    pub kind: Option<String>,
+    /// Names that are the reason, each with what is wrong with it.
+    pub names: Vec<(String, String)>,
+    /// Seconds that the authority wants to be left alone.
+    pub retry_after: Option<u64>,
+}
+
+impl Refusal {
+    /// Without an answer.
+    pub fn away(what: impl ToString) -> Self {
+        Refusal {
+            what: what.to_string(),
+            kind: None,
+            names: Vec::new(),
+            retry_after: None,
+        }
+    }
+
+    /// Those of the ordered names that caused it, each with the reason. Let's Encrypt lists subproblems only for two or more
+    /// names, and mentions a single one only in the text.
+    pub fn blamed(&self, ordered: &[String]) -> Vec<(String, String)> {
+        let mut names = self.names.clone();
+        let is_about_names = matches!(
+            self.kind.as_deref(),
+            Some("rejectedIdentifier" | "caa" | "dns")
+        );
+        if names.is_empty() && is_about_names {
+            let words = self
+                .what
+                .split(|c: char| !c.is_ascii_alphanumeric() && !"-.".contains(c));
+            let mut words = words.map(|word| word.trim_matches('.'));
+            // Later ones may be parents of the name, for example where a CAA record was found.
+            let first = words.find(|word| ordered.iter().any(|name| name == word));
+            names.extend(first.map(|name| (name.to_owned(), self.what.clone())));
+        }
+        names.retain(|(name, _)| ordered.contains(name));
+        names
+    }
+}
+
+/// The way to one authority. Clones share what it last said of waiting.
+#[derive(Clone)]
+pub struct Http {
+    https: Arc<Https<BodyWrapper<Bytes>>>,
+    retry_after: Arc<Mutex<Option<u64>>>,
+}
+
+impl Http {
+    /// Trusts the public authorities, or those in a file instead.
+    pub fn new(trusted: Option<&Path>) -> Result<Self, Refusal> {
+        let roots = match trusted {
+            None => https::public_authorities(),
+            Some(path) => https::authorities(path).map_err(|why| {
+                let path = path.display();
+                Refusal::away(format!("acme.ca_file, {path}: {why}"))
+            })?,
+        };
+        let https = Https::new(roots, REQUEST_TIMEOUT, false).map_err(Refusal::away)?;
+        let https = Arc::new(https);
+        let retry_after = Arc::default();
+        Ok(Http { https, retry_after })
+    }
+
+    async fn exchange(
+        self,
+        mut request: Request<BodyWrapper<Bytes>>,
+    ) -> Result<Response<Bytes>, String> {
+        *self.retry_after.lock() = None;
+        let place = request.uri().host().unwrap_or_default().to_owned();
+        let is_get = request.method() == Method::GET;
+        let agent = HeaderValue::from_static(AGENT);
+        request.headers_mut().insert(USER_AGENT, agent);
+        let answer = self.https.ask(request).await?;
+        let status = answer.status();
+        let kind = answer.headers().get(CONTENT_TYPE);
+        let is_json = kind.is_some_and(|kind| kind.to_str().unwrap_or_default().contains("json"));
+        *self.retry_after.lock() = retry_after(&answer);
+        match status.is_success() {
+            true => Ok(answer),
+            // The library reads problems, but not where it asks for the directory.
+            false if is_json && !is_get => Ok(answer),
+            false => {
+                let problem = serde_json::from_slice::<Problem>(answer.body());
+                let why =
+                    problem.map_or_else(|_| String::new(), |one| format!(": {}", words(&one)));
+                Err(format!("{place} responded with {status}{why}"))
+            }
+        }
+    }
+
+    /// How long the authority wanted to be left alone when it last answered.
+    pub fn wanted_wait(&self) -> Option<Duration> {
+        self.retry_after.lock().take().map(Duration::from_secs)
+    }
+
+    /// What is told to others of an error of the library.
+    pub fn refusal(&self, error: instant_acme::Error) -> Refusal {
+        let retry_after = self.retry_after.lock().take();
+        let instant_acme::Error::Api(problem) = error else {
+            return Refusal {
+                retry_after,
+                ..Refusal::away(error)
+            };
+        };
+        let names = problem.subproblems.iter().filter_map(|one| {
+            let name = one.identifier.as_ref()?.authorized(false).to_string();
+            Some((name, one.detail.clone().unwrap_or_default()))
+        });
+        Refusal {
+            names: names.collect(),
+            what: words(&problem),
+            kind: Some(kind(&problem).to_owned()),
+            retry_after,
+        }
+    }
+}
+
+impl HttpClient for Http {
+    fn request(
+        &self,
+        request: Request<BodyWrapper<Bytes>>,
+    ) -> Pin<Box<dyn Future<Output = Result<BytesResponse, instant_acme::Error>> + Send>> {
+        let exchange = self.clone().exchange(request);
+        Box::pin(async move {
+            let answer = exchange.await;
+            let answer = answer.map_err(|what| instant_acme::Error::Other(what.into()))?;
+            let (parts, body) = answer.into_parts();
+            let body = Box::new(body);
+            Ok(BytesResponse { parts, body })
+        })
+    }
+}
+
+/// The last part of a problem's type, as `rateLimited`.
+pub fn kind(problem: &Problem) -> &str {
+    let kind = problem.r#type.as_deref().unwrap_or_default();
+    kind.rsplit(':').next().unwrap_or_default()
+}
+
+/// A problem in the authority's own words.
+pub fn words(problem: &Problem) -> String {
+    match &problem.detail {
+        Some(detail) => format!("{detail} ({})", kind(problem)),
+        None => kind(problem).to_owned(),
+    }
+}
+
+/// RFC 9110 §10.2.3: seconds, or a date.
+fn retry_after(answer: &Response<Bytes>) -> Option<u64> {
+    let text = answer.headers().get(RETRY_AFTER)?.to_str().ok()?.trim();
+    text.parse().ok().or_else(|| {
+        let date = OffsetDateTime::parse(&text.replace("GMT", "+0000"), &Rfc2822).ok()?;
+        let now = clock::now().duration_since(UNIX_EPOCH).ok()?.as_secs();
+        u64::try_from(date.unix_timestamp()).ok()?.checked_sub(now)
+    })
+}
+
+#[cfg(test)]
+mod tests;

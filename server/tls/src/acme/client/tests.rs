@@ -1,0 +1,114 @@
+//! Tests of CA responses that a real CA cannot produce on demand: rate limits, oversized responses and timeouts.
+
+use std::path::PathBuf;
+
+use eider_config::Acme;
+use rustls::ServerConfig;
+use rustls::pki_types::PrivatePkcs8KeyDer;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpListener;
+use tokio_rustls::TlsAcceptor;
+
+use super::super::account::Identity;
+use super::*;
+
+#[test]
+fn waits_are_read_in_both_forms() {
+    let answer = |text: &str| {
+        let answer = Response::builder().header(RETRY_AFTER, text);
+        answer.body(Bytes::new()).unwrap()
+    };
+    assert_eq!(retry_after(&answer("120")), Some(120));
+    assert!(retry_after(&answer("Fri, 31 Dec 2128 23:59:59 GMT")) > Some(86_400));
+    assert_eq!(retry_after(&answer("Fri, 31 Dec 1999 23:59:59 GMT")), None);
+    assert_eq!(retry_after(&answer("soon")), None);
+}
+
+/// An authority that gives this answer to everything; nothing: it keeps whoever asks waiting.
+async fn authority(name: &str, answer: String) -> (Acme, PathBuf) {
+    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    let file = std::env::temp_dir().join(format!("eider-acme-{name}-{}.pem", std::process::id()));
+    std::fs::write(&file, made.cert.pem()).unwrap();
+    let key = PrivatePkcs8KeyDer::from(made.signing_key.serialize_der());
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let tls = ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_single_cert(vec![made.cert.der().clone()], key.into())
+        .unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let config = Acme {
+        authority: format!("https://{}/directory", listener.local_addr().unwrap()),
+        trusted_authorities: Some(file.clone()),
+        ..Acme::default()
+    };
+    tokio::spawn(async move {
+        let acceptor = TlsAcceptor::from(Arc::new(tls));
+        loop {
+            let (socket, _) = listener.accept().await.unwrap();
+            let mut socket = acceptor.accept(socket).await.unwrap();
+            let _ = socket.read(&mut [0; 4_096]).await;
+            match answer.is_empty() {
+                true => std::future::pending().await,
+                // Whoever has read enough has gone.
+                false => drop(socket.write_all(answer.as_bytes()).await),
+            }
+        }
+    });
+    (config, file)
+}
+
+async fn refusal(name: &str, answer: String) -> Refusal {
+    let (config, file) = authority(name, answer).await;
+    let http = Http::new(config.trusted_authorities.as_deref()).unwrap();
+    let refusal = Identity::new().register(&config, &http).await.unwrap_err();
+    std::fs::remove_file(file).unwrap();
+    refusal
+}
+
+#[tokio::test]
+async fn an_authority_that_is_busy_says_how_long() {
+    let problem = r#"{"type":"urn:ietf:params:acme:error:rateLimited","detail":"too many"}"#;
+    let head = "HTTP/1.1 429 Too Many Requests\r\nRetry-After: 7200\r\nConnection: close";
+    let kind = "Content-Type: application/problem+json";
+    let length = problem.len();
+    let answer = format!("{head}\r\n{kind}\r\nContent-Length: {length}\r\n\r\n{problem}");
+    let refusal = refusal("busy", answer).await;
+    assert_eq!(refusal.retry_after, Some(7_200));
+    assert!(refusal.what.contains("too many (rateLimited)"), "{refusal}");
+}
+
+#[tokio::test]
+async fn an_answer_without_end_is_not_read() {
+    let body = "x".repeat(https::BODY_BYTES + 1);
+    let length = body.len();
+    let answer = format!("HTTP/1.1 200 OK\r\nContent-Length: {length}\r\n\r\n{body}");
+    let refusal = refusal("long", answer).await;
+    assert!(
+        refusal.what.contains("cannot read the response"),
+        "{refusal}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_authority_that_hangs_is_left() {
+    let refusal = refusal("hangs", String::new()).await;
+    assert!(refusal.what.contains("did not respond within"), "{refusal}");
+    assert_eq!(refusal.kind, None);
+}
+
+#[test]
+fn a_single_refused_name_is_found_in_the_text() {
+    let ordered = ["example.org", "chat.example.org"].map(str::to_owned);
+    let blamed = |kind: &str| {
+        let refusal = Refusal {
+            kind: Some(kind.to_owned()),
+            ..Refusal::away("Cannot issue for \"chat.example.org\": forbidden by policy")
+        };
+        let names = refusal.blamed(&ordered).into_iter();
+        names.map(|(name, _)| name).collect::<Vec<_>>()
+    };
+    assert_eq!(blamed("rejectedIdentifier"), ["chat.example.org"]);
+    assert!(blamed("serverInternal").is_empty());
+}

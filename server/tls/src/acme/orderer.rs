@@ -1,0 +1,527 @@
+//! Orders, renews and stores the certificates of all hosts, by performing the steps that `orders` decides on.
+//!
+//! Each step starts from the stored record, so it does not matter which process performed the previous one. Hosts do not wait
+//! for each other.
+
+use std::collections::{HashMap, HashSet};
+use std::time::Duration;
+
+use eider_aws::records::Change;
+use eider_base::fault::Point;
+use eider_base::{clock, fault};
+use eider_config::{Acme, Config, ConfigWatch, Proof};
+use instant_acme::{Account, CertificateIdentifier, Identifier, NewOrder};
+use tokio::task::{AbortHandle, JoinSet};
+
+use super::account::Identity;
+use super::client::{Http, Refusal};
+use super::orders::{Answer, Next, Order, Pause, Record, Step};
+use super::protocol::{random, seconds};
+use super::records::{self, Vault};
+use super::renewal::Window;
+use super::{dns, host_key, names_of, protocol};
+
+/// The initial and the maximum interval for polling an order.
+const POLL_INTERVALS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
+/// After records could not be read or written.
+const RETRY: Duration = Duration::from_secs(5);
+/// The longest sleep: clocks are set.
+const SLEEP: Duration = Duration::from_secs(60 * 60);
+/// How soon, in seconds, the authority is asked again for the best moment to renew, whatever it says (RFC 9773 §4.3).
+const RENEWAL_INFO_SECONDS: (u64, u64) = (60, 86_400);
+/// The same where it said nothing.
+const RENEWAL_INFO_DEFAULT_SECONDS: u64 = 6 * 60 * 60;
+
+/// Orders for every host until it is dropped.
+pub async fn run(vault: Vault, mut config: ConfigWatch) {
+    let mut hosts: HashMap<String, AbortHandle> = HashMap::new();
+    let mut tasks = JoinSet::new();
+    loop {
+        let now = config.borrow_and_update().clone();
+        let is_wanted = |name: &str| now.acme.agree_terms && now.host(name).is_some();
+        hosts.retain(|name, task| {
+            let stays = is_wanted(name) && !task.is_finished();
+            if !stays {
+                task.abort();
+            }
+            stays
+        });
+        for host in now.hosts.iter().filter(|host| is_wanted(&host.name)) {
+            hosts.entry(host.name.clone()).or_insert_with(|| {
+                let host = Host::new(host.name.clone(), vault.clone(), config.clone());
+                tasks.spawn(host.run())
+            });
+        }
+        if config.changed().await.is_err() {
+            return;
+        }
+        // One that has ended by itself has panicked, and begins anew.
+        while tasks.try_join_next().is_some() {}
+    }
+}
+
+/// Why a step was not done.
+enum Trouble {
+    Records(records::Error),
+    Refused(Refusal),
+}
+
+impl From<records::Error> for Trouble {
+    fn from(error: records::Error) -> Self {
+        Trouble::Records(error)
+    }
+}
+
+impl From<Refusal> for Trouble {
+    fn from(refusal: Refusal) -> Self {
+        Trouble::Refused(refusal)
+    }
+}
+
+/// The way to an authority, as it was configured when it was opened.
+struct Session {
+    config: Acme,
+    http: Http,
+    account: Account,
+}
+
+struct Host {
+    name: String,
+    vault: Vault,
+    config: ConfigWatch,
+    session: Option<Session>,
+    /// Tokens that the authority has been told of by this process.
+    told: HashSet<String>,
+    /// The time until the order is polled again.
+    poll_interval: Duration,
+}
+
+/// What is kept of the host, with its version.
+struct HostRecord {
+    record: Record,
+    version: u64,
+}
+
+impl Host {
+    fn new(name: String, vault: Vault, config: ConfigWatch) -> Self {
+        Host {
+            name,
+            vault,
+            config,
+            session: None,
+            told: HashSet::new(),
+            poll_interval: POLL_INTERVALS.0,
+        }
+    }
+
+    async fn run(mut self) {
+        let (mut changes, mut config) = (self.vault.changes(), self.config.clone());
+        loop {
+            changes.mark_unchanged();
+            let now = config.borrow_and_update().clone();
+            let wait = match self.turn(&now).await {
+                Ok(wait) => wait,
+                Err(records::Error::Changed) => Duration::ZERO,
+                Err(records::Error::Away(what)) => {
+                    tracing::warn!(host = self.name, "certificate orders are paused: {what}");
+                    RETRY
+                }
+            };
+            if wait.is_zero() {
+                continue;
+            }
+            tokio::select! {
+                () = tokio::time::sleep(wait.min(SLEEP)) => {}
+                _ = changes.changed() => {}
+                _ = config.changed() => {}
+            }
+        }
+    }
+
+    async fn save(&self, kept: &mut HostRecord) -> Result<(), records::Error> {
+        let key = host_key(&self.name);
+        kept.version = self.vault.write(&key, &kept.record, kept.version).await?;
+        Ok(())
+    }
+
+    /// Does one step. How long there is nothing more to do.
+    async fn turn(&mut self, config: &Config) -> Result<Duration, records::Error> {
+        let now = seconds(clock::now());
+        let (record, version) = self.vault.read::<Record>(&host_key(&self.name)).await?;
+        let mut kept = HostRecord { record, version };
+        let profile = config.acme.profile.as_deref().unwrap_or_default();
+        let issuer = format!("{} {profile}", config.acme.authority);
+        let is_other_issuer = kept.record.follow_issuer(&issuer);
+        if kept.record.set_right(now) || is_other_issuer {
+            self.save(&mut kept).await?;
+        }
+        let wanted = names_of(config, &self.name);
+        let step = kept.record.next(&wanted, now);
+        if let Step::Rest(until) = step {
+            return Ok(Duration::from_secs(until.saturating_sub(now).max(1)));
+        }
+        match self.step(step, &mut kept, config, now).await {
+            Ok(wait) => Ok(wait),
+            Err(Trouble::Records(error)) => Err(error),
+            Err(Trouble::Refused(refusal)) => {
+                self.refused(refusal, &mut kept).await?;
+                Ok(Duration::ZERO)
+            }
+        }
+    }
+
+    async fn step(
+        &mut self,
+        step: Step,
+        kept: &mut HostRecord,
+        config: &Config,
+        now: u64,
+    ) -> Result<Duration, Trouble> {
+        match step {
+            Step::Rest(_) => {}
+            Step::Forget => {
+                kept.record.order = None;
+                self.save(kept).await?;
+            }
+            Step::Begin(names) => {
+                tracing::info!(
+                    host = self.name,
+                    "ordering a certificate for {}",
+                    names.join(", ")
+                );
+                kept.record.order = Some(Order {
+                    names,
+                    key: protocol::new_key(),
+                    began: now,
+                    replaces: !kept.record.certificates.is_empty(),
+                    url: None,
+                    answers: Vec::new(),
+                });
+                self.save(kept).await?;
+                fault::reached(Point::OrderKept);
+            }
+            Step::Announce => {
+                // A CA that cannot be reached gets no order, so that attempt does not count.
+                self.session(&config.acme).await?;
+                kept.record.count(now);
+                self.save(kept).await?;
+                self.announce(kept, &config.acme).await?;
+            }
+            Step::Ask => return self.go_on(kept, config, now).await,
+            Step::AskWhen => self.ask_when(kept, &config.acme, now).await?,
+        }
+        Ok(Duration::ZERO)
+    }
+
+    /// Tells the authority of the order.
+    async fn announce(&mut self, kept: &mut HostRecord, acme: &Acme) -> Result<(), Trouble> {
+        let session = self.session(acme).await?;
+        let Some(order) = &mut kept.record.order else {
+            return Ok(());
+        };
+        let names: Vec<_> = order.names.iter().cloned().map(Identifier::Dns).collect();
+        let newest = kept.record.certificates.first();
+        let leaf = newest.filter(|_| order.replaces).and_then(protocol::leaf);
+        let replaced = leaf.as_ref();
+        let replaced = replaced.and_then(|leaf| CertificateIdentifier::try_from(leaf).ok());
+        let mut wanted = NewOrder::new(&names);
+        if let Some(replaced) = &replaced {
+            wanted = wanted.replaces(replaced.clone());
+        }
+        if let Some(profile) = &acme.profile {
+            wanted = wanted.profile(profile);
+        }
+        match session.account.new_order(&wanted).await {
+            Ok(made) => {
+                fault::reached(Point::OrderMade);
+                order.url = Some(made.url().to_owned());
+            }
+            Err(error) => {
+                let refusal = session.http.refusal(error);
+                let is_busy =
+                    refusal.kind.as_deref() == Some("rateLimited") || refusal.retry_after.is_some();
+                if replaced.is_none() || is_busy {
+                    return Err(refusal.into());
+                }
+                // Replaced already, by another authority, or one that knows no replacements.
+                tracing::debug!(
+                    host = self.name,
+                    "orders without naming the old certificate: {refusal}"
+                );
+                order.replaces = false;
+            }
+        }
+        self.save(kept).await?;
+        fault::reached(Point::OrderNoted);
+        Ok(())
+    }
+
+    /// Asks how the order is, and does what it needs.
+    async fn go_on(
+        &mut self,
+        kept: &mut HostRecord,
+        config: &Config,
+        now: u64,
+    ) -> Result<Duration, Trouble> {
+        let acme = &config.acme;
+        let proof = acme.proof();
+        let session = self.session(acme).await?;
+        let (http, account) = (session.http.clone(), session.account.clone());
+        let Some(order) = &mut kept.record.order else {
+            return Ok(Duration::ZERO);
+        };
+        let url = order.url.clone().unwrap_or_default();
+        let theirs = account.order(url).await;
+        let mut theirs = theirs.map_err(|error| http.refusal(error))?;
+        let seen = protocol::seen(&mut theirs, proof, &self.told).await;
+        let seen = seen.map_err(|error| http.refusal(error))?;
+        let next = order.next(&seen, now);
+        if next != Next::Wait {
+            self.poll_interval = POLL_INTERVALS.0;
+        }
+        match next {
+            Next::Wait => {
+                let wait = http.wanted_wait().unwrap_or(self.poll_interval);
+                self.poll_interval = (self.poll_interval * 2).min(POLL_INTERVALS.1);
+                return Ok(wait);
+            }
+            Next::Answer(answers) => {
+                order.answers = answers;
+                self.save(kept).await?;
+                fault::reached(Point::AnswersKept);
+            }
+            Next::Tell => {
+                self.tell(&mut theirs, &order.answers, acme, &http).await?;
+                fault::reached(Point::ChallengesTold);
+            }
+            Next::Finalise => {
+                let request = protocol::request(order)?;
+                let done = theirs.finalize_csr(&request).await;
+                done.map_err(|error| http.refusal(error))?;
+                fault::reached(Point::Finalised);
+            }
+            Next::Fetch => {
+                let chain = theirs.certificate().await;
+                let chain = chain.map_err(|error| http.refusal(error))?;
+                fault::reached(Point::Fetched);
+                let (chain, answers) = (chain.unwrap_or_default(), order.answers.clone());
+                let issued = protocol::issued(chain, order.key.clone(), now)?;
+                let names = issued.names.join(", ");
+                tracing::info!(host = self.name, "obtained a new certificate for {names}");
+                kept.record.issue(issued, now);
+                self.save(kept).await?;
+                fault::reached(Point::CertificateKept);
+                self.clean_up(acme, &answers).await;
+            }
+            Next::End(names, what) => {
+                let answers = order.answers.clone();
+                self.give_up(names, what, kept, now).await?;
+                self.clean_up(acme, &answers).await;
+            }
+        }
+        Ok(Duration::ZERO)
+    }
+
+    /// Tells the authority to look, once all is there that it looks for.
+    async fn tell(
+        &mut self,
+        theirs: &mut instant_acme::Order,
+        answers: &[Answer],
+        acme: &Acme,
+        http: &Http,
+    ) -> Result<(), Refusal> {
+        let proof = acme.proof();
+        if proof == Proof::Dns01
+            && let Err(refusal) = dns::change(acme, Change::Set, answers).await
+        {
+            self.clean_up(acme, answers).await;
+            return Err(refusal);
+        }
+        let tokens = answers.iter().map(|answer| answer.token.clone());
+        self.told.extend(tokens);
+        match protocol::tell(theirs, proof).await {
+            Ok(()) => Ok(()),
+            Err(error) => match http.refusal(error) {
+                refusal if refusal.retry_after.is_some() => Err(refusal),
+                // What is wrong with a proof, the next look tells of all.
+                _ => Ok(()),
+            },
+        }
+    }
+
+    /// Takes records out of the DNS again, which hurt nobody if they stay.
+    async fn clean_up(&self, acme: &Acme, answers: &[Answer]) {
+        if acme.proof() == Proof::Dns01
+            && let Err(error) = dns::change(acme, Change::Remove, answers).await
+        {
+            tracing::warn!(host = self.name, "cannot remove the DNS record: {error}");
+        }
+    }
+
+    async fn give_up(
+        &mut self,
+        names: Vec<(String, String)>,
+        what: String,
+        kept: &mut HostRecord,
+        now: u64,
+    ) -> Result<(), records::Error> {
+        for (name, what) in &names {
+            tracing::warn!(
+                host = self.name,
+                "validation of {name} failed; it is left out of the certificate and retried later: {what}"
+            );
+        }
+        if names.is_empty() {
+            tracing::warn!(
+                host = self.name,
+                "the certificate order failed and is retried later: {what}"
+            );
+        }
+        kept.record.give_up(names, what, now);
+        self.save(kept).await
+    }
+
+    /// Waits after a refusal: for single names, for an authority that is away, or for one that wants to be left alone.
+    async fn refused(
+        &mut self,
+        refusal: Refusal,
+        kept: &mut HostRecord,
+    ) -> Result<(), records::Error> {
+        let now = seconds(clock::now());
+        let session = self.session.take();
+        let order = kept.record.order.as_ref();
+        let ordered = order.map_or(&[][..], |order| &order.names);
+        let names = refusal.blamed(ordered);
+        let Refusal {
+            what,
+            kind,
+            retry_after,
+            ..
+        } = refusal;
+        if !names.is_empty() && retry_after.is_none() {
+            return self.give_up(names, what, kept, now).await;
+        }
+        let record = &mut kept.record;
+        match kind.as_deref() {
+            None if retry_after.is_none() => record.miss(what, now),
+            kind => {
+                // The account or the order is gone, as with an authority that was set up anew.
+                if kind == Some("accountDoesNotExist")
+                    && let Some(session) = session
+                {
+                    self.forget_account(&session.config).await?;
+                }
+                let is_temporary = matches!(kind, None | Some("rateLimited" | "serverInternal"));
+                if !is_temporary {
+                    record.order = None;
+                }
+                record.refuse(what, now, retry_after);
+            }
+        }
+        if let Some(refused) = &record.refused {
+            let seconds = refused.pause.seconds;
+            tracing::warn!(
+                host = self.name,
+                "no new certificate yet, next attempt in {seconds} s: {}",
+                refused.what
+            );
+        }
+        self.save(kept).await
+    }
+
+    /// The account with the authority, made where there is none.
+    async fn session(&mut self, acme: &Acme) -> Result<&Session, Trouble> {
+        if self
+            .session
+            .as_ref()
+            .is_none_or(|session| session.config != *acme)
+        {
+            self.session = Some(self.open(acme).await?);
+        }
+        Ok(self.session.as_ref().expect("it was just opened"))
+    }
+
+    async fn open(&self, acme: &Acme) -> Result<Session, Trouble> {
+        let http = Http::new(acme.trusted_authorities.as_deref())?;
+        let key = super::account_key(acme);
+        let (mut identity, mut version) = self.vault.read::<Identity>(&key).await?;
+        if !identity.has_key() {
+            identity = Identity::new();
+            version = self.vault.write(&key, &identity, version).await?;
+            fault::reached(Point::AccountKept);
+        }
+        let url = match &identity.url {
+            Some(url) => url.clone(),
+            None => {
+                let url = identity.register(acme, &http).await?;
+                fault::reached(Point::AccountMade);
+                identity.url = Some(url.clone());
+                self.vault.write(&key, &identity, version).await?;
+                url
+            }
+        };
+        let account = identity.open(&url, acme, &http).await?;
+        let config = acme.clone();
+        Ok(Session {
+            config,
+            http,
+            account,
+        })
+    }
+
+    async fn forget_account(&self, acme: &Acme) -> Result<(), records::Error> {
+        let key = super::account_key(acme);
+        let (mut identity, version) = self.vault.read::<Identity>(&key).await?;
+        identity.url = None;
+        self.vault.write(&key, &identity, version).await?;
+        Ok(())
+    }
+
+    /// Asks for the best moment to renew (RFC 9773). An authority that has no answer is no reason to wait with anything.
+    async fn ask_when(
+        &mut self,
+        kept: &mut HostRecord,
+        acme: &Acme,
+        now: u64,
+    ) -> Result<(), Trouble> {
+        let Some(leaf) = kept.record.certificates.first().and_then(protocol::leaf) else {
+            return Ok(());
+        };
+        let asked = match (
+            self.session(acme).await,
+            CertificateIdentifier::try_from(&leaf),
+        ) {
+            (Err(Trouble::Records(error)), _) => return Err(error.into()),
+            (Ok(session), Ok(id)) => session.account.renewal_info(&id).await.ok(),
+            _ => None,
+        };
+        let Some(newest) = kept.record.certificates.first_mut() else {
+            return Ok(());
+        };
+        let mut seconds = RENEWAL_INFO_DEFAULT_SECONDS;
+        if let Some((info, interval)) = asked {
+            let at = |time: time::OffsetDateTime| time.unix_timestamp().max(0).unsigned_abs();
+            let window = info.suggested_window;
+            let (start, end) = (at(window.start), at(window.end));
+            let moment = Window { start, end }.moment(Some(newest.renewed_at), random());
+            if moment <= now {
+                let why = info.explanation_url.unwrap_or_default();
+                tracing::info!(
+                    host = self.name,
+                    why,
+                    "the CA asks for the certificate to be renewed now"
+                );
+            }
+            newest.renewed_at = moment;
+            seconds = interval
+                .as_secs()
+                .clamp(RENEWAL_INFO_SECONDS.0, RENEWAL_INFO_SECONDS.1);
+        }
+        newest.asked_at = Pause {
+            began: now,
+            seconds,
+        };
+        self.save(kept).await?;
+        Ok(())
+    }
+}

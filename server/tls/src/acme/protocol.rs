@@ -1,0 +1,159 @@
+//! Converts between the ACME library's types and Eider's: an order's state at the CA, challenges, and certificate requests.
+
+use std::collections::HashSet;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use eider_config::Proof;
+use instant_acme::{
+    AuthorizationHandle, AuthorizationStatus, ChallengeStatus, ChallengeType, OrderStatus,
+};
+use rcgen::{CertificateParams, DistinguishedName, KeyPair, PKCS_ECDSA_P256_SHA256};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+
+use super::client::{self, Refusal};
+use super::orders::{Answer, Issued, Order, Pause, Proven, Seen};
+use super::renewal::Window;
+use crate::certificate::CertificateInfo;
+
+/// Since 1970.
+pub fn seconds(time: SystemTime) -> u64 {
+    time.duration_since(UNIX_EPOCH)
+        .unwrap_or_default()
+        .as_secs()
+}
+
+pub fn random() -> u64 {
+    let mut bytes = [0; 8];
+    aws_lc_rs::rand::fill(&mut bytes).expect("the system has randomness");
+    u64::from_be_bytes(bytes)
+}
+
+/// A key for a certificate, as PEM.
+pub fn new_key() -> String {
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256);
+    key.expect("the system has randomness").serialize_pem()
+}
+
+/// The request for the certificate (RFC 8555 §7.4), with the key that is kept.
+pub fn request(order: &Order) -> Result<Vec<u8>, Refusal> {
+    let made = || {
+        let mut params = CertificateParams::new(order.names.clone())?;
+        params.distinguished_name = DistinguishedName::new();
+        let request = params.serialize_request(&KeyPair::from_pem(&order.key)?)?;
+        Ok(request.der().to_vec())
+    };
+    made().map_err(|error: rcgen::Error| Refusal::away(error))
+}
+
+/// The host's own certificate.
+pub fn leaf(issued: &Issued) -> Option<CertificateDer<'static>> {
+    CertificateDer::from_pem_slice(issued.chain.as_bytes()).ok()
+}
+
+/// The certificate that the authority has given, to be renewed when its time comes.
+pub fn issued(chain: String, key: String, now: u64) -> Result<Issued, Refusal> {
+    let leaf = CertificateDer::from_pem_slice(chain.as_bytes());
+    let leaf = leaf
+        .map_err(|error| Refusal::away(format!("the CA sent an invalid certificate: {error}")))?;
+    let facts = CertificateInfo::read(&leaf).map_err(Refusal::away)?;
+    let (begins, ends) = (seconds(facts.not_before), seconds(facts.not_after));
+    Ok(Issued {
+        names: facts.names,
+        chain,
+        key,
+        ends,
+        renewed_at: Window::of_life(begins, ends).moment(None, random()),
+        asked_at: Pause {
+            began: now,
+            seconds: 0,
+        },
+    })
+}
+
+fn challenge(proof: Proof) -> ChallengeType {
+    match proof {
+        Proof::TlsAlpn01 => ChallengeType::TlsAlpn01,
+        Proof::Http01 => ChallengeType::Http01,
+        Proof::Dns01 => ChallengeType::Dns01,
+    }
+}
+
+/// How the order is, name by name while that matters.
+pub async fn seen(
+    order: &mut instant_acme::Order,
+    proof: Proof,
+    told: &HashSet<String>,
+) -> Result<Seen, instant_acme::Error> {
+    let state = order.state();
+    let status = state.status;
+    let problem = state.error.as_ref().map(client::words);
+    let mut names = Vec::new();
+    if matches!(status, OrderStatus::Pending | OrderStatus::Invalid) {
+        let mut all = order.authorizations();
+        while let Some(one) = all.next().await {
+            let mut one = one?;
+            let name = one.identifier().to_string();
+            let proven = proven(&mut one, &name, proof, told);
+            names.push((name, proven));
+        }
+    }
+    Ok(Seen {
+        status,
+        names,
+        problem,
+    })
+}
+
+fn proven<'a>(
+    one: &'a mut AuthorizationHandle<'a>,
+    name: &str,
+    proof: Proof,
+    told: &HashSet<String>,
+) -> Proven {
+    let errors = one.challenges.iter().filter_map(|one| one.error.as_ref());
+    let error = errors.map(client::words).next();
+    match one.status {
+        AuthorizationStatus::Valid => return Proven::Yes,
+        AuthorizationStatus::Pending => {}
+        _ => {
+            return Proven::No(
+                error.unwrap_or_else(|| "the CA rejected the authorization".to_owned()),
+            );
+        }
+    }
+    let Some(challenge) = one.challenge(challenge(proof)) else {
+        return Proven::No(format!("the CA offers no {proof} challenge for this name"));
+    };
+    let token = challenge.token.clone();
+    match challenge.status {
+        ChallengeStatus::Invalid => Proven::No(error.unwrap_or_default()),
+        status => Proven::Open {
+            is_told: status != ChallengeStatus::Pending || told.contains(&token),
+            answer: Answer {
+                name: name.to_owned(),
+                text: challenge.key_authorization().as_str().to_owned(),
+                token,
+            },
+        },
+    }
+}
+
+/// Tells the authority that the answers are there.
+pub async fn tell(
+    order: &mut instant_acme::Order,
+    proof: Proof,
+) -> Result<(), instant_acme::Error> {
+    let mut outcome = Ok(());
+    let mut all = order.authorizations();
+    while let Some(one) = all.next().await {
+        let mut one = one?;
+        if one.status == AuthorizationStatus::Pending
+            && let Some(mut challenge) = one.challenge(challenge(proof))
+            && challenge.status == ChallengeStatus::Pending
+        {
+            outcome = outcome.and(challenge.set_ready().await);
+        }
+    }
+    outcome
+}

@@ -1,0 +1,200 @@
+//! Storage for ACME accounts, orders and certificates.
+//!
+//! A single server uses rows in its database, and a cluster uses the Raft store. Records are encrypted in both cases.
+
+use std::collections::HashMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::{fs, io};
+
+use async_trait::async_trait;
+use eider_storage::Storage;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tokio::sync::{Mutex, watch};
+
+use crate::{Error as TlsError, Seal, local};
+
+/// Why nothing was read or written.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// Somebody else has written it since it was read: to be read again.
+    #[error("another member changed the ACME record")]
+    Changed,
+    /// The database or the cluster gives no answer.
+    #[error("{0}")]
+    Away(String),
+}
+
+/// A value, and what tells whether it has been changed since.
+pub type Versioned = (Vec<u8>, u64);
+
+/// Where sealed records lie.
+#[async_trait]
+pub trait Records: Send + Sync + 'static {
+    /// What is under a key, as far as it is known here.
+    async fn get(&self, key: &str) -> Result<Option<Versioned>, Error>;
+
+    /// Replaces what was read at this version (0: nothing was there). The new version.
+    async fn put(&self, key: &str, value: Vec<u8>, version: u64) -> Result<u64, Error>;
+
+    /// Waits until all is known here that anybody has put before.
+    async fn catch_up(&self) -> Result<(), Error>;
+
+    /// Changes whenever something may have been put.
+    fn changes(&self) -> watch::Receiver<()>;
+}
+
+/// Reads and writes records, sealed.
+#[derive(Clone)]
+pub struct Vault {
+    records: Arc<dyn Records>,
+    seal: Arc<Seal>,
+}
+
+impl Vault {
+    pub fn new(records: Arc<dyn Records>, seal: Seal) -> Self {
+        let seal = Arc::new(seal);
+        Vault { records, seal }
+    }
+
+    /// What is under a key, and its version. `None`: nothing, or what was sealed under another secret.
+    pub async fn open<T: DeserializeOwned>(&self, key: &str) -> Result<(Option<T>, u64), Error> {
+        let Some((sealed, version)) = self.records.get(key).await? else {
+            return Ok((None, 0));
+        };
+        let text = self.seal.open(&sealed);
+        let read = text.and_then(|text| serde_json::from_str(&text).ok());
+        Ok((read, version))
+    }
+
+    /// The same for who writes it next, and begins anew where nothing can be read.
+    pub async fn read<T: DeserializeOwned + Default>(&self, key: &str) -> Result<(T, u64), Error> {
+        let (read, version) = self.open(key).await?;
+        if read.is_none() && version > 0 {
+            tracing::warn!(
+                key,
+                "the stored certificates were encrypted with another secret; ordering new ones"
+            );
+        }
+        Ok((read.unwrap_or_default(), version))
+    }
+
+    /// The version of what is under a key; 0: nothing is.
+    pub async fn version(&self, key: &str) -> Result<u64, Error> {
+        let there = self.records.get(key).await?;
+        Ok(there.map_or(0, |(_, version)| version))
+    }
+
+    /// Replaces what was read at this version. The new version.
+    pub async fn write(
+        &self,
+        key: &str,
+        value: &impl Serialize,
+        version: u64,
+    ) -> Result<u64, Error> {
+        let text = serde_json::to_string(value).expect("records are plain data");
+        self.records.put(key, self.seal.seal(&text), version).await
+    }
+
+    pub async fn catch_up(&self) -> Result<(), Error> {
+        self.records.catch_up().await
+    }
+
+    pub fn changes(&self) -> watch::Receiver<()> {
+        self.records.changes()
+    }
+}
+
+/// Rows of a database that this server has for itself.
+pub struct Rows {
+    storage: Arc<dyn Storage>,
+    /// Everything read or written, and how often that changed.
+    known: Mutex<HashMap<String, Option<Versioned>>>,
+    changes: watch::Sender<()>,
+}
+
+impl Rows {
+    pub fn new(storage: Arc<dyn Storage>) -> Self {
+        Rows {
+            storage,
+            known: Mutex::default(),
+            changes: watch::Sender::new(()),
+        }
+    }
+
+    async fn known<'a>(
+        &self,
+        known: &'a mut HashMap<String, Option<Versioned>>,
+        key: &str,
+    ) -> Result<&'a mut Option<Versioned>, Error> {
+        if !known.contains_key(key) {
+            let stored = self.storage.meta_get(&row(key)).await.map_err(away)?;
+            known.insert(key.to_owned(), stored.map(|value| (value, 1)));
+        }
+        Ok(known.entry(key.to_owned()).or_default())
+    }
+}
+
+fn row(key: &str) -> String {
+    format!("acme/{key}")
+}
+
+fn away(error: impl ToString) -> Error {
+    Error::Away(error.to_string())
+}
+
+#[async_trait]
+impl Records for Rows {
+    async fn get(&self, key: &str) -> Result<Option<Versioned>, Error> {
+        let mut known = self.known.lock().await;
+        Ok(self.known(&mut known, key).await?.clone())
+    }
+
+    async fn put(&self, key: &str, value: Vec<u8>, version: u64) -> Result<u64, Error> {
+        let mut known = self.known.lock().await;
+        let there = self.known(&mut known, key).await?;
+        if there.as_ref().map_or(0, |(_, version)| *version) != version {
+            return Err(Error::Changed);
+        }
+        self.storage
+            .meta_set(&row(key), &value)
+            .await
+            .map_err(away)?;
+        *there = Some((value, version + 1));
+        self.changes.send_replace(());
+        Ok(version + 1)
+    }
+
+    async fn catch_up(&self) -> Result<(), Error> {
+        Ok(())
+    }
+
+    fn changes(&self) -> watch::Receiver<()> {
+        self.changes.subscribe()
+    }
+}
+
+/// The key file of a server's own records, made on first use. Without it, as after a restore elsewhere, they begin anew.
+///
+/// # Errors
+/// [`TlsError::Io`] where it cannot be read or written.
+pub fn own_seal(data_directory: &Path) -> Result<Seal, TlsError> {
+    let path = data_directory.join("acme.key");
+    let secret = match fs::read(&path) {
+        Ok(secret) if !secret.is_empty() => secret,
+        Err(source) if source.kind() != io::ErrorKind::NotFound => {
+            return Err(TlsError::Io { path, source });
+        }
+        _ => {
+            let mut fresh = [0u8; 32];
+            aws_lc_rs::rand::fill(&mut fresh).expect("the system has randomness");
+            local::write(&path, fresh, 0o600)?;
+            fresh.to_vec()
+        }
+    };
+    Ok(Seal::new(&secret, PURPOSE))
+}
+
+/// What the key for records is derived for.
+pub const PURPOSE: &str = "eider public certificates";

@@ -1,0 +1,212 @@
+//! RFC 6066 §3: the certificates of all hosts, looked up by server name (SNI).
+
+use std::collections::{BTreeSet, HashSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use eider_config::Config;
+
+use crate::certificate::covers;
+use crate::choice::{Choice, Origin};
+use crate::config::ConfigFactory;
+use crate::directory::{Directory, PassedOver};
+use crate::listing::Listed;
+use crate::{Error, HostCertificate, acme, directory, listing, local};
+
+/// All certificates in use.
+#[derive(Debug, Default)]
+pub struct CertificateSet {
+    all: Vec<Arc<HostCertificate>>,
+    /// The best certificate for each server name.
+    choice: Choice<Arc<HostCertificate>>,
+    /// Presented to clients that send no server name.
+    default: Option<Arc<HostCertificate>>,
+    /// The hosts, in ASCII form, that allow login with a client certificate.
+    external: HashSet<String>,
+    /// The directory listing from just before the files were read, for detecting changes.
+    seen: Vec<Listed>,
+    /// Files in the directory that are ignored and that no host needs.
+    pub(crate) idle: Vec<PassedOver>,
+}
+
+/// The form of a domain in certificates and server names: A-labels, lower case.
+pub fn ascii(domain: &str) -> String {
+    idna::domain_to_ascii(domain).unwrap_or_else(|_| domain.to_ascii_lowercase())
+}
+
+impl CertificateSet {
+    /// Loads the directory, adds the `ordered` (ACME) certificates, and fills the remaining gaps from the local CA. Returns
+    /// the set and its problems. Certificates from `old` stay in use if their files are now broken.
+    pub(crate) fn load(
+        config: &Config,
+        factory: &ConfigFactory,
+        (old, ordered): (&CertificateSet, &[Arc<HostCertificate>]),
+        now: SystemTime,
+    ) -> Result<(Self, Vec<Error>), Error> {
+        let hosts: Vec<String> = config.hosts.iter().map(|host| ascii(&host.name)).collect();
+        let found = Directory::read(config, now)?;
+        let (faults, idle): (Vec<_>, Vec<_>) = found
+            .passed_over
+            .into_iter()
+            .partition(|file| file.is_fault);
+        let mut set = CertificateSet {
+            seen: found.listed,
+            idle,
+            ..CertificateSet::default()
+        };
+        // An unreadable file blocks the local CA, unless ACME will soon replace the local certificate or the name already had
+        // a certificate before this load.
+        let unread = faults.iter().find(|file| file.is_unread);
+        let unread = unread.filter(|_| !config.acme.agree_terms).cloned();
+        let mut findings = Vec::new();
+        for usable in found.usable {
+            let one = HostCertificate::new(usable, Origin::File, factory)?;
+            set.add(Arc::new(one), now);
+        }
+        for one in ordered {
+            set.add(one.clone(), now);
+        }
+        let files = old.all.iter().filter(|one| one.origin == Origin::File);
+        set.keep(files, &hosts, &faults, now, &mut findings);
+        findings.extend(faults.into_iter().map(Error::from));
+        for (host, host_name) in config.hosts.iter().zip(&hosts) {
+            if host.external {
+                set.external.insert(host_name.clone());
+            }
+            let components = config.components_of(&host.name).map(ascii);
+            let services = host.service_domains().map(|one| ascii(&one));
+            let services: Vec<String> = services.chain(components).collect();
+            for name in acme::names_of(config, &host.name) {
+                let is_certified = set
+                    .find(host_name)
+                    .is_some_and(|one| one.origin != Origin::Local);
+                let made = match set.find(&name) {
+                    Some(_) => continue,
+                    // More remote servers accept the host's certificate for a service than one from an unknown CA.
+                    None if is_certified && services.contains(&name) => continue,
+                    None if config.tls.local_authority => match &unread {
+                        Some(file) if old.find(&name).is_none() => Err(Error::Unread {
+                            host: name,
+                            path: file.path.clone(),
+                            reason: file.reason.clone(),
+                        }),
+                        _ => local_certificate(&config.data_directory, &name, factory, now),
+                    },
+                    None => Err(Error::NoCertificate { host: name }),
+                };
+                match made {
+                    Ok(certificate) => set.add(Arc::new(certificate), now),
+                    Err(error) => findings.push(error),
+                }
+            }
+        }
+        findings.extend(set.expired(&hosts, now));
+        let default = config.tls.default_host.as_ref();
+        let default = default.or(config.hosts.first().map(|host| &host.name));
+        set.default = default.and_then(|host| set.for_domain(host).cloned());
+        Ok((set, findings))
+    }
+
+    /// Reports the hosts' certificates that are in use although they are outside their validity period.
+    fn expired(&self, hosts: &[String], now: SystemTime) -> Vec<Error> {
+        let shown = hosts.iter().filter_map(|host| self.find(host));
+        let refused = shown.filter(|one| !one.is_valid_at(now));
+        let refused: BTreeSet<&PathBuf> = refused.map(|one| &one.source).collect();
+        let refused = refused.into_iter();
+        refused
+            .map(|path| Error::Expired { path: path.clone() })
+            .collect()
+    }
+
+    /// Adds a certificate. If two cover the same name, the better one is presented.
+    fn add(&mut self, certificate: Arc<HostCertificate>, now: SystemTime) {
+        let worth = certificate.worth(now);
+        self.choice.offer(&certificate.names, worth, &certificate);
+        self.all.push(certificate);
+    }
+
+    /// Keeps a previously loaded certificate if its file is now broken or lacks its key, or if a host would otherwise have no
+    /// valid one. An unmounted directory, a file that is being replaced or a half-finished renewal must not make the server
+    /// present a wrong or expired certificate.
+    fn keep<'a>(
+        &mut self,
+        old: impl Iterator<Item = &'a Arc<HostCertificate>>,
+        hosts: &[String],
+        faults: &[PassedOver],
+        now: SystemTime,
+        findings: &mut Vec<Error>,
+    ) {
+        let shown = hosts.iter().map(|host| {
+            let shown = self.choice.find(host);
+            (host, shown.map(|(worth, _)| worth.is_valid))
+        });
+        let unserved: Vec<_> = shown.filter(|(_, shown)| *shown != Some(true)).collect();
+        for one in old {
+            let is_broken = faults.iter().any(|file| file.path == one.source);
+            let is_missed = unserved.iter().any(|(host, shown)| {
+                covers(&one.names, host) && (shown.is_none() || one.is_valid_at(now))
+            });
+            if !is_broken && !is_missed {
+                continue;
+            }
+            if !is_broken {
+                let path = one.source.clone();
+                findings.push(Error::Vanished { path });
+            }
+            self.add(one.clone(), now);
+        }
+    }
+
+    /// Whether the directory has changed since it was loaded.
+    pub(crate) fn is_stale(&self, config: &Config) -> bool {
+        match listing::list(config) {
+            Ok(now) => now != self.seen,
+            // The reload that follows will report the error.
+            Err(_) => true,
+        }
+    }
+
+    /// Whether no certificate was loaded at all.
+    pub fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    /// The certificate for a domain, prepared or in ASCII form.
+    pub fn for_domain(&self, domain: &str) -> Option<&Arc<HostCertificate>> {
+        self.find(&ascii(domain))
+    }
+
+    /// The certificate for a domain in federation. A service without its own certificate uses its host's.
+    pub(crate) fn for_servers(&self, domain: &str) -> Option<&Arc<HostCertificate>> {
+        let above = || self.for_domain(domain.split_once('.')?.1);
+        self.for_domain(domain).or_else(above)
+    }
+
+    fn find(&self, name: &str) -> Option<&Arc<HostCertificate>> {
+        self.choice.find(name).map(|(_, certificate)| certificate)
+    }
+
+    /// The certificate of `tls.default_host`, for clients that send no server name.
+    pub fn default_certificate(&self) -> Option<&Arc<HostCertificate>> {
+        self.default.as_ref()
+    }
+
+    /// Whether clients of this host are asked for a certificate.
+    pub fn asks_client(&self, domain: &str) -> bool {
+        self.external.contains(&ascii(domain))
+    }
+}
+
+/// Loads or issues the local CA's certificate for a host name in ASCII form.
+fn local_certificate(
+    data_directory: &Path,
+    host: &str,
+    factory: &ConfigFactory,
+    now: SystemTime,
+) -> Result<HostCertificate, Error> {
+    let path = local::certificate_for(data_directory, host, now)?;
+    let found =
+        directory::read_file(&path, now).map_err(|reason| Error::BadFile { path, reason })?;
+    HostCertificate::new(found, Origin::Local, factory)
+}

@@ -1,0 +1,552 @@
+//! Interprets the certificate directory: matches keys to certificates, builds the chains, and explains why a file is ignored.
+
+use std::cmp::Reverse;
+use std::collections::{HashMap, HashSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use eider_config::Config;
+use rustls::crypto::aws_lc_rs;
+use rustls::pki_types::CertificateDer;
+use rustls::sign::SigningKey;
+use x509_parser::certificate::X509Certificate;
+use x509_parser::prelude::FromDer as _;
+
+use crate::certificate::{CertificateInfo, covers};
+use crate::choice::{Choice, Origin};
+use crate::listing::Listed;
+use crate::{Error, ascii, listing, pem};
+
+/// The longest chain sent; public ones have two or three certificates.
+const CHAIN_MAX: usize = 10;
+/// Endings of what editors, packages and renewals leave beside a file.
+const LEFTOVERS: &[&str] = &[
+    "~",
+    ".bak",
+    ".old",
+    ".orig",
+    ".save",
+    ".swp",
+    ".tmp",
+    ".dpkg-old",
+    ".dpkg-dist",
+    ".rpmsave",
+    ".rpmnew",
+];
+/// Endings of files that are there for a certificate or key.
+const ENDINGS: &[&str] = &["pem", "crt", "cer", "cert", "key", "der"];
+
+/// What the directory comes to.
+pub struct Directory {
+    /// The certificates that are shown for a name.
+    pub usable: Vec<Usable>,
+    /// The files that nobody is shown anything of.
+    pub passed_over: Vec<PassedOver>,
+    /// The files as they were before they were read.
+    pub(crate) listed: Vec<Listed>,
+    /// By their places among the usable.
+    choice: Choice<usize>,
+}
+
+/// A certificate with its key and who signed it.
+pub struct Usable {
+    /// The file it is from.
+    pub source: PathBuf,
+    /// Leaf first, then who signed it.
+    pub chain: Vec<CertificateDer<'static>>,
+    pub(crate) key: Arc<dyn SigningKey>,
+    /// What is read from the leaf.
+    pub facts: CertificateInfo,
+    /// Whether its files are named as the option reference names them first.
+    pub(crate) is_named: bool,
+    /// The files with its key.
+    pub key_files: Vec<PathBuf>,
+}
+
+/// A file that is not used.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PassedOver {
+    /// The file or folder.
+    pub path: PathBuf,
+    /// Why, and what to type.
+    pub reason: String,
+    /// Whether it should have been: it cannot be read, or a host lacks what it may hold.
+    pub is_fault: bool,
+    /// Whether nobody knows what it holds.
+    pub is_unread: bool,
+}
+
+impl Directory {
+    /// Reads all files of the directory and one folder below.
+    ///
+    /// # Errors
+    /// [`Error::Io`] where the directory itself cannot be read.
+    pub fn read(config: &Config, now: SystemTime) -> Result<Self, Error> {
+        let listed = listing::list(config)?;
+        let mut pool = Pool::default();
+        for file in &listed {
+            pool.add(file);
+        }
+        let (usable, used) = pool.usable(&config.certificate_directory(), now);
+        let mut choice = Choice::default();
+        for (at, one) in usable.iter().enumerate() {
+            choice.offer(
+                &one.facts.names,
+                one.facts.worth(Origin::File, one.is_named, now),
+                &at,
+            );
+        }
+        let shown = InUse {
+            hosts: config.hosts.iter().map(|host| ascii(&host.name)).collect(),
+            usable: &usable,
+            choice: &choice,
+            now,
+        };
+        let passed_over = pool.passed_over(&shown, &used);
+        Ok(Directory {
+            usable,
+            passed_over,
+            listed,
+            choice,
+        })
+    }
+
+    /// The certificate that is shown for a name in ASCII form.
+    pub fn shown(&self, name: &str) -> Option<&Usable> {
+        self.choice.find(name).map(|(_, at)| &self.usable[*at])
+    }
+}
+
+/// What clients are shown, for judging the files that they are shown nothing of.
+struct InUse<'a> {
+    /// In ASCII form.
+    hosts: Vec<String>,
+    usable: &'a [Usable],
+    choice: &'a Choice<usize>,
+    now: SystemTime,
+}
+
+impl InUse<'_> {
+    /// Whether a host has no certificate that clients take.
+    fn is_one_unserved(&self) -> bool {
+        let is_served = |host: &String| {
+            self.choice
+                .find(host)
+                .is_some_and(|(worth, _)| worth.is_valid)
+        };
+        !self.hosts.iter().all(is_served)
+    }
+
+    /// Whether a host would be shown the certificate if its key were there.
+    fn is_missed(&self, facts: &CertificateInfo) -> bool {
+        let worth = facts.worth(Origin::File, false, self.now);
+        let is_better = |host: &String| {
+            self.choice
+                .find(host)
+                .is_none_or(|(shown, _)| *shown < worth)
+        };
+        let mut hosts = self.hosts.iter();
+        hosts.any(|host| covers(&facts.names, host) && is_better(host))
+    }
+}
+
+/// The first certificate of a single file that a key in it fits, with the chain it holds.
+pub(crate) fn read_file(path: &Path, now: SystemTime) -> Result<Usable, String> {
+    read_bytes(path, &listing::read(path)?, now)
+}
+
+/// The same of what would be in a file.
+pub(crate) fn read_bytes(path: &Path, bytes: &[u8], now: SystemTime) -> Result<Usable, String> {
+    let mut pool = Pool::default();
+    pool.add_contents(path, pem::read(bytes));
+    let (mut usable, _) = pool.usable(path.parent().unwrap_or(path), now);
+    match usable.is_empty() {
+        false => Ok(usable.swap_remove(0)),
+        true => Err("it contains no certificate with a matching private key".to_owned()),
+    }
+}
+
+/// Everything read; what several files hold is there once.
+#[derive(Default)]
+struct Pool {
+    /// In the order of their paths.
+    files: Vec<Content>,
+    certificates: Vec<Certificate>,
+    by_der: HashMap<CertificateDer<'static>, usize>,
+    /// By their public part, as certificates state it.
+    keys: HashMap<Vec<u8>, Key>,
+}
+
+struct Key {
+    key: Arc<dyn SigningKey>,
+    files: Vec<PathBuf>,
+}
+
+/// What of a file counts.
+struct Content {
+    path: PathBuf,
+    certificates: Vec<usize>,
+    /// The public parts of its keys.
+    keys: Vec<Vec<u8>>,
+    /// What is wrong with it, or what else it is.
+    verdict: Verdict,
+}
+
+enum Verdict {
+    Good,
+    /// Of no use to anybody.
+    Idle(String),
+    /// It may hold what a host lacks.
+    Withheld(String),
+    /// It should be in order and is not.
+    Broken(String),
+    /// The system does not let it be read.
+    Unread(String),
+}
+
+struct Certificate {
+    der: CertificateDer<'static>,
+    subject: Vec<u8>,
+    issuer: Vec<u8>,
+    public_key: Vec<u8>,
+    /// The end of its validity, in seconds since 1970.
+    not_after: i64,
+    /// Of a host's certificate; why it is none.
+    facts: Result<CertificateInfo, String>,
+    /// Whose certificates it is in, by place.
+    files: Vec<usize>,
+}
+
+impl Pool {
+    fn add(&mut self, file: &Listed) {
+        let name = file
+            .path
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .to_lowercase();
+        let idle = match &file.state {
+            Ok(state) if state.is_too_long() => Some("it is too large to be a certificate"),
+            Ok(_) if LEFTOVERS.iter().any(|end| name.ends_with(end)) => {
+                Some("its name marks it as a backup or temporary file")
+            }
+            _ => None,
+        };
+        let contents = match (&file.state, idle) {
+            (_, Some(reason)) => return self.pass(&file.path, Verdict::Idle(reason.to_owned())),
+            (Err(reason), _) => Err(reason.clone()),
+            (Ok(_), _) => listing::read(&file.path),
+        };
+        match contents {
+            Ok(bytes) => self.add_contents(&file.path, pem::read(&bytes)),
+            Err(reason) => self.pass(&file.path, Verdict::Unread(reason)),
+        }
+    }
+
+    fn pass(&mut self, path: &Path, verdict: Verdict) {
+        self.files.push(Content {
+            path: path.to_owned(),
+            certificates: Vec::new(),
+            keys: Vec::new(),
+            verdict,
+        });
+    }
+
+    fn add_contents(&mut self, path: &Path, contents: Result<pem::Contents, String>) {
+        let contents = match contents {
+            Ok(contents) => contents,
+            Err(reason) => return self.pass(path, Verdict::Broken(reason)),
+        };
+        let mut verdict = verdict(path, &contents);
+        let (mut certificates, mut keys) = (Vec::new(), Vec::new());
+        for der in contents.certificates {
+            match self.certificate(der) {
+                Ok(at) => certificates.push(at),
+                Err(reason) => verdict = Verdict::Broken(reason),
+            }
+        }
+        for key in contents.keys {
+            match aws_lc_rs::sign::any_supported_type(&key) {
+                Ok(key) => {
+                    let public = key
+                        .public_key()
+                        .map(|public| public.to_vec())
+                        .unwrap_or_default();
+                    let files = Vec::new();
+                    let known = self.keys.entry(public.clone());
+                    let known = known.or_insert(Key { key, files });
+                    known.files.push(path.to_owned());
+                    keys.push(public);
+                }
+                Err(error) => verdict = Verdict::Broken(format!("its key cannot be used: {error}")),
+            }
+        }
+        for &at in &certificates {
+            self.certificates[at].files.push(self.files.len());
+        }
+        self.files.push(Content {
+            path: path.to_owned(),
+            certificates,
+            keys,
+            verdict,
+        });
+    }
+
+    /// The place of a certificate among all.
+    fn certificate(&mut self, der: CertificateDer<'static>) -> Result<usize, String> {
+        if let Some(&known) = self.by_der.get(&der) {
+            return Ok(known);
+        }
+        let (_, parsed) =
+            X509Certificate::from_der(&der).map_err(|error| format!("it is corrupt: {error}"))?;
+        self.certificates.push(Certificate {
+            subject: parsed.subject().as_raw().to_vec(),
+            issuer: parsed.issuer().as_raw().to_vec(),
+            public_key: parsed.public_key().raw.to_vec(),
+            not_after: parsed.validity().not_after.timestamp(),
+            facts: CertificateInfo::read(&der),
+            der: der.clone(),
+            files: Vec::new(),
+        });
+        self.by_der.insert(der, self.certificates.len() - 1);
+        Ok(self.certificates.len() - 1)
+    }
+
+    /// The certificates that are shown for a name, the best first; and all whose files are of use.
+    fn usable(&self, directory: &Path, now: SystemTime) -> (Vec<Usable>, HashSet<usize>) {
+        let mut by_subject: HashMap<&[u8], Vec<usize>> = HashMap::new();
+        for (at, one) in self.certificates.iter().enumerate() {
+            by_subject.entry(&one.subject).or_default().push(at);
+        }
+        let mut found = Vec::new();
+        for (at, one) in self.certificates.iter().enumerate() {
+            let (Some(key), Ok(facts)) = (self.keys.get(&one.public_key), &one.facts) else {
+                continue;
+            };
+            let source = one.files.iter().map(|&file| {
+                let file = &self.files[file];
+                (
+                    self.is_named(directory, file, at),
+                    file.certificates.len(),
+                    file,
+                )
+            });
+            let Some((is_named, _, file)) =
+                source.max_by_key(|(named, length, file)| (*named, *length, Reverse(&file.path)))
+            else {
+                continue;
+            };
+            let worth = facts.worth(Origin::File, is_named, now);
+            found.push((worth, at, file, key, facts));
+        }
+        found.sort_by(|a, b| (b.0.cmp(&a.0)).then_with(|| a.2.path.cmp(&b.2.path)));
+        let (mut choice, mut used) = (Choice::default(), HashSet::new());
+        for (worth, at, _, _, facts) in &found {
+            choice.offer(&facts.names, *worth, at);
+        }
+        found.retain(|(_, at, _, _, facts)| {
+            let shown = |name: &String| choice.find(name).is_some_and(|(_, shown)| shown == at);
+            facts.names.iter().any(shown)
+        });
+        let usable = found.into_iter().map(|(worth, at, file, key, facts)| {
+            let chain = self.chain(at, file, &by_subject);
+            used.extend(&chain);
+            Usable {
+                source: file.path.clone(),
+                chain: chain
+                    .iter()
+                    .map(|&at| self.certificates[at].der.clone())
+                    .collect(),
+                key: key.key.clone(),
+                facts: facts.clone(),
+                is_named: worth.is_named,
+                key_files: key.files.clone(),
+            }
+        });
+        (usable.collect(), used)
+    }
+
+    /// Whether the file is one of the three that come before all others: `<host>.pem` with its key in it,
+    /// `<host>.crt` beside `<host>.key`, `<host>/fullchain.pem` beside `<host>/privkey.pem`.
+    fn is_named(&self, directory: &Path, file: &Content, certificate: usize) -> bool {
+        let (path, is_top) = (&file.path, file.path.parent() == Some(directory));
+        let key_file = match path.extension().and_then(|ending| ending.to_str()) {
+            Some("pem") if is_top => path.clone(),
+            Some("crt") if is_top => path.with_extension("key"),
+            _ if !is_top && path.ends_with("fullchain.pem") => path.with_file_name("privkey.pem"),
+            _ => return false,
+        };
+        let key_file = self.files.binary_search_by(|file| file.path.cmp(&key_file));
+        let key = key_file.map(|at| self.files[at].keys.first());
+        file.certificates.first() == Some(&certificate)
+            && key == Ok(Some(&self.certificates[certificate].public_key))
+    }
+
+    /// The certificate and who signed it, and so on: from its own file before any other, which may hold them in
+    /// any order. A root is sent only where it stands in the file itself.
+    fn chain(
+        &self,
+        leaf: usize,
+        file: &Content,
+        by_subject: &HashMap<&[u8], Vec<usize>>,
+    ) -> Vec<usize> {
+        let mut chain = vec![leaf];
+        while let Some(&last) = chain.last().filter(|_| chain.len() < CHAIN_MAX) {
+            let child = &self.certificates[last];
+            if child.issuer == child.subject {
+                break;
+            }
+            let fits = |at: &&usize| {
+                !chain.contains(at) && self.certificates[**at].subject == child.issuer
+            };
+            let signed = |at: &&usize| is_signed(&child.der, &self.certificates[**at].der);
+            let is_root =
+                |at: &usize| self.certificates[*at].issuer == self.certificates[*at].subject;
+            let same_file = || file.certificates.iter().filter(fits);
+            let other_files = by_subject.get(&child.issuer[..]).into_iter().flatten();
+            let other_files = other_files
+                .filter(fits)
+                .filter(|at| !is_root(at))
+                .filter(signed);
+            let next = same_file()
+                .find(signed)
+                .or_else(|| other_files.max_by_key(|at| self.certificates[**at].not_after))
+                // Signed in a way that is not checked here, as with SHA-1.
+                .or_else(|| same_file().next());
+            match next {
+                Some(&next) => chain.push(next),
+                None => break,
+            }
+        }
+        chain
+    }
+
+    /// Every file that nobody is shown anything of. `used` are the certificates that are.
+    fn passed_over(&self, shown: &InUse<'_>, used: &HashSet<usize>) -> Vec<PassedOver> {
+        let is_one_unserved = shown.is_one_unserved();
+        let shown_keys: HashSet<&Vec<u8>> = used
+            .iter()
+            .map(|&at| &self.certificates[at].public_key)
+            .collect();
+        let is_of_use = |file: &Content| {
+            file.certificates.iter().any(|at| used.contains(at))
+                || file.keys.iter().any(|key| shown_keys.contains(key))
+        };
+        let judge = |file: &Content| {
+            let (reason, is_fault) = match &file.verdict {
+                Verdict::Broken(reason) | Verdict::Unread(reason) => (reason.clone(), true),
+                Verdict::Withheld(reason) => (reason.clone(), is_one_unserved),
+                Verdict::Idle(reason) => (reason.clone(), false),
+                Verdict::Good => match self.lacks_key(file, shown) {
+                    Some(reason) => (reason, true),
+                    None if is_of_use(file) => return None,
+                    None => self.unused(file, shown, is_one_unserved),
+                },
+            };
+            Some(PassedOver {
+                path: file.path.clone(),
+                reason,
+                is_fault,
+                is_unread: matches!(file.verdict, Verdict::Unread(_)),
+            })
+        };
+        self.files.iter().filter_map(judge).collect()
+    }
+
+    /// What is said of a file with a certificate that a host would be shown if its key were there: whatever else it
+    /// holds, as who signed it, may be of use to others.
+    fn lacks_key(&self, file: &Content, shown: &InUse<'_>) -> Option<String> {
+        let certificates = file.certificates.iter().map(|&at| &self.certificates[at]);
+        let mut alone = certificates.filter(|one| !self.keys.contains_key(&one.public_key));
+        alone.find_map(|one| {
+            let facts = one.facts.as_ref().ok()?;
+            shown.is_missed(facts).then(|| without_key(facts))
+        })
+    }
+
+    /// Why a good file is of no use, and whether a host would need it.
+    fn unused(&self, file: &Content, shown: &InUse<'_>, is_one_unserved: bool) -> (String, bool) {
+        let Some(&at) = file.certificates.first() else {
+            let what =
+                "no certificate matches its private key; add the certificate to the directory";
+            return (what.to_owned(), is_one_unserved);
+        };
+        let one = &self.certificates[at];
+        let has_key = self.keys.contains_key(&one.public_key);
+        match &one.facts {
+            Ok(facts) if has_key => {
+                let better = shown.choice.find(&facts.names[0]);
+                let better = better.map(|(_, at)| shown.usable[*at].source.display().to_string());
+                let (better, names) = (better.unwrap_or_default(), facts.names.join(", "));
+                (format!("{better} is used for {names}"), false)
+            }
+            Ok(facts) => (without_key(facts), false),
+            Err(reason) if has_key => (reason.clone(), is_one_unserved),
+            Err(_) => (
+                "it signed none of the certificates in use".to_owned(),
+                false,
+            ),
+        }
+    }
+}
+
+fn without_key(facts: &CertificateInfo) -> String {
+    let names = facts.names.join(", ");
+    format!("no private key matches its certificate for {names}; add the key to the directory")
+}
+
+/// What a file is by what it holds, before others are looked at.
+fn verdict(path: &Path, contents: &pem::Contents) -> Verdict {
+    if contents.is_encrypted() {
+        let what = "its key is encrypted, and the server cannot ask for a passphrase; decrypt it with \
+                    `openssl pkey -in OLD -out NEW`";
+        return Verdict::Withheld(what.to_owned());
+    }
+    if !contents.is_empty() {
+        return Verdict::Good;
+    }
+    let ending = path
+        .extension()
+        .and_then(|ending| ending.to_str())
+        .unwrap_or_default();
+    match &contents.other {
+        Some(other) if other == "PKCS12" => {
+            let what = "it is PKCS#12, whose key is encrypted; convert it with `openssl pkcs12 -nodes -in OLD -out NEW.pem`";
+            Verdict::Withheld(what.to_owned())
+        }
+        Some(other) if other == "PKCS7" => Verdict::Withheld(
+            "it is PKCS#7; convert it with `openssl pkcs7 -print_certs -in OLD -out NEW.pem`"
+                .to_owned(),
+        ),
+        Some(other) => Verdict::Idle(format!("it contains no certificate or key, only {other}")),
+        None if ENDINGS.contains(&ending.to_lowercase().as_str()) => {
+            Verdict::Broken("it contains no certificate or key".to_owned())
+        }
+        None => Verdict::Idle("it contains no certificate or key".to_owned()),
+    }
+}
+
+/// Whether the key of one certificate signed the other.
+fn is_signed(child: &CertificateDer<'_>, by: &CertificateDer<'_>) -> bool {
+    let (Ok((_, child)), Ok((_, by))) = (
+        X509Certificate::from_der(child),
+        X509Certificate::from_der(by),
+    ) else {
+        return false;
+    };
+    let (key, signature) = (
+        &by.public_key().subject_public_key.data,
+        &child.signature_value.data,
+    );
+    let signed: &[u8] = child.tbs_certificate.as_ref();
+    let algorithms = aws_lc_rs::default_provider()
+        .signature_verification_algorithms
+        .all;
+    algorithms
+        .iter()
+        .any(|algorithm| algorithm.verify_signature(key, signed, signature).is_ok())
+}
+
+#[cfg(test)]
+mod tests;

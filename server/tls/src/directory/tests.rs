@@ -1,0 +1,412 @@
+//! Tests with certificate directories as operators and their tools leave them.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::time::Duration;
+
+use eider_base::clock;
+use eider_config::Host;
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
+
+use super::*;
+
+const HOST: &str = "chat.example";
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const MARK: &str = "\u{feff}";
+
+/// A directory of its own, removed at the end.
+struct Folder(PathBuf);
+
+impl Folder {
+    fn new() -> Self {
+        let mut random = [0u8; 8];
+        ::aws_lc_rs::rand::fill(&mut random).expect("randomness of the system");
+        let name = format!("eider-certificates-{:016x}", u64::from_ne_bytes(random));
+        let path = std::env::temp_dir().join(name);
+        fs::create_dir(&path).expect("a new directory");
+        Folder(path)
+    }
+
+    fn write(&self, files: &[(&str, String)]) {
+        for (name, content) in files {
+            let path = self.0.join(name);
+            fs::create_dir_all(path.parent().expect("a folder")).expect("made");
+            fs::write(path, content).expect("written");
+        }
+    }
+
+    fn read(&self) -> Directory {
+        let mut config = Config::default();
+        config.tls.certificate_directory = Some(self.0.clone());
+        config.hosts = vec![Host::named(HOST)];
+        Directory::read(&config, clock::now()).expect("reads")
+    }
+
+    /// The files passed over, with why and whether that is a fault.
+    fn passed_over(&self) -> BTreeMap<String, (String, bool)> {
+        let name = |path: &Path| {
+            path.strip_prefix(&self.0)
+                .expect("in it")
+                .display()
+                .to_string()
+        };
+        let files = self.read().passed_over.into_iter();
+        files
+            .map(|file| (name(&file.path), (file.reason, file.is_fault)))
+            .collect()
+    }
+}
+
+impl Drop for Folder {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.0);
+    }
+}
+
+/// An authority below a root, and what it signs.
+struct Authority {
+    pem: String,
+    issuer: Issuer<'static, KeyPair>,
+    now: SystemTime,
+}
+
+impl Authority {
+    fn new() -> Self {
+        let (root_key, key) = (
+            KeyPair::generate().expect("key"),
+            KeyPair::generate().expect("key"),
+        );
+        let params = |name: &str| {
+            let mut params = CertificateParams::new(Vec::new()).expect("params");
+            params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+            params.distinguished_name.push(DnType::CommonName, name);
+            params
+        };
+        let root = Issuer::new(params("Root"), root_key);
+        let own = params("Intermediate");
+        let pem = own.signed_by(&key, &root).expect("signed").pem();
+        Authority {
+            pem,
+            issuer: Issuer::new(own, key),
+            now: clock::now(),
+        }
+    }
+
+    /// A certificate for the name from yesterday that ends after some days, and its key.
+    fn leaf(&self, name: &str, days: u32) -> (String, String) {
+        self.leaf_of(name, self.now - DAY, self.now + DAY * days)
+    }
+
+    fn leaf_of(&self, name: &str, from: SystemTime, to: SystemTime) -> (String, String) {
+        let key = KeyPair::generate().expect("key");
+        let mut params = CertificateParams::new(vec![name.to_owned()]).expect("params");
+        params.not_before = from.into();
+        params.not_after = to.into();
+        let made = params.signed_by(&key, &self.issuer).expect("signed");
+        (made.pem(), key.serialize_pem())
+    }
+}
+
+fn der(pem: &str) -> Vec<u8> {
+    let contents = pem::read(pem.as_bytes()).expect("PEM");
+    contents.certificates[0].to_vec()
+}
+
+/// Files by name; their letters stand for the leaf, the middle of the chain, the key, a byte-order mark, a line's end
+/// taken away, an indentation of all, and a text.
+const FORMS: &[(&str, &[(&str, &str)])] = &[
+    ("one file", &[("chat.example.pem", "lmk")]),
+    ("key first", &[("chat.example.pem", "klm")]),
+    (
+        "two files",
+        &[("chat.example.pem", "lm"), ("chat.example.key", "k")],
+    ),
+    ("unlike names", &[("tls.crt", "lm"), ("private", "k")]),
+    ("capitals", &[("CHAT.CRT", "lm"), ("CHAT.KEY", "k")]),
+    ("intermediate first", &[("a.pem", "mlk")]),
+    (
+        "chain apart",
+        &[("a.crt", "l"), ("a.key", "k"), ("a.ca-bundle", "m")],
+    ),
+    (
+        "certbot",
+        &[
+            ("README", "t"),
+            ("chat.example/cert.pem", "l"),
+            ("chat.example/chain.pem", "m"),
+            ("chat.example/fullchain.pem", "lm"),
+            ("chat.example/privkey.pem", "k"),
+        ],
+    ),
+    (
+        "acme.sh",
+        &[
+            ("chat.example_ecc/chat.example.cer", "l"),
+            ("chat.example_ecc/ca.cer", "m"),
+            ("chat.example_ecc/fullchain.cer", "lm"),
+            ("chat.example_ecc/chat.example.key", "k"),
+            ("chat.example_ecc/chat.example.conf", "t"),
+        ],
+    ),
+    ("marks", &[("a.pem", "blbmbk")]),
+    ("joined without ends", &[("a.pem", "l-m-k")]),
+    ("indented", &[("a.pem", "lmki")]),
+];
+
+#[test]
+fn ordinary_forms_give_the_whole_chain() {
+    let authority = Authority::new();
+    let (leaf, key) = authority.leaf(HOST, 30);
+    let write = |text: String, letter: char| match letter {
+        'l' => text + &leaf,
+        'm' => text + &authority.pem,
+        'k' => text + &key,
+        'b' => text + "\u{feff}",
+        '-' => text.trim_end().to_owned(),
+        'i' => text.replace('\n', "\r\n  "),
+        _ => text + "Le_Domain='chat.example'\n",
+    };
+    for (form, files) in FORMS {
+        let folder = Folder::new();
+        for (name, letters) in *files {
+            folder.write(&[(*name, letters.chars().fold(String::new(), write))]);
+        }
+        let found = folder.read();
+        let faults: Vec<_> = found
+            .passed_over
+            .iter()
+            .filter(|file| file.is_fault)
+            .collect();
+        assert!(faults.is_empty(), "{form}: {faults:?}");
+        assert_eq!(found.usable.len(), 1, "{form}");
+        let chain: Vec<_> = found.usable[0]
+            .chain
+            .iter()
+            .map(|one| one.to_vec())
+            .collect();
+        assert_eq!(chain, [der(&leaf), der(&authority.pem)], "{form}");
+    }
+}
+
+#[test]
+fn binary_files_are_read() {
+    let authority = Authority::new();
+    let (leaf, key) = authority.leaf(HOST, 30);
+    let folder = Folder::new();
+    let keys = pem::read(key.as_bytes()).expect("PEM").keys;
+    fs::write(folder.0.join("a.cer"), der(&leaf)).expect("written");
+    fs::write(folder.0.join("a.der"), keys[0].secret_der()).expect("written");
+    assert_eq!(folder.read().usable.len(), 1);
+}
+
+#[test]
+fn what_was_issued_last_is_shown() {
+    let (authority, folder) = (Authority::new(), Folder::new());
+    let now = authority.now;
+    let (old, old_key) = authority.leaf_of(HOST, now - DAY * 300, now + DAY * 3000);
+    let (new, new_key) = authority.leaf(HOST, 90);
+    folder.write(&[
+        ("chat.example.pem", old + &old_key),
+        ("fullchain.pem", new),
+        ("privkey.pem", new_key),
+    ]);
+    let shown = |folder: &Folder| folder.read().shown(HOST).expect("one").source.clone();
+    assert_eq!(shown(&folder), folder.0.join("fullchain.pem"));
+    let (future, key) = authority.leaf_of(HOST, now + DAY, now + DAY * 90);
+    folder.write(&[("future.pem", future + &key)]);
+    assert_eq!(shown(&folder), folder.0.join("fullchain.pem"));
+}
+
+#[test]
+fn a_valid_wildcard_comes_before_an_expired_name() {
+    let (authority, folder) = (Authority::new(), Folder::new());
+    let now = authority.now;
+    let (old, old_key) = authority.leaf_of(HOST, now - DAY * 90, now - DAY);
+    let (wildcard, key) = authority.leaf("*.example", 30);
+    folder.write(&[
+        ("chat.example.pem", old + &old_key),
+        ("wildcard.pem", wildcard + &key),
+    ]);
+    let shown = |folder: &Folder| folder.read().shown(HOST).expect("one").source.clone();
+    assert_eq!(shown(&folder), folder.0.join("wildcard.pem"));
+    let (reason, is_fault) = &folder.passed_over()["chat.example.pem"];
+    assert!(
+        reason.contains("wildcard.pem is used") && !is_fault,
+        "{reason}"
+    );
+    let (named, key) = authority.leaf(HOST, 10);
+    folder.write(&[("chat.example.pem", named + &key)]);
+    assert_eq!(shown(&folder), folder.0.join("chat.example.pem"));
+}
+
+#[test]
+fn a_new_certificate_without_its_key_is_a_fault() {
+    let (authority, folder) = (Authority::new(), Folder::new());
+    let now = authority.now;
+    let (old, old_key) = authority.leaf_of(HOST, now - DAY * 90, now - DAY);
+    let (new, _) = authority.leaf(HOST, 90);
+    // Who signed both is of use to the old one, from either file.
+    folder.write(&[
+        ("old.pem", old + &authority.pem + &old_key),
+        ("new.crt", new + &authority.pem),
+    ]);
+    let told = folder.passed_over();
+    let (reason, is_fault) = &told["new.crt"];
+    assert!(
+        reason.contains("no private key matches") && *is_fault,
+        "{reason}"
+    );
+}
+
+#[test]
+fn the_first_forms_come_before_others_of_the_same_time() {
+    let authority = Authority::new();
+    let folder = Folder::new();
+    let both = |(leaf, key): (String, String)| format!("{leaf}{key}");
+    folder.write(&[
+        ("chat.example.pem", both(authority.leaf(HOST, 20))),
+        ("chat.example/all.cer", both(authority.leaf(HOST, 300))),
+        ("old.pem", both(authority.leaf(HOST, 10))),
+    ]);
+    let source = || folder.read().usable[0].source.clone();
+    assert_eq!(source(), folder.0.join("chat.example.pem"));
+    let told = folder.passed_over();
+    assert_eq!(told.len(), 2, "{told:?}");
+    let (reason, is_fault) = &told["old.pem"];
+    assert!(
+        reason.contains("chat.example.pem is used for chat.example") && !is_fault,
+        "{reason}"
+    );
+    folder.write(&[
+        ("chat.example.pem", String::new()),
+        ("old.pem", String::new()),
+    ]);
+    assert_eq!(source(), folder.0.join("chat.example/all.cer"));
+}
+
+/// File, cause, and whether somebody has to act.
+const CAUSES: &[(&str, &str, bool)] = &[
+    (
+        "a.crt",
+        "no private key matches its certificate for chat.example",
+        true,
+    ),
+    ("a.key", "no certificate matches its private key", true),
+    ("encrypted.key", "openssl pkey", true),
+    ("old.key", "openssl pkey", true),
+    ("half.pem", "corrupt", true),
+    ("a.pfx", "openssl pkcs12", true),
+    ("wide.crt", "UTF-16", true),
+    (
+        "cert.pem",
+        "../../archive/cert1.pem, which does not exist",
+        true,
+    ),
+    ("a.pem~", "backup or temporary", false),
+    ("a.csr", "CERTIFICATE REQUEST", false),
+    ("film.mkv", "too large", false),
+];
+
+#[test]
+fn what_is_passed_over_is_told_with_its_cause() {
+    let authority = Authority::new();
+    let folder = Folder::new();
+    let (leaf, key) = authority.leaf(HOST, 30);
+    let (_, other_key) = authority.leaf(HOST, 30);
+    let utf16: Vec<u8> = format!("{MARK}{leaf}")
+        .encode_utf16()
+        .flat_map(u16::to_le_bytes)
+        .collect();
+    folder.write(&[
+        ("a.crt", leaf),
+        ("a.key", other_key),
+        (
+            "encrypted.key",
+            key.replace("PRIVATE KEY", "ENCRYPTED PRIVATE KEY"),
+        ),
+        (
+            "old.key",
+            key.replace(
+                "KEY-----\n",
+                "KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,0\n\n",
+            ),
+        ),
+        ("half.pem", key[..key.len() / 2].to_owned()),
+        ("a.pem~", key.clone()),
+        (
+            "a.csr",
+            "-----BEGIN CERTIFICATE REQUEST-----\nAA==\n-----END CERTIFICATE REQUEST-----\n"
+                .to_owned(),
+        ),
+        ("film.mkv", "x".repeat(1024 * 1024 + 1)),
+    ]);
+    fs::write(
+        folder.0.join("a.pfx"),
+        [0x30, 0x82, 1, 0, 2, 1, 3, 0x30, 0x80],
+    )
+    .expect("written");
+    fs::write(folder.0.join("wide.crt"), utf16).expect("written");
+    std::os::unix::fs::symlink("../../archive/cert1.pem", folder.0.join("cert.pem"))
+        .expect("linked");
+    let told = folder.passed_over();
+    for &(file, cause, is_fault) in CAUSES {
+        let (reason, fault) = told
+            .get(file)
+            .unwrap_or_else(|| panic!("nothing of {file}"));
+        assert!(
+            reason.contains(cause) && *fault == is_fault,
+            "{file}: {reason}, {fault}"
+        );
+    }
+    assert_eq!(told.len(), 11, "{told:?}");
+    folder.write(&[("a.key", key)]);
+    let (_, is_fault) = &folder.passed_over()["encrypted.key"];
+    assert!(!is_fault, "nobody lacks it");
+}
+
+#[test]
+fn what_cannot_be_looked_into_is_no_absence() {
+    let folder = Folder::new();
+    let mut config = Config::default();
+    let mut read = |place: PathBuf| {
+        config.tls.certificate_directory = Some(place);
+        Directory::read(&config, clock::now()).map(|found| found.passed_over)
+    };
+    folder.write(&[("file", String::new())]);
+    assert!(read(folder.0.join("file")).is_err());
+    let missing = read(folder.0.join("missing")).expect("it is told");
+    assert!(
+        missing[0].is_unread && missing[0].reason.contains("does not exist"),
+        "{missing:?}"
+    );
+}
+
+#[test]
+fn every_change_is_seen() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let folder = Folder::new();
+    let key = folder.0.join("chat.example/site.key");
+    folder.write(&[("chat.example/site.key", "one".to_owned())]);
+    let mut config = Config::default();
+    config.tls.certificate_directory = Some(folder.0.clone());
+    let list = || listing::list(&config).expect("reads");
+    let mut before = list();
+    assert_eq!(before, list());
+    let mut has_changed = || {
+        let now = list();
+        std::mem::replace(&mut before, now.clone()) != now
+    };
+    fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).expect("changed");
+    assert!(has_changed(), "permissions");
+    let (new, written) = (
+        folder.0.join("chat.example/new"),
+        fs::metadata(&key).and_then(|m| m.modified()),
+    );
+    fs::write(&new, "two").expect("written");
+    let file = fs::File::options().write(true).open(&new).expect("opens");
+    file.set_modified(written.expect("has a time"))
+        .expect("set");
+    fs::rename(&new, &key).expect("renamed");
+    assert!(has_changed(), "same length and time");
+    assert!(!has_changed());
+}

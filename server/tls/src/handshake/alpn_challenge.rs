@@ -1,0 +1,73 @@
+//! RFC 8737: responds to the `tls-alpn-01` challenge, with which a CA validates that a name points to this server.
+
+use std::io;
+use std::sync::Arc;
+
+use ::aws_lc_rs::digest;
+use rcgen::{CertificateParams, CustomExtension, KeyPair, PKCS_ECDSA_P256_SHA256};
+use rustls::ServerConfig;
+use rustls::crypto::aws_lc_rs;
+use rustls::pki_types::PrivatePkcs8KeyDer;
+use rustls::server::ClientHello;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use tokio::io::AsyncWriteExt as _;
+use tokio_rustls::StartHandshake;
+
+use super::{HandshakeError, refuse};
+use crate::acme::Answer;
+use crate::{ClientSocket, Error, TlsContext};
+
+const PROTOCOL: &[u8] = b"acme-tls/1";
+
+/// Whether this is no client: §3 has the authority offer this protocol alone.
+pub fn is_wanted(hello: &ClientHello<'_>) -> bool {
+    let protocols = hello.alpn().map(Iterator::collect::<Vec<_>>);
+    protocols.is_some_and(|all| all == [PROTOCOL])
+}
+
+/// Shows the certificate that is the proof, and closes. What it came to is no connection in any case.
+pub async fn give(
+    context: &TlsContext,
+    start: StartHandshake<ClientSocket>,
+    name: Option<String>,
+) -> HandshakeError {
+    let answer = match (context.published.get(), &name) {
+        (Some(published), Some(name)) => published.answer(|one| one.name == *name).await,
+        _ => None,
+    };
+    let config = match answer.map(|answer| config(&answer)) {
+        Some(Ok(config)) => config,
+        Some(Err(error)) => return io::Error::other(error).into(),
+        None => return refuse(start, name).await,
+    };
+    let shown = async {
+        let mut stream = start.into_stream(Arc::new(config)).await?;
+        stream.shutdown().await
+    };
+    match shown.await {
+        Ok(()) => HandshakeError::Proven(name.unwrap_or_default()),
+        Err(error) => error.into(),
+    }
+}
+
+fn config(answer: &Answer) -> Result<ServerConfig, Error> {
+    let proof = digest::digest(&digest::SHA256, answer.text.as_bytes());
+    let mut params = CertificateParams::new([answer.name.clone()])?;
+    let extension = CustomExtension::new_acme_identifier(proof.as_ref());
+    params.custom_extensions = vec![extension];
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
+    let certificate = params.self_signed(&key)?;
+    let key = PrivatePkcs8KeyDer::from(key.serialize_der()).into();
+    // Not by rustls' own loading, which refuses the extension.
+    let shown = CertifiedKey::new(
+        vec![certificate.der().clone()],
+        aws_lc_rs::sign::any_supported_type(&key)?,
+    );
+    let provider = Arc::new(aws_lc_rs::default_provider());
+    let mut config = ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth()
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(shown)));
+    config.alpn_protocols = vec![PROTOCOL.to_vec()];
+    Ok(config)
+}

@@ -1,0 +1,131 @@
+//! Lists the files in the certificate directory and its direct subdirectories, with the metadata that reveals a change.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read as _};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use eider_config::Config;
+
+use crate::{Error, local};
+
+/// Files looked at: a directory that holds more is another one than meant.
+const FILES_MAX: usize = 100_000;
+/// The longest file read; a list of all public authorities is a quarter of it.
+const BYTES_MAX: u64 = 1024 * 1024;
+
+/// A file, or a folder that cannot be looked into.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Listed {
+    pub path: PathBuf,
+    /// What is known without reading it, or why nothing is.
+    pub state: Result<State, String>,
+}
+
+/// A change of contents, owner or permissions changes `changed` too, also where the time of writing is kept.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct State {
+    inode: u64,
+    changed: (i64, i64),
+    bytes: u64,
+    mode: u32,
+}
+
+/// Everything in the certificate directory, by name; one in its default place may be missing.
+pub(crate) fn list(config: &Config) -> Result<Vec<Listed>, Error> {
+    let directory = config.certificate_directory();
+    let mut listed = Vec::new();
+    match visit(&directory, &mut listed, true) {
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            if config.tls.certificate_directory.is_some() {
+                let state =
+                    Err("it is set as tls.certificate_directory, but does not exist".to_owned());
+                listed.push(Listed {
+                    path: directory,
+                    state,
+                });
+            }
+        }
+        Err(source) => {
+            return Err(Error::Io {
+                path: directory,
+                source,
+            });
+        }
+        Ok(()) => {}
+    }
+    // Its certificates are made anew by their own rules.
+    let local = local::directory(&config.data_directory);
+    listed.retain(|file| !file.path.starts_with(&local));
+    listed.sort_by(|a, b| a.path.cmp(&b.path));
+    Ok(listed)
+}
+
+fn visit(directory: &Path, listed: &mut Vec<Listed>, folders: bool) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
+        let path = entry?.path();
+        // What a file system has for itself, and shows to nobody.
+        if path.ends_with("lost+found") {
+            continue;
+        }
+        let state = match fs::metadata(&path) {
+            Ok(found) if found.is_dir() && folders => match visit(&path, listed, false) {
+                Ok(()) => continue,
+                Err(error) => Err(refusal(&error)),
+            },
+            Ok(found) if found.is_file() => Ok(State {
+                inode: found.ino(),
+                changed: (found.ctime(), found.ctime_nsec()),
+                bytes: found.len(),
+                mode: found.mode(),
+            }),
+            // A folder in a folder, a socket, a pipe that would be read for ever.
+            Ok(_) => continue,
+            Err(error) => match fs::read_link(&path) {
+                Ok(target) if error.kind() == ErrorKind::NotFound => Err(format!(
+                    "it is a link to {}, which does not exist; copy the files with `cp -L`",
+                    target.display()
+                )),
+                _ => Err(refusal(&error)),
+            },
+        };
+        if listed.len() >= FILES_MAX {
+            let what = format!("more than {FILES_MAX} files; check tls.certificate_directory");
+            return Err(io::Error::other(what));
+        }
+        listed.push(Listed { path, state });
+    }
+    Ok(())
+}
+
+impl State {
+    /// Whether the file is longer than certificates ever are.
+    pub fn is_too_long(&self) -> bool {
+        self.bytes > BYTES_MAX
+    }
+}
+
+/// A file's bytes.
+///
+/// # Errors
+/// Why it is not read.
+pub(crate) fn read(path: &Path) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut bytes));
+    read.map_err(|error| refusal(&error))?;
+    if bytes.len() as u64 > BYTES_MAX {
+        return Err("it grew beyond the size limit while being read".to_owned());
+    }
+    Ok(bytes)
+}
+
+/// What the system said, and what to type where it is a matter of rights.
+fn refusal(error: &io::Error) -> String {
+    match error.kind() {
+        ErrorKind::PermissionDenied => {
+            "the server's user may not read it; chown it to that user, or use `setfacl -m u:USER:rX`"
+                .to_owned()
+        }
+        _ => format!("it cannot be read: {error}"),
+    }
+}

@@ -1,0 +1,117 @@
+//! RFC 7468: reads certificates and keys from a file in the forms found in practice: concatenated, with a byte order mark, or
+//! in DER.
+
+use eider_base::text;
+use rustls::pki_types::pem::{PemObject as _, SectionKind};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use x509_parser::certificate::X509Certificate;
+use x509_parser::prelude::FromDer as _;
+
+/// What a file holds.
+#[derive(Debug, Default)]
+pub(crate) struct Contents {
+    pub certificates: Vec<CertificateDer<'static>>,
+    pub keys: Vec<PrivateKeyDer<'static>>,
+    /// What else it holds, as `ENCRYPTED PRIVATE KEY`.
+    pub other: Option<String>,
+}
+
+/// Reads PEM, or a single certificate or key in DER.
+///
+/// # Errors
+/// Why nothing of the file may be used.
+pub(crate) fn read(bytes: &[u8]) -> Result<Contents, String> {
+    if let [0x30, 0x80..=0xff, ..] = bytes {
+        return der(bytes);
+    }
+    if text::is_utf16(bytes) {
+        return Err(text::decode(bytes.to_vec()).err().unwrap_or_default());
+    }
+    let pem = lines(bytes);
+    let mut contents = Contents {
+        other: other_label(&pem),
+        ..Contents::default()
+    };
+    for section in <(SectionKind, Vec<u8>)>::pem_slice_iter(&pem) {
+        match section {
+            Ok((SectionKind::Certificate, der)) => contents.certificates.push(der.into()),
+            Ok((kind, der)) => contents.keys.extend(PrivateKeyDer::from_pem(kind, der)),
+            // A key in OpenSSL's older encrypted form is no base64 to the parser.
+            Err(_) if contents.is_encrypted() => {}
+            Err(error) => return Err(format!("it is corrupt: {error}")),
+        }
+    }
+    Ok(contents)
+}
+
+impl Contents {
+    /// Whether a key in it needs a passphrase.
+    pub fn is_encrypted(&self) -> bool {
+        self.other
+            .as_deref()
+            .is_some_and(|label| label.contains("ENCRYPTED"))
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.certificates.is_empty() && self.keys.is_empty()
+    }
+}
+
+/// The text with each marker on a line of its own: byte-order marks and indentation go, and a file joined on
+/// without a line's end gets one.
+fn lines(bytes: &[u8]) -> Vec<u8> {
+    let mut pem = Vec::with_capacity(bytes.len() + 1);
+    for line in bytes.split(|byte| matches!(byte, b'\n' | b'\r')) {
+        let mut rest = line.trim_ascii();
+        while let [first, after @ ..] = rest {
+            if let Some(after) = rest.strip_prefix(b"\xef\xbb\xbf") {
+                rest = after;
+                continue;
+            }
+            if rest.starts_with(b"-----BEGIN ") && !pem.is_empty() {
+                pem.push(b'\n');
+            }
+            pem.push(*first);
+            rest = after;
+        }
+        pem.push(b'\n');
+    }
+    pem
+}
+
+/// The label of a block that is of no use here, an encrypted key before others.
+fn other_label(pem: &[u8]) -> Option<String> {
+    let text = String::from_utf8_lossy(pem);
+    if text.contains("Proc-Type: 4,ENCRYPTED") {
+        return Some("ENCRYPTED PRIVATE KEY".to_owned());
+    }
+    let labels = text.lines().filter_map(|line| {
+        let label = line.strip_prefix("-----BEGIN ")?.strip_suffix("-----")?;
+        let known = label == "CERTIFICATE"
+            || label.ends_with("PRIVATE KEY") && !label.contains("ENCRYPTED");
+        (!known).then(|| label.to_owned())
+    });
+    labels.max_by_key(|label| label.contains("ENCRYPTED"))
+}
+
+/// A single object without its text form.
+fn der(bytes: &[u8]) -> Result<Contents, String> {
+    let mut contents = Contents::default();
+    if let Ok((&[], _)) = X509Certificate::from_der(bytes) {
+        contents.certificates.push(bytes.to_vec().into());
+        return Ok(contents);
+    }
+    // After the outer length: a PFX begins with its version 3 (RFC 7292 §4), keys with 0 or 1.
+    let inner = bytes
+        .get(2 + usize::from(bytes[1] & 0x7f)..)
+        .unwrap_or_default();
+    if inner.starts_with(&[2, 1, 3]) {
+        contents.other = Some("PKCS12".to_owned());
+        return Ok(contents);
+    }
+    match PrivateKeyDer::try_from(bytes.to_vec()) {
+        Ok(key) => contents.keys.push(key),
+        Err(_) => contents.other = Some("binary data".to_owned()),
+    }
+    Ok(contents)
+}

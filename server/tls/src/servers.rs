@@ -1,0 +1,332 @@
+//! RFC 6120 §13.7: TLS with remote servers, and validation of their certificates for a domain (RFC 9525, XEP-0178).
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::{fmt, io};
+
+use eider_base::https::public_authorities;
+use eider_config::{Config, TlsVersion};
+use rustls::client::verify_server_cert_signed_by_trust_anchor;
+use rustls::crypto::{WebPkiSupportedAlgorithms, aws_lc_rs};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::{Acceptor, ParsedCertificate};
+use rustls::{CertificateError, CommonState, Error as TlsError, ProtocolVersion, RootCertStore};
+use time::{Date, OffsetDateTime};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio_rustls::{LazyConfigAcceptor, TlsConnector, TlsStream};
+use x509_parser::certificate::X509Certificate;
+use x509_parser::prelude::FromDer as _;
+
+use crate::certificate::{covers, dns_names};
+use crate::client_identity::{service_names, xmpp_addresses};
+use crate::config::{ALPN_SERVER, add_authorities};
+use crate::handshake::{WRITE_BUFFER_BYTES, refuse, suite};
+use crate::socket::TlsSocket;
+use crate::{Error, HandshakeError, TlsContext, ascii};
+
+/// Names of a certificate that a message repeats.
+const NAMES_SHOWN: usize = 3;
+/// What a SRVName of servers begins with (RFC 6120 §13.7.1.2.1).
+const SERVICE: &str = "_xmpp-server.";
+
+/// A connection with another server.
+#[derive(Debug)]
+pub struct ServerTls<T> {
+    /// Bytes both ways.
+    pub stream: TlsStream<TlsSocket<T>>,
+    /// What the other side showed.
+    pub shown: PeerChain,
+    /// Negotiated version.
+    pub version: ProtocolVersion,
+    /// Name of the negotiated suite, as `TLS13_AES_256_GCM_SHA384`.
+    pub suite: &'static str,
+}
+
+impl<T> ServerTls<T> {
+    fn new(mut stream: TlsStream<TlsSocket<T>>) -> Self {
+        stream.get_mut().0.forbid_renegotiation();
+        let connection: &CommonState = stream.get_ref().1;
+        let chain = connection.peer_certificates().unwrap_or_default();
+        let chain = chain.iter().map(|one| one.clone().into_owned()).collect();
+        let unknown = ProtocolVersion::Unknown(0);
+        ServerTls {
+            shown: PeerChain(chain),
+            version: connection.protocol_version().unwrap_or(unknown),
+            suite: suite(connection),
+            stream,
+        }
+    }
+}
+
+impl TlsContext {
+    /// The handshake with a server that has connected. It is shown the certificate for the name that it asks for, else for
+    /// `host`, the one that its stream is to; with direct TLS nobody knows that yet. It is asked for its own.
+    ///
+    /// # Errors
+    /// [`HandshakeError`]; the connection is over then.
+    pub async fn accept_server<T: AsyncRead + AsyncWrite + Unpin>(
+        &self,
+        socket: T,
+        host: Option<&str>,
+        direct: bool,
+    ) -> Result<ServerTls<T>, HandshakeError> {
+        let certificates = self.current();
+        let start = LazyConfigAcceptor::new(Acceptor::default(), TlsSocket::from(socket)).await?;
+        let name = start
+            .client_hello()
+            .server_name()
+            .map(str::to_ascii_lowercase);
+        // Some ask for the name of the machine, as their SRV records have it; the stream says which host is meant.
+        let mut asked = name.as_deref().into_iter().chain(host);
+        let found = asked.find_map(|name| certificates.for_servers(name));
+        let default = certificates.default_certificate();
+        let Some(certificate) = found.or(default.filter(|_| name.is_none())) else {
+            return Err(refuse(start, name).await);
+        };
+        let configs = &certificate.configs.servers;
+        let config = match direct {
+            true => configs.direct.clone(),
+            false => configs.starttls.clone(),
+        };
+        let accept = start.into_stream_with(config, |connection| {
+            connection.set_buffer_limit(Some(WRITE_BUFFER_BYTES));
+        });
+        Ok(ServerTls::new(accept.await?.into()))
+    }
+
+    /// The handshake with the server of `domain`, which we have connected to as `host`: that one's certificate is shown.
+    ///
+    /// # Errors
+    /// [`HandshakeError`]; the connection is over then.
+    pub async fn connect_server<T: AsyncRead + AsyncWrite + Unpin>(
+        &self,
+        socket: T,
+        host: &str,
+        domain: &str,
+        direct: bool,
+        min: TlsVersion,
+    ) -> Result<ServerTls<T>, HandshakeError> {
+        let certificates = self.current();
+        let certificate = certificates.for_servers(host);
+        let certificate = certificate.or(certificates.default_certificate());
+        let configs = &certificate
+            .ok_or(HandshakeError::NoDefault)?
+            .configs
+            .servers;
+        let connector = TlsConnector::from(match min {
+            TlsVersion::V1_2 => configs.connecting.clone(),
+            TlsVersion::V1_3 => configs.connecting_newer.clone(),
+        });
+        let name = ServerName::try_from(ascii(domain)).map_err(io::Error::other)?;
+        let limit = |connection: &mut rustls::ClientConnection| {
+            connection.set_buffer_limit(Some(WRITE_BUFFER_BYTES));
+        };
+        let protocols = direct.then(|| ALPN_SERVER.to_vec());
+        let connector = connector.with_alpn(protocols.into_iter().collect());
+        let stream = connector
+            .connect_with(name, TlsSocket::from(socket), limit)
+            .await?;
+        Ok(ServerTls::new(stream.into()))
+    }
+}
+
+/// Whom certificates of other servers may be from.
+pub struct ServerAuthorities {
+    roots: RootCertStore,
+    /// The certificates in `federation.ca_file`. A server may present one of them as its own.
+    named: Vec<CertificateDer<'static>>,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl fmt::Debug for ServerAuthorities {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "ServerAuthorities({})", self.roots.len())
+    }
+}
+
+impl ServerAuthorities {
+    /// Those that the system trusts, or public ones where it knows none, and those of `federation.ca_file`.
+    pub(crate) fn load(config: &Config) -> Result<Self, Error> {
+        let mut roots = RootCertStore::empty();
+        let mut named = Vec::new();
+        if config.federation.enabled {
+            // The system may have some that nobody can read: they certify nobody, and the others do.
+            let known = rustls_native_certs::load_native_certs().certs;
+            roots.add_parsable_certificates(known);
+            if roots.is_empty() {
+                roots = public_authorities();
+            }
+            if let Some(file) = &config.federation.authorities {
+                named = add_authorities(file, &mut roots)?;
+            }
+        }
+        let algorithms = aws_lc_rs::default_provider().signature_verification_algorithms;
+        Ok(ServerAuthorities {
+            roots,
+            named,
+            algorithms,
+        })
+    }
+}
+
+/// The certificates that another server showed. It has the key of the first; what they are worth, [`PeerChain::proves`] says.
+#[derive(Clone, Debug)]
+pub struct PeerChain(Vec<CertificateDer<'static>>);
+
+/// Why a certificate does not prove that a server speaks for a domain.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Unproven {
+    /// There is none.
+    #[error("no certificate")]
+    Nothing,
+    /// It, or one that it depends on, has ended.
+    #[error("certificate expired on {0}")]
+    Expired(Date),
+    /// It begins later.
+    #[error("certificate not valid before {0}")]
+    Early(Date),
+    /// It is its own authority.
+    #[error("self-signed certificate")]
+    SelfSigned,
+    /// Nobody here trusts its authority, or the server does not show how it depends on one that is trusted.
+    #[error("certificate from an unknown CA: {0}")]
+    Authority(String),
+    /// It is for clients, or for signing mail.
+    #[error("the certificate is not valid for server authentication")]
+    Use,
+    /// It names others.
+    #[error("the certificate is for {0}")]
+    Name(String),
+    /// It names nobody.
+    #[error("the certificate names no domain (subjectAltName)")]
+    Nameless,
+    /// All else.
+    #[error("bad certificate: {0}")]
+    Bad(String),
+}
+
+impl PeerChain {
+    /// What [`PeerChain::chain`] has given, here or at another member: that handshake has seen the key.
+    pub fn of_chain(chain: Vec<Vec<u8>>) -> PeerChain {
+        PeerChain(chain.into_iter().map(CertificateDer::from).collect())
+    }
+
+    /// As it travels.
+    pub fn chain(&self) -> Vec<Vec<u8>> {
+        self.0.iter().map(|one| one.to_vec()).collect()
+    }
+
+    /// Whether the certificate is valid for servers now, and for this domain, whoever opened the stream: authorities give
+    /// servers no others.
+    ///
+    /// # Errors
+    /// Why not.
+    pub fn proves(
+        &self,
+        domain: &str,
+        authorities: &ServerAuthorities,
+        now: SystemTime,
+    ) -> Result<(), Unproven> {
+        let (leaf, others) = self.0.split_first().ok_or(Unproven::Nothing)?;
+        let bad = |error: &dyn fmt::Display| Unproven::Bad(error.to_string());
+        let (_, read) = X509Certificate::from_der(leaf).map_err(|error| bad(&error))?;
+        let mut names = dns_names(&read);
+        if authorities.named.contains(leaf) {
+            // Self-signed certificates usually say CA:TRUE or have only a common name. Path validation refuses both.
+            check_validity(&read, now)?;
+            if names.is_empty() {
+                let common = read.subject().iter_common_name();
+                names.extend(common.filter_map(|name| name.as_str().ok()).map(ascii));
+            }
+        } else {
+            let parsed = ParsedCertificate::try_from(leaf).map_err(|error| bad(&error))?;
+            let now = now.duration_since(UNIX_EPOCH).unwrap_or_default();
+            verify_server_cert_signed_by_trust_anchor(
+                &parsed,
+                &authorities.roots,
+                others,
+                UnixTime::since_unix_epoch(now),
+                authorities.algorithms.all,
+            )
+            .map_err(|error| why(&error, &read))?;
+        }
+        let domain = ascii(domain);
+        if covers(&names, &domain) {
+            return Ok(());
+        }
+        if !self.is_constrained(authorities) {
+            let services = service_names(&read).into_iter();
+            let services = services.filter_map(|name| Some(name.strip_prefix(SERVICE)?.to_owned()));
+            names.extend(services);
+            names.extend(xmpp_addresses(leaf).iter().map(|address| ascii(address)));
+            if names.contains(&domain) {
+                return Ok(());
+            }
+        }
+        match names.len() {
+            0 => Err(Unproven::Nameless),
+            all => {
+                names.truncate(NAMES_SHOWN);
+                let more = if all > NAMES_SHOWN { ", …" } else { "" };
+                Err(Unproven::Name(names.join(", ") + more))
+            }
+        }
+    }
+
+    /// Whether an authority among them may certify some names only. That is checked for domains and addresses alone
+    /// (RFC 5280 §4.2.1.10); names of other kinds would get by.
+    fn is_constrained(&self, authorities: &ServerAuthorities) -> bool {
+        let anchors = authorities.roots.roots.iter();
+        let bound = anchors.filter(|anchor| anchor.name_constraints.is_some());
+        let bound: Vec<_> = bound.collect();
+        self.0
+            .iter()
+            .any(|one| match X509Certificate::from_der(one) {
+                Ok((_, read)) => {
+                    let issuer = read.issuer().as_raw();
+                    // The anchor's name comes without its tag and length.
+                    let is_bound = bound.iter().any(|anchor| issuer.ends_with(&anchor.subject));
+                    is_bound || !matches!(read.name_constraints(), Ok(None))
+                }
+                Err(_) => true,
+            })
+    }
+}
+
+fn check_validity(certificate: &X509Certificate<'_>, now: SystemTime) -> Result<(), Unproven> {
+    let validity = certificate.validity();
+    let (begins, ends) = (
+        validity.not_before.to_datetime(),
+        validity.not_after.to_datetime(),
+    );
+    match OffsetDateTime::from(now) {
+        now if now < begins => Err(Unproven::Early(begins.date())),
+        now if now > ends => Err(Unproven::Expired(ends.date())),
+        _ => Ok(()),
+    }
+}
+
+/// What a failed check means.
+fn why(error: &TlsError, leaf: &X509Certificate<'_>) -> Unproven {
+    let day = |since: UnixTime| {
+        let at = UNIX_EPOCH + Duration::from_secs(since.as_secs());
+        OffsetDateTime::from(at).date()
+    };
+    let TlsError::InvalidCertificate(error) = error else {
+        return Unproven::Bad(error.to_string());
+    };
+    match error {
+        CertificateError::ExpiredContext { not_after, .. } => Unproven::Expired(day(*not_after)),
+        CertificateError::NotValidYetContext { not_before, .. } => {
+            Unproven::Early(day(*not_before))
+        }
+        CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
+            Unproven::Use
+        }
+        _ if leaf.issuer().as_raw() == leaf.subject().as_raw() => Unproven::SelfSigned,
+        CertificateError::UnknownIssuer => Unproven::Authority(leaf.issuer().to_string()),
+        other => Unproven::Bad(other.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,356 @@
+//! Tests of the validation of remote servers' certificates, and of inbound and outbound handshakes.
+
+use std::sync::Arc;
+
+use eider_base::clock;
+use rcgen::{
+    BasicConstraints, CertificateParams, CustomExtension, DnType, ExtendedKeyUsagePurpose,
+    GeneralSubtree, IsCa, Issuer, KeyPair, NameConstraints, OtherNameValue, SanType,
+};
+use rustls::sign::CertifiedKey;
+use rustls::version::{TLS12, TLS13};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, duplex};
+use tokio_rustls::TlsAcceptor;
+
+use super::*;
+use crate::config::ServerConfigs;
+use crate::local::authority_file;
+use crate::tests::Directory;
+
+const DAY: Duration = Duration::from_secs(24 * 3600);
+
+fn params(names: &[&str]) -> CertificateParams {
+    let names: Vec<_> = names.iter().map(|&name| name.to_owned()).collect();
+    let mut params = CertificateParams::new(names).expect("names");
+    params.not_before = (clock::now() - DAY).into();
+    params.not_after = (clock::now() + DAY).into();
+    params
+}
+
+/// An authority that servers here trust.
+struct Authority {
+    issuer: Issuer<'static, KeyPair>,
+    trusted: ServerAuthorities,
+}
+
+impl Authority {
+    fn new() -> Self {
+        let mut own = params(&[]);
+        own.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        own.distinguished_name
+            .push(DnType::CommonName, "Trusted here");
+        let key = KeyPair::generate().expect("key");
+        let directory = Directory::new();
+        let file = directory.0.join("authorities.pem");
+        let pem = own.self_signed(&key).expect("signed").pem();
+        std::fs::write(&file, pem).expect("written");
+        let mut config = directory.config(&["localhost"]);
+        config.federation.authorities = Some(file);
+        Authority {
+            trusted: ServerAuthorities::load(&config).expect("loads"),
+            issuer: Issuer::new(own, key),
+        }
+    }
+
+    fn certifies(&self, params: &CertificateParams) -> PeerChain {
+        let key = KeyPair::generate().expect("key");
+        let made = params.signed_by(&key, &self.issuer).expect("signed");
+        PeerChain(vec![made.der().clone()])
+    }
+
+    fn judges(&self, shown: &PeerChain, domain: &str) -> Result<(), Unproven> {
+        shown.proves(domain, &self.trusted, clock::now())
+    }
+}
+
+fn is_for(names: &str) -> Result<(), Unproven> {
+    Err(Unproven::Name(names.to_owned()))
+}
+
+#[test]
+fn names_are_those_of_domains() {
+    let authority = Authority::new();
+    let shown = authority.certifies(&params(&["example.org", "*.example.net"]));
+    let judge = |domain| authority.judges(&shown, domain);
+    assert_eq!(judge("example.org"), Ok(()));
+    assert_eq!(judge("EXAMPLE.org"), Ok(()));
+    assert_eq!(judge("a.example.net"), Ok(()));
+    for other in ["a.example.org", "example.net", "a.b.example.net", "org", ""] {
+        assert_eq!(
+            judge(other),
+            is_for("example.org, *.example.net"),
+            "{other}"
+        );
+    }
+    let shown = authority.certifies(&params(&["a*.example.org", "*.*.example.org"]));
+    for domain in ["ab.example.org", "a.b.example.org"] {
+        let judged = authority.judges(&shown, domain);
+        assert_eq!(
+            judged,
+            is_for("a*.example.org, *.*.example.org"),
+            "{domain}"
+        );
+    }
+    let shown = authority.certifies(&params(&["xn--bcher-kva.example"]));
+    assert_eq!(authority.judges(&shown, "bücher.example"), Ok(()));
+    // The first letter is Cyrillic.
+    let shown = authority.certifies(&params(&["apple.example"]));
+    assert_eq!(
+        authority.judges(&shown, "аpple.example"),
+        is_for("apple.example")
+    );
+}
+
+#[test]
+fn a_common_name_is_none() {
+    let authority = Authority::new();
+    let mut common = params(&[]);
+    common
+        .distinguished_name
+        .push(DnType::CommonName, "example.org");
+    let shown = authority.certifies(&common);
+    assert_eq!(
+        authority.judges(&shown, "example.org"),
+        Err(Unproven::Nameless)
+    );
+}
+
+#[test]
+fn only_servers_and_only_now() {
+    use ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
+    let authority = Authority::new();
+    for (purposes, expected) in [
+        (vec![], Ok(())),
+        (vec![ServerAuth], Ok(())),
+        (vec![ServerAuth, ClientAuth], Ok(())),
+        (vec![ClientAuth], Err(Unproven::Use)),
+    ] {
+        let mut params = params(&["example.org"]);
+        params.extended_key_usages.clone_from(&purposes);
+        let shown = authority.certifies(&params);
+        let judged = authority.judges(&shown, "example.org");
+        assert_eq!(judged, expected, "{purposes:?}");
+    }
+    let shown = authority.certifies(&params(&["example.org"]));
+    let judge = |at| shown.proves("example.org", &authority.trusted, at);
+    let day = |at| OffsetDateTime::from(at).date();
+    let now = clock::now();
+    assert_eq!(judge(now + 2 * DAY), Err(Unproven::Expired(day(now + DAY))));
+    assert_eq!(judge(now - 2 * DAY), Err(Unproven::Early(day(now - DAY))));
+    let expired = Unproven::Expired(day(SystemTime::UNIX_EPOCH));
+    assert_eq!(expired.to_string(), "certificate expired on 1970-01-01");
+}
+
+#[test]
+fn only_authorities_that_are_trusted() {
+    let (authority, other) = (Authority::new(), Authority::new());
+    let mut params = params(&["example.org"]);
+    params.distinguished_name.push(DnType::CommonName, "itself");
+    let key = KeyPair::generate().expect("key");
+    let own = params.self_signed(&key).expect("signed");
+    let judge = |shown| authority.judges(&shown, "example.org");
+    assert_eq!(
+        judge(PeerChain(vec![own.der().clone()])),
+        Err(Unproven::SelfSigned)
+    );
+    assert_eq!(judge(PeerChain(Vec::new())), Err(Unproven::Nothing));
+    let stranger = judge(other.certifies(&params));
+    assert!(
+        matches!(stranger, Err(Unproven::Authority(_) | Unproven::Bad(_))),
+        "{stranger:?}"
+    );
+    let garbage = judge(PeerChain(vec![vec![0x30, 0].into()]));
+    assert!(matches!(garbage, Err(Unproven::Bad(_))), "{garbage:?}");
+}
+
+#[test]
+fn a_self_signed_certificate_counts_if_the_operator_names_it() {
+    for names in [&["friend.example"][..], &[]] {
+        let mut own = params(names);
+        own.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        own.distinguished_name
+            .push(DnType::CommonName, "friend.example");
+        let make = || {
+            own.self_signed(&KeyPair::generate().expect("key"))
+                .expect("signed")
+        };
+        let (named, lookalike) = (make(), make());
+        let directory = Directory::new();
+        let file = directory.0.join("friend.pem");
+        std::fs::write(&file, named.pem()).expect("written");
+        let mut config = directory.config(&["localhost"]);
+        config.federation.authorities = Some(file);
+        let trusted = ServerAuthorities::load(&config).expect("loads");
+        let judge = |certificate: &rcgen::Certificate, domain, at| {
+            PeerChain(vec![certificate.der().clone()]).proves(domain, &trusted, at)
+        };
+        let now = clock::now();
+        assert_eq!(judge(&named, "friend.example", now), Ok(()));
+        assert_eq!(judge(&named, "bank.example", now), is_for("friend.example"));
+        assert_eq!(
+            judge(&lookalike, "friend.example", now),
+            Err(Unproven::SelfSigned)
+        );
+        let late = judge(&named, "friend.example", now + 2 * DAY);
+        assert!(matches!(late, Err(Unproven::Expired(_))), "{late:?}");
+    }
+}
+
+/// One DER element of less than 128 bytes.
+fn der(tag: u8, content: &[u8]) -> Vec<u8> {
+    let length = u8::try_from(content.len()).expect("short");
+    [&[tag, length], content].concat()
+}
+
+#[test]
+fn names_of_services_and_addresses() {
+    let authority = Authority::new();
+    for (name, expected) in [
+        ("_xmpp-server.example.org", Ok(())),
+        ("_xmpp-client.example.org", Err(Unproven::Nameless)),
+        ("_xmpp-server.example.net", is_for("example.net")),
+    ] {
+        let kind = der(6, &[0x2b, 6, 1, 5, 5, 7, 8, 7]);
+        let name_der = der(0xa0, &der(0x16, name.as_bytes()));
+        let names = der(0x30, &der(0xa0, &[kind, name_der].concat()));
+        let mut params = params(&[]);
+        let names = CustomExtension::from_oid_content(&[2, 5, 29, 17], names);
+        params.custom_extensions = vec![names];
+        let shown = authority.certifies(&params);
+        assert_eq!(authority.judges(&shown, "example.org"), expected, "{name}");
+    }
+}
+
+fn with_address(names: &[&str], address: &str) -> CertificateParams {
+    let mut params = params(names);
+    let address = OtherNameValue::Utf8String(address.to_owned());
+    let address = SanType::OtherName((vec![1, 3, 6, 1, 5, 5, 7, 8, 5], address));
+    params.subject_alt_names.push(address);
+    params
+}
+
+#[test]
+fn an_authority_with_bounds_stays_within_them() {
+    let authority = Authority::new();
+    let leaf = with_address(&["chat.firm.example"], "bank.example");
+    let shown = authority.certifies(&leaf);
+    assert_eq!(authority.judges(&shown, "bank.example"), Ok(()));
+
+    let mut bound = params(&[]);
+    bound.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    bound
+        .distinguished_name
+        .push(DnType::CommonName, "The firm's own");
+    bound.name_constraints = Some(NameConstraints {
+        permitted_subtrees: vec![GeneralSubtree::DnsName("firm.example".to_owned())],
+        excluded_subtrees: Vec::new(),
+    });
+    let key = KeyPair::generate().expect("key");
+    let between = bound.signed_by(&key, &authority.issuer).expect("signed");
+    let issuer = Issuer::new(bound, key);
+    let key = KeyPair::generate().expect("key");
+    let leaf = leaf.signed_by(&key, &issuer).expect("signed");
+    let shown = PeerChain(vec![leaf.der().clone(), between.der().clone()]);
+    assert_eq!(authority.judges(&shown, "chat.firm.example"), Ok(()));
+    assert_eq!(
+        authority.judges(&shown, "bank.example"),
+        is_for("chat.firm.example")
+    );
+}
+
+/// A server with the local authority's certificates, and what trusts that authority.
+fn server(hosts: &[&str]) -> (TlsContext, ServerAuthorities) {
+    let directory = Directory::new();
+    let mut config = directory.config(hosts);
+    let (context, _) = TlsContext::load(&config, clock::now()).expect("loads");
+    config.federation.authorities = Some(authority_file(&directory.0));
+    let trusted = ServerAuthorities::load(&config).expect("loads");
+    (context, trusted)
+}
+
+#[tokio::test]
+async fn each_shows_its_certificate() {
+    let (theirs, trust_theirs) = server(&["first.example", "theirs.example"]);
+    let (ours, trust_ours) = server(&["first.example", "ours.example"]);
+    for direct in [false, true] {
+        let (one, other) = duplex(16 * 1024);
+        let min = TlsVersion::V1_2;
+        let (accepted, connected) = tokio::join!(
+            theirs.accept_server(one, None, direct),
+            ours.connect_server(other, "ours.example", "theirs.example", direct, min),
+        );
+        let (mut accepted, mut connected) =
+            (accepted.expect("accepts"), connected.expect("connects"));
+        let now = clock::now();
+        let judged = connected.shown.proves("theirs.example", &trust_theirs, now);
+        assert_eq!(judged, Ok(()));
+        let judged = accepted.shown.proves("ours.example", &trust_ours, now);
+        assert_eq!(judged, Ok(()));
+        let judged = accepted.shown.proves("ours.example", &trust_theirs, now);
+        assert!(judged.is_err(), "another authority, with the same name");
+        let alpn = accepted.stream.get_ref().1.alpn_protocol();
+        assert_eq!(alpn, direct.then_some(ALPN_SERVER));
+        assert_eq!(connected.version, ProtocolVersion::TLSv1_3);
+        assert!(connected.suite.starts_with("TLS13_"), "{}", connected.suite);
+        connected.stream.write_all(b"hello").await.expect("written");
+        connected.stream.flush().await.expect("written");
+        let mut read = [0; 5];
+        accepted.stream.read_exact(&mut read).await.expect("read");
+        assert_eq!(&read, b"hello");
+    }
+}
+
+/// Whoever shows a certificate without its key is nobody, whatever certificate that is.
+#[tokio::test]
+async fn a_certificate_needs_its_key() {
+    let is_self_signed = |why: &Unproven| *why == Unproven::SelfSigned;
+    needs_its_key(&params(&["example.org"]), is_self_signed).await;
+}
+
+/// A certificate that rustls cannot parse gets through the handshake, for rules that waive verification, but proves nothing.
+#[tokio::test]
+async fn an_odd_certificate_needs_its_key_too() {
+    let mut unknown = CustomExtension::from_oid_content(&[1, 3, 6, 1, 4, 1, 32473, 1], vec![5, 0]);
+    unknown.set_criticality(true);
+    let mut odd = params(&["example.org"]);
+    odd.custom_extensions.push(unknown);
+    needs_its_key(&odd, |why| matches!(why, Unproven::Bad(_))).await;
+}
+
+async fn needs_its_key(params: &CertificateParams, is_expected: fn(&Unproven) -> bool) {
+    let (context, trusted) = server(&["localhost"]);
+    let (made, other) = (
+        KeyPair::generate().expect("key"),
+        KeyPair::generate().expect("key"),
+    );
+    let certificate = params.self_signed(&made).expect("signed");
+    let provider = Arc::new(aws_lc_rs::default_provider());
+    for (key, fits) in [(&made, true), (&other, false)] {
+        let key = rustls::pki_types::PrivatePkcs8KeyDer::from(key.serialize_der()).into();
+        let key = aws_lc_rs::sign::any_supported_type(&key).expect("a key");
+        let key = Arc::new(CertifiedKey::new(vec![certificate.der().clone()], key));
+        for version in [&TLS12, &TLS13] {
+            let configs = ServerConfigs::new(&provider, &[version], &key).expect("configurations");
+            let (one, theirs) = duplex(16 * 1024);
+            let connector = TlsConnector::from(configs.connecting.clone());
+            let name = ServerName::try_from("localhost").expect("a name");
+            let (accepted, _theirs) = tokio::join!(
+                context.accept_server(one, Some("localhost"), false),
+                connector.connect(name, theirs),
+            );
+            assert_eq!(accepted.is_ok(), fits, "{version:?}: {accepted:?}");
+            if let Ok(accepted) = accepted {
+                let judged = accepted.shown.proves("example.org", &trusted, clock::now());
+                assert!(judged.as_ref().is_err_and(is_expected), "{judged:?}");
+            }
+            let (one, theirs) = duplex(16 * 1024);
+            let acceptor = TlsAcceptor::from(configs.starttls.clone());
+            let min = TlsVersion::V1_2;
+            let (connected, _theirs) = tokio::join!(
+                context.connect_server(one, "localhost", "example.org", false, min),
+                acceptor.accept(theirs),
+            );
+            assert_eq!(connected.is_ok(), fits, "{version:?}: {connected:?}");
+        }
+    }
+}

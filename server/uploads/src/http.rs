@@ -1,0 +1,472 @@
+//! XEP-0363 §7: receives files by PUT and serves them by GET, at URLs that cannot be guessed.
+//!
+//! Files in a bucket do not pass through these handlers: a GET is redirected to the bucket.
+
+use std::cmp::Ordering;
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::{Body, BodyDataStream};
+use axum::extract::{Path, Request, State};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use eider_base::clock;
+use eider_base::tasks::to_its_end;
+use eider_config::ConfigWatch;
+use eider_storage::{Storage, UPLOAD_SLOT_SECONDS, Upload};
+use futures_util::StreamExt as _;
+use tokio::time::{Instant, timeout, timeout_at};
+
+use crate::store;
+use crate::store::{Backend, BlobStore, Bucket, Files, Folder, Part, direct_uploads};
+
+/// An upload is aborted if the client sends nothing for this long.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The minimum average speed of an upload.
+const BYTES_PER_SECOND: u64 = 4 * 1024;
+const UNKNOWN_TYPE: &str = "application/octet-stream";
+/// A file that is opened as a page cannot run scripts or be framed. Images, audio and video are still displayed.
+const POLICY: &str = "default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'; \
+     frame-ancestors 'none'; sandbox";
+/// The content at a URL never changes. A deleted file can stay in caches for a day.
+const CACHING: &str = "private, max-age=86400, immutable";
+/// A cached redirect expires this long before its signed URL does.
+const REDIRECT_MARGIN: Duration = Duration::from_secs(300);
+
+/// The state of the HTTP handlers.
+pub struct Served {
+    /// The current configuration.
+    pub config: ConfigWatch,
+    /// The database, with each file's owner and metadata.
+    pub storage: Arc<dyn Storage>,
+    /// The file contents.
+    pub files: Arc<Files>,
+}
+
+/// The routes for uploads and downloads.
+pub fn routes(served: Served) -> Router {
+    Router::new()
+        .route(
+            &format!("{}/{{id}}/{{name}}", store::PATH),
+            get(download).put(upload),
+        )
+        .fallback(download_imported)
+        .with_state(Arc::new(served))
+}
+
+/// The status and text of an error response.
+type Refusal = (StatusCode, &'static str);
+
+const ABSENT: Refusal = (StatusCode::NOT_FOUND, "There is no such file.\n");
+const UNAVAILABLE: Refusal = (
+    StatusCode::SERVICE_UNAVAILABLE,
+    "Files are temporarily unavailable. Try again later.\n",
+);
+const TAKEN: Refusal = (
+    StatusCode::CONFLICT,
+    "This upload URL has already been used. Request a new one.\n",
+);
+const SHORT: Refusal = (
+    StatusCode::BAD_REQUEST,
+    "The file is smaller than the size in the upload request.\n",
+);
+
+impl Served {
+    fn store(&self) -> Result<&dyn BlobStore, Refusal> {
+        self.files.store().ok_or(UNAVAILABLE)
+    }
+
+    /// The database row of an upload, unless it has expired or its host is no longer served.
+    async fn find(&self, id: &str) -> Result<Upload, Refusal> {
+        if !store::is_id(id) {
+            return Err(ABSENT);
+        }
+        let found = self.storage.upload_get(id).await.map_err(|error| {
+            tracing::warn!(%error, "cannot look up an uploaded file in the database");
+            UNAVAILABLE
+        })?;
+        let now = clock::timestamp();
+        let config = self.config.borrow();
+        found
+            .filter(|upload| upload.expires_at > now && config.host(&upload.host).is_some())
+            .ok_or(ABSENT)
+    }
+}
+
+/// An admitted upload, and the temporary file that receives it.
+struct Arrival {
+    id: String,
+    size: u64,
+    /// The content type that the client sent.
+    content_type: Option<String>,
+    incoming: Part,
+}
+
+async fn upload(
+    State(served): State<Arc<Served>>,
+    Path((id, _)): Path<(String, String)>,
+    request: Request,
+) -> Response {
+    let (head, body) = request.into_parts();
+    let mut body = body.into_data_stream();
+    let received = match admit(&served, id, &head.headers).await {
+        Ok(arrival) => receive(&served, arrival, &mut body).await,
+        Err(refusal) => Err(refusal),
+    };
+    let Err(refusal) = received else {
+        return StatusCode::CREATED.into_response();
+    };
+    // Many clients read the response only after sending the whole body. A client with `Expect` has not started sending.
+    if !head.headers.contains_key(header::EXPECT) {
+        let bytes_max = served.config.borrow().uploads.file_max_bytes;
+        discard(&mut body, bytes_max).await;
+    }
+    refusal.into_response()
+}
+
+/// Checks a PUT request against its upload slot, and creates the temporary file.
+async fn admit(served: &Served, id: String, headers: &HeaderMap) -> Result<Arrival, Refusal> {
+    let upload = served.find(&id).await?;
+    if upload.stored_at.is_some() {
+        return Err(TAKEN);
+    }
+    let Backend::Directory(folder) = served.store()?.backend() else {
+        let use_put_url = "Upload the file to the PUT URL that you were given.\n";
+        return Err((StatusCode::METHOD_NOT_ALLOWED, use_put_url));
+    };
+    if clock::timestamp().minus_seconds(UPLOAD_SLOT_SECONDS) > upload.made_at {
+        let late = "This upload URL expired after five minutes. Request a new one.\n";
+        return Err((StatusCode::GONE, late));
+    }
+    let length = headers.get(header::CONTENT_LENGTH);
+    let length = length.and_then(|length| length.to_str().ok()?.parse::<u64>().ok());
+    let length = length.ok_or((
+        StatusCode::LENGTH_REQUIRED,
+        "The Content-Length header is required.\n",
+    ))?;
+    match length.cmp(&upload.size) {
+        Ordering::Less => return Err(SHORT),
+        Ordering::Equal => {}
+        Ordering::Greater => {
+            let long = "The file is larger than the size in the upload request.\n";
+            return Err((StatusCode::PAYLOAD_TOO_LARGE, long));
+        }
+    }
+    let content_type = content_type(headers);
+    let announced = upload.content_type.as_deref().map(essence);
+    if let (Some(announced), Some(sent)) = (announced, content_type)
+        && essence(sent) != announced
+    {
+        let other = "The Content-Type differs from the one in the upload request.\n";
+        return Err((StatusCode::UNSUPPORTED_MEDIA_TYPE, other));
+    }
+    let incoming = folder.begin(&id).await;
+    Ok(Arrival {
+        id,
+        size: upload.size,
+        content_type: content_type.map(str::to_owned),
+        incoming: incoming.map_err(|error| write_failed(&error))?,
+    })
+}
+
+/// The content type that the client sent, unless it is the generic `octet-stream`.
+fn content_type(headers: &HeaderMap) -> Option<&str> {
+    let sent = headers.get(header::CONTENT_TYPE)?.to_str().ok()?;
+    store::is_telling(sent).then_some(sent)
+}
+
+/// A type without its parameters.
+fn essence(content_type: &str) -> String {
+    let end = content_type.find(';').unwrap_or(content_type.len());
+    content_type[..end].trim().to_ascii_lowercase()
+}
+
+fn write_failed(error: &io::Error) -> Refusal {
+    tracing::error!(%error, "cannot write an uploaded file");
+    match error.kind() {
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => (
+            StatusCode::INSUFFICIENT_STORAGE,
+            "The server does not have enough storage space for the file.\n",
+        ),
+        _ => UNAVAILABLE,
+    }
+}
+
+/// Writes the request body to the store. An incomplete upload leaves nothing behind.
+async fn receive(
+    served: &Arc<Served>,
+    mut arrival: Arrival,
+    body: &mut BodyDataStream,
+) -> Result<(), Refusal> {
+    let time_limit = Duration::from_secs(arrival.size / BYTES_PER_SECOND) + IDLE_TIMEOUT;
+    let deadline = Instant::now() + time_limit;
+    let mut missing = arrival.size;
+    while missing > 0 {
+        let idle_deadline = Instant::now() + IDLE_TIMEOUT;
+        let next = timeout_at(deadline.min(idle_deadline), body.next()).await;
+        let chunk = next.map_err(|_| (StatusCode::REQUEST_TIMEOUT, "The upload timed out.\n"))?;
+        let Some(Ok(chunk)) = chunk else {
+            return Err(SHORT);
+        };
+        let written = arrival.incoming.write(&chunk).await;
+        written.map_err(|error| write_failed(&error))?;
+        missing = missing.saturating_sub(chunk.len() as u64);
+    }
+    // Finish even if the client disconnects, or the row could refer to a missing file.
+    to_its_end(keep(served.clone(), arrival)).await
+}
+
+/// Records the file in the database before publishing it, so that a second upload to the same URL is refused.
+async fn keep(served: Arc<Served>, mut arrival: Arrival) -> Result<(), Refusal> {
+    let synced = arrival.incoming.sync().await;
+    synced.map_err(|error| write_failed(&error))?;
+    let (id, content_type) = (arrival.id.as_str(), arrival.content_type.as_deref());
+    let quota = served.config.borrow().uploads.quota_bytes;
+    let storage = &served.storage;
+    let stored = storage.upload_store(id, content_type, quota, clock::timestamp());
+    match stored.await {
+        Ok(true) => {}
+        Ok(false) => return Err(TAKEN),
+        Err(error) => {
+            tracing::warn!(%error, "cannot record an uploaded file in the database");
+            return Err(UNAVAILABLE);
+        }
+    }
+    let kept = arrival.incoming.keep().await;
+    kept.map_err(|error| write_failed(&error))
+}
+
+/// Reads and discards the body, up to the maximum file size.
+async fn discard(body: &mut BodyDataStream, bytes_max: u64) {
+    let mut read = 0;
+    while read < bytes_max
+        && let Ok(Some(Ok(chunk))) = timeout(IDLE_TIMEOUT, body.next()).await
+    {
+        read += chunk.len() as u64;
+    }
+}
+
+async fn download(
+    State(served): State<Arc<Served>>,
+    Path((id, name)): Path<(String, String)>,
+    method: Method,
+    headers: HeaderMap,
+) -> Response {
+    // Another server may have used the same prefix.
+    let id = if store::is_id(&id) {
+        id
+    } else {
+        store::imported_id(&format!("{}/{id}/{name}", store::PATH))
+    };
+    match found(&served, &id, &method, &headers).await {
+        Ok(response) => response,
+        Err(refusal) => refusal.into_response(),
+    }
+}
+
+/// Serves a file at the URL that it had on the server from which it was imported.
+async fn download_imported(
+    State(served): State<Arc<Served>>,
+    uri: Uri,
+    method: Method,
+    headers: HeaderMap,
+) -> Response {
+    // Such a URL has at least a slot and a name.
+    if ![Method::GET, Method::HEAD].contains(&method) || uri.path().matches('/').count() < 2 {
+        return StatusCode::NOT_FOUND.into_response();
+    }
+    let id = store::imported_id(&percent_decoded(uri.path()));
+    let response = found(&served, &id, &method, &headers).await;
+    response.unwrap_or_else(IntoResponse::into_response)
+}
+
+fn percent_decoded(path: &str) -> String {
+    let mut parts = path.split('%');
+    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
+    for part in parts {
+        let byte = part
+            .get(..2)
+            .and_then(|digits| u8::from_str_radix(digits, 16).ok());
+        bytes.push(byte.unwrap_or(b'%'));
+        bytes.extend(&part.as_bytes()[if byte.is_some() { 2 } else { 0 }..]);
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+async fn found(
+    served: &Arc<Served>,
+    id: &str,
+    method: &Method,
+    headers: &HeaderMap,
+) -> Result<Response, Refusal> {
+    let mut upload = served.find(id).await?;
+    let store = served.store()?;
+    if upload.stored_at.is_none() && matches!(store.backend(), Backend::Bucket(_)) {
+        // Finish even if the client disconnects: copying a large file is slow, and the next request will find it.
+        to_its_end(take_up(served.clone(), id.to_owned())).await?;
+        upload = served.find(id).await?;
+    }
+    if upload.stored_at.is_none() {
+        return Err(ABSENT);
+    }
+    match store.backend() {
+        Backend::Directory(folder) => read(folder, &upload, headers).await,
+        // A signed URL is valid for only one method.
+        Backend::Bucket(_) if *method == Method::HEAD => {
+            let length = [(header::CONTENT_LENGTH, upload.size)];
+            let mut response = length.into_response();
+            describe(&upload, None, response.headers_mut());
+            Ok(response)
+        }
+        Backend::Bucket(bucket) => redirect_to_bucket(bucket, &upload).await,
+    }
+}
+
+/// Records a file that its client has uploaded to the bucket.
+async fn take_up(served: Arc<Served>, id: String) -> Result<(), Refusal> {
+    let Backend::Bucket(bucket) = served.store()?.backend() else {
+        return Ok(());
+    };
+    let quota = served.config.borrow().uploads.quota_bytes;
+    let taken = direct_uploads::take_up(bucket, &*served.storage, &id, quota).await;
+    taken.map_err(|error| {
+        tracing::error!(%error, id, "cannot finalise a file that was uploaded to the bucket");
+        UNAVAILABLE
+    })
+}
+
+/// Redirects to the bucket. The URL in a message must work for years, but a signed one lasts only minutes.
+async fn redirect_to_bucket(bucket: &Bucket, upload: &Upload) -> Result<Response, Refusal> {
+    let (kind, shown) = (file_type(upload), disposition(upload));
+    let address = bucket.address_to_get(&upload.id, kind, &shown, CACHING);
+    let (address, lifetime) = address.await.map_err(|error| {
+        tracing::error!(%error, "cannot sign a download URL");
+        UNAVAILABLE
+    })?;
+    let cached = lifetime.saturating_sub(REDIRECT_MARGIN).as_secs();
+    let about = [
+        (header::LOCATION, address),
+        (header::CACHE_CONTROL, format!("private, max-age={cached}")),
+    ];
+    Ok((StatusCode::FOUND, about).into_response())
+}
+
+/// Serves a file from the directory, honouring ranges and conditional requests.
+async fn read(folder: &Folder, upload: &Upload, headers: &HeaderMap) -> Result<Response, Refusal> {
+    let id = upload.id.as_str();
+    let tag = tag(upload);
+    let named = |name| headers.get(name).and_then(|value| value.to_str().ok());
+    let knows = |tags: &str| tags == "*" || tags.split(',').any(|one| one.trim().ends_with(&tag));
+    let range = named(header::RANGE).filter(|_| named(header::IF_RANGE).is_none_or(knows));
+    let wanted = match range {
+        _ if named(header::IF_NONE_MATCH).is_some_and(knows) => Err(StatusCode::NOT_MODIFIED),
+        None => Ok(None),
+        Some(range) => part(range, upload.size).ok_or(StatusCode::RANGE_NOT_SATISFIABLE),
+    };
+    let mut response = match &wanted {
+        Err(status) => status.into_response(),
+        Ok(wanted) => {
+            let range = wanted.clone().unwrap_or(0..upload.size);
+            let length = range.end - range.start;
+            let content = folder.read(id, range).await.map_err(|error| {
+                tracing::error!(%error, id, "cannot read an uploaded file");
+                UNAVAILABLE
+            })?;
+            let body = Body::from_stream(content.ok_or(ABSENT)?);
+            ([(header::CONTENT_LENGTH, length)], body).into_response()
+        }
+    };
+    let size = upload.size;
+    let part = match wanted {
+        Ok(Some(range)) => {
+            *response.status_mut() = StatusCode::PARTIAL_CONTENT;
+            Some(format!("bytes {}-{}/{size}", range.start, range.end - 1))
+        }
+        Err(StatusCode::RANGE_NOT_SATISFIABLE) => Some(format!("bytes */{size}")),
+        _ => None,
+    };
+    describe(upload, part.as_deref(), response.headers_mut());
+    Ok(response)
+}
+
+/// Parses a `Range` header. `None` if the range is unsatisfiable. `Some(None)` means the whole file, which is a valid answer to
+/// multiple or malformed ranges (RFC 9110 §14.2).
+fn part(range: &str, size: u64) -> Option<Option<Range<u64>>> {
+    let parsed = || {
+        let (first, last) = range.strip_prefix("bytes=")?.split_once('-')?;
+        let number = |text: &str| text.trim().parse::<u64>().ok();
+        match (first.trim(), last.trim()) {
+            ("", last) => Some(size.saturating_sub(number(last)?)..size),
+            (first, "") => Some(number(first)?..size),
+            (first, last) => {
+                let (first, last) = (number(first)?, number(last)?);
+                (first <= last).then(|| first..size.min(last.saturating_add(1)))
+            }
+        }
+    };
+    match parsed() {
+        Some(range) if range.is_empty() || range.start >= size => None,
+        range => Some(range),
+    }
+}
+
+/// The ETag. The id suffices, because a file never changes.
+fn tag(upload: &Upload) -> String {
+    format!("\"{}\"", upload.id)
+}
+
+/// The type that the client named, or else the one that the file's extension suggests.
+fn file_type(upload: &Upload) -> &str {
+    let guessed = || mime_guess::from_path(&upload.name).first_raw();
+    upload
+        .content_type
+        .as_deref()
+        .or_else(guessed)
+        .unwrap_or(UNKNOWN_TYPE)
+}
+
+/// The `Content-Disposition`: whether the file is displayed inline, and the name to save it under.
+fn disposition(upload: &Upload) -> String {
+    let shown = if is_inline(upload) {
+        "inline"
+    } else {
+        "attachment"
+    };
+    let name = store::percent_encoded(&upload.name);
+    format!("{shown}; filename*=UTF-8''{name}")
+}
+
+/// Adds the content, caching and security headers of a download.
+fn describe(upload: &Upload, part: Option<&str>, headers: &mut HeaderMap) {
+    let kind = HeaderValue::from_str(file_type(upload));
+    let kind = kind.unwrap_or(HeaderValue::from_static(UNKNOWN_TYPE));
+    let lines = [
+        (header::CONTENT_DISPOSITION, Some(disposition(upload))),
+        (header::ETAG, Some(tag(upload))),
+        (header::CONTENT_RANGE, part.map(str::to_owned)),
+    ];
+    for (name, value) in lines {
+        let value = value.and_then(|value| HeaderValue::try_from(value).ok());
+        headers.extend(value.map(|value| (name, value)));
+    }
+    headers.insert(header::CONTENT_TYPE, kind);
+    for (name, value) in [
+        (header::ACCEPT_RANGES, "bytes"),
+        (header::CACHE_CONTROL, CACHING),
+        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ] {
+        headers.insert(name, HeaderValue::from_static(value));
+    }
+}
+
+/// Whether the file is an image, audio or video. XML formats are excluded, because they can contain scripts.
+fn is_inline(upload: &Upload) -> bool {
+    let file_type = essence(file_type(upload));
+    let kind = file_type.split_once('/').map(|(kind, _)| kind);
+    matches!(kind, Some("image" | "audio" | "video")) && !file_type.contains("xml")
+}

@@ -1,0 +1,260 @@
+//! Stores the contents of uploaded files. Their owners and expiry times are in the database (`server/storage/src/uploads.rs`).
+
+mod bucket;
+pub mod direct_uploads;
+mod directory;
+
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use async_trait::async_trait;
+use aws_lc_rs::{digest, rand};
+pub use bucket::Bucket;
+pub use directory::{Folder, Part};
+use eider_config::{Config, Host, UploadPlace};
+use eider_storage::{Storage, Upload};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+/// The database entry with the name of the store's marker file.
+const STORE: &str = "uploads_store";
+/// The name of the empty file that identifies a store is this, followed by an id.
+const MARKER: &str = "mark-";
+
+/// How often the store is checked.
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Stores files by id. A partly written file is never served.
+#[async_trait]
+pub trait BlobStore: Send + Sync {
+    /// A human-readable location.
+    fn place(&self) -> String;
+
+    /// How clients transfer files.
+    fn backend(&self) -> Backend<'_>;
+
+    /// Creates an empty marker file.
+    async fn mark(&self, name: &str) -> io::Result<()>;
+
+    /// Whether there is such a file.
+    async fn has(&self, id: &str) -> io::Result<bool>;
+
+    /// Removes a file, if it is there.
+    async fn remove(&self, id: &str) -> io::Result<()>;
+
+    /// The files whose ids have this prefix, with their modification times. The prefix needs at least two characters.
+    async fn list(&self, beginning: &str) -> io::Result<Vec<(String, SystemTime)>>;
+}
+
+/// The kind of a store, which decides how clients transfer files.
+pub enum Backend<'a> {
+    /// Files pass through this server.
+    Directory(&'a Folder),
+    /// Files are transferred directly, with URLs that this server signs.
+    Bucket(&'a Bucket),
+}
+
+/// Why files are not served.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The database's files are in a different store.
+    #[error(
+        "{place} is not where this database's uploaded files are stored. All members of a cluster need the same bucket or a \
+         shared directory. If the directory is on a network file system, check that it is mounted. If you moved the files, \
+         copy all of them and keep their names. If they are lost, create an empty file named {mark} there"
+    )]
+    OtherStore {
+        /// The store that was checked.
+        place: String,
+        /// The missing marker file.
+        mark: String,
+    },
+    /// The store cannot be used.
+    #[error("{0}: {1}")]
+    Store(String, io::Error),
+    /// The database failed.
+    #[error(transparent)]
+    Storage(#[from] eider_storage::Error),
+}
+
+/// Checks that this store holds the database's files. The first store that is checked gets the marker file.
+///
+/// # Errors
+/// If it is a different store, or the check fails.
+async fn verify(store: &dyn BlobStore, storage: &dyn Storage) -> Result<(), Error> {
+    let unusable = |error| Error::Store(store.place(), error);
+    let mark = match storage.meta_get(STORE).await? {
+        Some(mark) => mark,
+        None => {
+            let fresh = format!("{MARKER}{}", new_id());
+            store.mark(&fresh).await.map_err(unusable)?;
+            let first = storage.meta_init(STORE, fresh.as_bytes()).await?;
+            if first != fresh.as_bytes() {
+                store.remove(&fresh).await.map_err(unusable)?;
+            }
+            first
+        }
+    };
+    let mark = String::from_utf8_lossy(&mark).into_owned();
+    if store.has(&mark).await.map_err(unusable)? {
+        Ok(())
+    } else {
+        Err(Error::OtherStore {
+            place: store.place(),
+            mark: format!("{}/{mark}", &mark[..2]),
+        })
+    }
+}
+
+/// Why the store cannot be used.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Trouble {
+    /// A human-readable reason.
+    pub why: String,
+    /// The store does not respond, which may affect all members.
+    pub is_away: bool,
+}
+
+/// The store of this server, which is used only while it is known to be the right one.
+pub struct Files {
+    store: Box<dyn BlobStore>,
+    trouble: watch::Sender<Option<Trouble>>,
+}
+
+impl Files {
+    /// The configured store, or `None` if there is none. It is usable once [`Files::look`] has checked it.
+    pub fn of(config: &Config) -> Option<Files> {
+        let store: Box<dyn BlobStore> = match config.upload_place()? {
+            UploadPlace::Folder(path) => Box::new(Folder::new(path)),
+            UploadPlace::Bucket(name, settings) => Box::new(Bucket::new(name, settings)),
+        };
+        let trouble = Trouble {
+            why: "the upload store has not been checked yet".to_owned(),
+            is_away: true,
+        };
+        Some(Files {
+            store,
+            trouble: watch::Sender::new(Some(trouble)),
+        })
+    }
+
+    /// The store, if it is usable.
+    pub fn store(&self) -> Option<&dyn BlobStore> {
+        self.trouble.borrow().is_none().then_some(&*self.store)
+    }
+
+    /// Why the store cannot be used, if anything.
+    pub fn trouble(&self) -> watch::Receiver<Option<Trouble>> {
+        self.trouble.subscribe()
+    }
+
+    /// Checks that the store is reachable and belongs to this database.
+    pub async fn look(&self, storage: &dyn Storage) {
+        let trouble = match verify(&*self.store, storage).await {
+            // A database outage says nothing about the store.
+            Err(Error::Storage(error)) if error.is_transient() => return,
+            found => found.err().map(|error| Trouble {
+                why: error.to_string(),
+                is_away: matches!(error, Error::Store(..)),
+            }),
+        };
+        self.trouble.send_if_modified(|known| {
+            match (&known, &trouble) {
+                (_, Some(new)) if *known != trouble => {
+                    tracing::error!("uploaded files are not served: {}", new.why);
+                }
+                (Some(_), None) => tracing::info!("uploaded files are in {}", self.store.place()),
+                _ => return false,
+            }
+            *known = trouble;
+            true
+        });
+    }
+
+    /// Checks the store periodically, because a network file system can disappear and return.
+    pub async fn watch(self: Arc<Self>, storage: Arc<dyn Storage>, stop: CancellationToken) {
+        loop {
+            self.look(&*storage).await;
+            tokio::select! {
+                () = tokio::time::sleep(CHECK_INTERVAL) => {}
+                () = stop.cancelled() => return,
+            }
+        }
+    }
+}
+
+/// The path prefix of file URLs, which stay in message archives for years.
+pub const PATH: &str = "/files";
+
+/// The path of a file; it ends in the file's name, which people read.
+pub fn path(id: &str, name: &str) -> String {
+    format!("{PATH}/{id}/{}", percent_encoded(name))
+}
+
+/// The URL from which a file is downloaded, and to which it is uploaded unless it goes to a bucket.
+pub fn url(config: &Config, host: &Host, upload: &Upload) -> String {
+    let path = path(&upload.id, &upload.name);
+    match &host.upload_address {
+        Some(address) => format!("{}{path}", address.trim_end_matches('/')),
+        None => format!("https://{}{path}", config.web_authority(&host.name)),
+    }
+}
+
+/// Percent-encodes text for a URL or a header (RFC 3986 §2.1, RFC 8187 §3.2).
+pub fn percent_encoded(text: &str) -> String {
+    let mut encoded = String::with_capacity(text.len());
+    for byte in text.bytes() {
+        match byte {
+            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {
+                encoded.push(byte.into());
+            }
+            _ => encoded += &format!("%{byte:02X}"),
+        }
+    }
+    encoded
+}
+
+/// Whether a content type is specific. Clients and stores use variants of `octet-stream` for an unknown type.
+pub fn is_telling(content_type: &str) -> bool {
+    !content_type.to_ascii_lowercase().contains("/octet-stream")
+}
+
+/// Converts a `NotFound` error to `None`.
+fn if_there<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+const ID_BYTES: usize = 16;
+
+/// Generates an unguessable id that is also a valid file name.
+pub fn new_id() -> String {
+    let mut random = [0; ID_BYTES];
+    rand::fill(&mut random).expect("the system has randomness");
+    format!("{:032x}", u128::from_be_bytes(random))
+}
+
+/// The id of a file that was imported with this path, which is not percent-encoded. Only its last two segments count, the
+/// secret slot and the name, because the prefix was an option of the old server.
+pub fn imported_id(path: &str) -> String {
+    let own = path
+        .strip_prefix(PATH)
+        .and_then(|rest| rest.strip_prefix('/')?.split_once('/'));
+    if let Some((id, _)) = own.filter(|(id, name)| is_id(id) && !name.contains('/')) {
+        return id.to_owned();
+    }
+    let start = path.rmatch_indices('/').nth(1).map_or(0, |(at, _)| at + 1);
+    let hash = digest::digest(&digest::SHA256, &path.as_bytes()[start..]);
+    eider_xmpp::payload::vcard::hex(&hash.as_ref()[..ID_BYTES])
+}
+
+/// Whether the text has the format of an id.
+pub fn is_id(text: &str) -> bool {
+    text.len() == 2 * ID_BYTES
+        && text
+            .bytes()
+            .all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
+}

@@ -1,0 +1,478 @@
+//! Stores uploads in an S3-compatible bucket. Clients upload and download the files directly, with presigned URLs.
+
+use std::error::Error as StdError;
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use async_trait::async_trait;
+use aws_credential_types::provider::{ProvideCredentials, future};
+use aws_sdk_s3::Client;
+use aws_sdk_s3::config::retry::RetryConfig;
+use aws_sdk_s3::config::{
+    BehaviorVersion, Config, Credentials, IdentityCache, Region, RequestChecksumCalculation,
+    ResponseChecksumValidation,
+};
+use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
+use aws_sdk_s3::presigning::{PresignedRequest, PresigningConfig};
+use aws_sdk_s3::primitives::ByteStream;
+use aws_sdk_s3::types::{BucketVersioningStatus, ExpirationStatus, Object};
+use eider_aws::OwnKeys;
+use eider_base::clock;
+use eider_base::errors::causes;
+use eider_config::{Addressing, Secret};
+use eider_storage::UPLOAD_SLOT_SECONDS;
+use futures_util::{StreamExt as _, stream};
+use tokio::sync::{Mutex, MutexGuard};
+
+use super::directory::Content;
+use super::{Backend, BlobStore, if_there, is_id, percent_encoded};
+
+/// How long a download URL is valid. Media players reuse it to fetch the next part of a video.
+const DOWNLOAD_URL_LIFETIME: Duration = Duration::from_secs(15 * 60);
+/// How long the bucket may take to answer.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+/// The minimum speed of a copy within the bucket, for its timeout.
+const COPIED_BYTES_PER_SECOND: u64 = 8 << 20;
+/// The minimum speed if the bytes pass through this server.
+const RELAYED_BYTES_PER_SECOND: u64 = 1 << 20;
+/// The key prefix to which clients upload. Finalising a file moves it to its final key.
+const ARRIVALS: &str = "arrivals/";
+/// The number of locks over which the files being finalised are spread.
+const LOCKS: usize = 64;
+
+/// Files are named as in a [`Folder`](super::Folder), whose content can thus be copied here.
+pub struct Bucket {
+    client: Client,
+    name: String,
+    prefix: String,
+    place: String,
+    /// When the credentials that were fetched last expire.
+    expiry: Expiry,
+    /// Prevents two tasks from finalising the same file at once.
+    locks: [Mutex<()>; LOCKS],
+}
+
+type Expiry = Arc<parking_lot::Mutex<Option<SystemTime>>>;
+
+/// Passes credentials on to the SDK and notes when they expire, which the SDK does not reveal.
+#[derive(Debug)]
+struct NoteExpiry<P>(P, Expiry);
+
+impl<P: ProvideCredentials> ProvideCredentials for NoteExpiry<P> {
+    fn provide_credentials<'a>(&'a self) -> future::ProvideCredentials<'a>
+    where
+        Self: 'a,
+    {
+        future::ProvideCredentials::new(async {
+            let credentials = self.0.provide_credentials().await?;
+            *self.1.lock() = credentials.expiry();
+            Ok(credentials)
+        })
+    }
+}
+
+/// One page of a listing.
+struct Page {
+    objects: Vec<Object>,
+    is_truncated: bool,
+    next: Option<String>,
+}
+
+/// A file that a client has uploaded to the bucket, and that is not finalised yet.
+pub struct Arrival {
+    /// The size in bytes.
+    pub size: u64,
+    /// The content type that the client sent.
+    pub content_type: Option<String>,
+}
+
+impl Bucket {
+    /// The bucket of this name.
+    pub fn new(name: &str, settings: &eider_config::Bucket) -> Bucket {
+        let key = |key: &Option<Secret>| {
+            let key = key.as_ref().map(Secret::reveal);
+            key.unwrap_or_default().trim().to_owned()
+        };
+        let (access, secret) = (key(&settings.access_key), key(&settings.secret_key));
+        if access.is_empty() {
+            Bucket::with_credentials(name, settings, OwnKeys)
+        } else {
+            let keys = Credentials::new(access, secret, None, None, "eider");
+            Bucket::with_credentials(name, settings, keys)
+        }
+    }
+
+    fn with_credentials(
+        name: &str,
+        settings: &eider_config::Bucket,
+        credentials: impl ProvideCredentials + 'static,
+    ) -> Bucket {
+        let expiry = Expiry::default();
+        let is_path_style = match settings.addressing {
+            Some(addressing) => addressing == Addressing::Path,
+            // Not every S3-compatible store has a DNS name for each bucket.
+            None => settings.endpoint.is_some(),
+        };
+        let config = Config::builder()
+            .behavior_version(BehaviorVersion::latest())
+            .region(Region::new(settings.region.clone()))
+            // A URL expires with the credentials that signed it, and instance credentials are rotated.
+            .identity_cache(
+                IdentityCache::lazy()
+                    .buffer_time(DOWNLOAD_URL_LIFETIME)
+                    .build(),
+            )
+            // Otherwise upload URLs would be signed with the checksum of an empty file.
+            .request_checksum_calculation(RequestChecksumCalculation::WhenRequired)
+            .response_checksum_validation(ResponseChecksumValidation::WhenRequired)
+            .retry_config(RetryConfig::standard())
+            .force_path_style(is_path_style)
+            .credentials_provider(NoteExpiry(credentials, expiry.clone()));
+        let config = match &settings.endpoint {
+            Some(endpoint) => config.endpoint_url(endpoint),
+            None => config,
+        };
+        let at = settings.endpoint.as_ref().unwrap_or(&settings.region);
+        Bucket {
+            client: Client::from_conf(config.build()),
+            name: name.to_owned(),
+            prefix: settings.prefix.clone(),
+            place: format!("the bucket {name}/{} at {at}", settings.prefix),
+            expiry,
+            locks: [const { Mutex::const_new(()) }; LOCKS],
+        }
+    }
+
+    fn key(&self, id: &str) -> String {
+        format!("{}{}/{id}", self.prefix, &id[..2])
+    }
+
+    fn arrival_key(&self, id: &str) -> String {
+        format!("{}{ARRIVALS}{id}", self.prefix)
+    }
+
+    /// Takes the lock for finalising this file.
+    pub async fn turn(&self, id: &str) -> MutexGuard<'_, ()> {
+        let sum: usize = id.bytes().map(usize::from).sum();
+        self.locks[sum % LOCKS].lock().await
+    }
+
+    /// A signed URL for uploading a file of `size` bytes. It requires no extra headers. The content type is not signed, because
+    /// some clients send none.
+    ///
+    /// # Errors
+    /// If signing fails.
+    pub async fn address_to_put(&self, id: &str, size: u64) -> io::Result<String> {
+        let signed = self.sign(Duration::from_secs(UPLOAD_SLOT_SECONDS), |valid| {
+            let put = self.client.put_object().bucket(&self.name);
+            let put = put.key(self.arrival_key(id)).content_length(length(size));
+            put.presigned(valid)
+        });
+        Ok(signed.await?.0)
+    }
+
+    /// A signed URL and its lifetime: `wanted`, or less if the credentials expire before.
+    async fn sign<E, F>(
+        &self,
+        wanted: Duration,
+        presign: impl Fn(PresigningConfig) -> F,
+    ) -> io::Result<(String, Duration)>
+    where
+        E: ProvideErrorMetadata + StdError + 'static,
+        F: Future<Output = Result<PresignedRequest, SdkError<E>>>,
+    {
+        let valid = |lifetime| PresigningConfig::expires_in(lifetime).map_err(io::Error::other);
+        // Signing is what fetches new credentials, so their expiry is known only afterwards.
+        let mut signed = presign(valid(wanted)?).await.map_err(io_error)?;
+        let expiry = *self.expiry.lock();
+        let left = expiry.map(|at| at.duration_since(clock::now()).unwrap_or_default());
+        let lifetime = left.map_or(wanted, |left| left.min(wanted));
+        if lifetime.as_secs() == 0 {
+            return Err(io::Error::other(
+                "the credentials for the bucket have expired",
+            ));
+        }
+        if lifetime < wanted {
+            signed = presign(valid(lifetime)?).await.map_err(io_error)?;
+        }
+        Ok((signed.uri().to_owned(), lifetime))
+    }
+
+    /// A signed download URL whose response has these headers, and the URL's lifetime.
+    ///
+    /// # Errors
+    /// If signing fails.
+    pub async fn address_to_get(
+        &self,
+        id: &str,
+        content_type: &str,
+        disposition: &str,
+        caching: &str,
+    ) -> io::Result<(String, Duration)> {
+        let get = self.client.get_object().bucket(&self.name);
+        let get = get.key(self.key(id)).response_content_type(content_type);
+        let get = get.response_content_disposition(disposition);
+        let get = get.response_cache_control(caching);
+        self.sign(DOWNLOAD_URL_LIFETIME, |valid| get.clone().presigned(valid))
+            .await
+    }
+
+    /// The bytes of a file, or `None` if there is none.
+    ///
+    /// # Errors
+    /// If the request to the bucket fails.
+    pub async fn read(&self, id: &str) -> io::Result<Option<Content>> {
+        let get = self.client.get_object().bucket(&self.name);
+        let found = if_there(with_timeout(REQUEST_TIMEOUT, get.key(self.key(id)).send()).await)?;
+        let Some(file) = found else {
+            return Ok(None);
+        };
+        let chunks = stream::unfold(file.body, |mut body| async move {
+            let chunk = match tokio::time::timeout(REQUEST_TIMEOUT, body.next()).await {
+                Ok(chunk) => chunk?.map_err(io::Error::other),
+                Err(elapsed) => Err(io::Error::from(elapsed)),
+            };
+            Some((chunk, body))
+        });
+        Ok(Some(chunks.boxed()))
+    }
+
+    /// Looks up a file that has been uploaded but not finalised.
+    ///
+    /// # Errors
+    /// If the request to the bucket fails.
+    pub async fn arrival(&self, id: &str) -> io::Result<Option<Arrival>> {
+        let head = self.client.head_object().bucket(&self.name);
+        let head = with_timeout(REQUEST_TIMEOUT, head.key(self.arrival_key(id)).send());
+        let found = if_there(head.await)?;
+        Ok(found.map(|about| Arrival {
+            size: about.content_length.unwrap_or_default().unsigned_abs(),
+            content_type: about.content_type,
+        }))
+    }
+
+    /// The ids of up to 1,000 files that have been uploaded but not finalised.
+    ///
+    /// # Errors
+    /// If the request to the bucket fails.
+    pub async fn arrivals(&self) -> io::Result<Vec<String>> {
+        let below = format!("{}{ARRIVALS}", self.prefix);
+        let found = self.page(&below, None).await?.objects;
+        let names = found.iter().filter_map(|object| object.key());
+        let ids = names.filter_map(|name| name.strip_prefix(&below));
+        Ok(ids.filter(|id| is_id(id)).map(str::to_owned).collect())
+    }
+
+    /// Copies an uploaded file to its final key.
+    ///
+    /// # Errors
+    /// If the request to the bucket fails.
+    pub async fn keep(&self, id: &str, size: u64) -> io::Result<()> {
+        let from = format!("{}/{}", self.name, self.arrival_key(id));
+        let from: Vec<_> = from.split('/').map(percent_encoded).collect();
+        let copy = self.client.copy_object().bucket(&self.name);
+        let copy = copy.key(self.key(id)).copy_source(from.join("/"));
+        let time_limit = REQUEST_TIMEOUT + Duration::from_secs(size / COPIED_BYTES_PER_SECOND);
+        match with_timeout(time_limit, copy.send()).await {
+            Err(error)
+                if matches!(
+                    error.kind(),
+                    io::ErrorKind::Unsupported | io::ErrorKind::PermissionDenied
+                ) =>
+            {
+                tracing::debug!(%error, id, "the bucket refuses CopyObject; the file is copied through this server");
+                self.relay(id, size).await
+            }
+            copied => copied.map(drop),
+        }
+    }
+
+    /// Stores a file of this machine, which has `size` bytes.
+    ///
+    /// # Errors
+    /// If disk I/O or the request to the bucket fails.
+    pub async fn put_file(&self, id: &str, path: &std::path::Path, size: u64) -> io::Result<()> {
+        let body = ByteStream::from_path(path)
+            .await
+            .map_err(io::Error::other)?;
+        let put = self.client.put_object().bucket(&self.name);
+        let put = put.key(self.key(id)).content_length(length(size));
+        let timeout = REQUEST_TIMEOUT + Duration::from_secs(size / RELAYED_BYTES_PER_SECOND);
+        with_timeout(timeout, put.body(body).send()).await.map(drop)
+    }
+
+    /// Copies an arrival by streaming it down and up again.
+    async fn relay(&self, id: &str, size: u64) -> io::Result<()> {
+        let get = self.client.get_object().bucket(&self.name);
+        let file = with_timeout(REQUEST_TIMEOUT, get.key(self.arrival_key(id)).send()).await?;
+        if file.content_length != Some(length(size)) {
+            return Err(io::Error::other(
+                "the file was replaced by one of a different size",
+            ));
+        }
+        let put = self.client.put_object().bucket(&self.name);
+        let put = put.key(self.key(id)).content_length(length(size));
+        let timeout = REQUEST_TIMEOUT + Duration::from_secs(size / RELAYED_BYTES_PER_SECOND);
+        with_timeout(timeout, put.body(file.body).send())
+            .await
+            .map(drop)
+    }
+
+    /// Whether the bucket keeps deleted files: versioning is on, and no lifecycle rule is known to expire old versions.
+    ///
+    /// # Errors
+    /// If the bucket does not report its versioning state, for example to a key without that permission.
+    pub async fn keeps_deleted_files(&self) -> io::Result<bool> {
+        let versioning = self.client.get_bucket_versioning().bucket(&self.name);
+        let status = with_timeout(REQUEST_TIMEOUT, versioning.send())
+            .await?
+            .status;
+        if status != Some(BucketVersioningStatus::Enabled) {
+            return Ok(false);
+        }
+        let lifecycle = self.client.get_bucket_lifecycle_configuration();
+        let lifecycle = with_timeout(REQUEST_TIMEOUT, lifecycle.bucket(&self.name).send()).await;
+        let rules = lifecycle
+            .ok()
+            .and_then(|found| found.rules)
+            .unwrap_or_default();
+        let mut enabled = rules
+            .iter()
+            .filter(|rule| rule.status == ExpirationStatus::Enabled);
+        Ok(!enabled.any(|rule| rule.noncurrent_version_expiration.is_some()))
+    }
+
+    /// Deletes a file from the key to which the client uploaded it.
+    ///
+    /// # Errors
+    /// If the request to the bucket fails.
+    pub async fn dismiss(&self, id: &str) -> io::Result<()> {
+        self.delete(self.arrival_key(id)).await
+    }
+
+    async fn delete(&self, key: String) -> io::Result<()> {
+        let delete = self.client.delete_object().bucket(&self.name).key(key);
+        if_there(with_timeout(REQUEST_TIMEOUT, delete.send()).await).map(drop)
+    }
+
+    /// Lists one page of the objects with a prefix. `next` is the continuation token.
+    async fn page(&self, beginning: &str, next: Option<String>) -> io::Result<Page> {
+        let list = self.client.list_objects_v2().bucket(&self.name);
+        let list = list.prefix(beginning).set_continuation_token(next);
+        let page = with_timeout(REQUEST_TIMEOUT, list.send()).await?;
+        let next = page
+            .next_continuation_token
+            .filter(|token| !token.is_empty());
+        Ok(Page {
+            objects: page.contents.unwrap_or_default(),
+            // Some stores send a token with the last page too.
+            is_truncated: page.is_truncated.unwrap_or(next.is_some()),
+            next,
+        })
+    }
+}
+
+#[async_trait]
+impl BlobStore for Bucket {
+    fn place(&self) -> String {
+        self.place.clone()
+    }
+
+    fn backend(&self) -> Backend<'_> {
+        Backend::Bucket(self)
+    }
+
+    async fn mark(&self, name: &str) -> io::Result<()> {
+        let put = self.client.put_object().bucket(&self.name);
+        let put = put.key(self.key(name)).send();
+        with_timeout(REQUEST_TIMEOUT, put).await.map(drop)
+    }
+
+    async fn has(&self, id: &str) -> io::Result<bool> {
+        // Unlike a HEAD request, a refused GET reports the reason.
+        let get = self.client.get_object().bucket(&self.name);
+        let found = with_timeout(REQUEST_TIMEOUT, get.key(self.key(id)).send()).await;
+        if_there(found).map(|file| file.is_some())
+    }
+
+    async fn remove(&self, id: &str) -> io::Result<()> {
+        self.delete(self.key(id)).await
+    }
+
+    async fn list(&self, beginning: &str) -> io::Result<Vec<(String, SystemTime)>> {
+        let key = self.key(beginning);
+        let (mut files, mut next) = (Vec::new(), None);
+        loop {
+            let page = self.page(&key, next).await?;
+            files.extend(page.objects.into_iter().filter_map(|object| {
+                let name = object.key?.rsplit('/').next()?.to_owned();
+                Some((name, object.last_modified?.try_into().ok()?))
+            }));
+            next = match (page.is_truncated, page.next) {
+                (false, _) => return Ok(files),
+                // Files that are missing from the list would be taken for lost.
+                (true, None) => {
+                    return Err(io::Error::other(
+                        "the listing is truncated and has no continuation token",
+                    ));
+                }
+                (true, next) => next,
+            };
+        }
+    }
+}
+
+/// A size as the SDK's content length.
+fn length(size: u64) -> i64 {
+    i64::try_from(size).unwrap_or(i64::MAX)
+}
+
+/// Awaits a request to the bucket, with a timeout.
+async fn with_timeout<T, E>(
+    time_limit: Duration,
+    request: impl Future<Output = Result<T, SdkError<E>>>,
+) -> io::Result<T>
+where
+    E: ProvideErrorMetadata + StdError + 'static,
+{
+    match tokio::time::timeout(time_limit, request).await {
+        Ok(answer) => answer.map_err(io_error),
+        Err(_) => {
+            let what = format!(
+                "the bucket did not answer within {} s",
+                time_limit.as_secs()
+            );
+            Err(io::Error::new(io::ErrorKind::TimedOut, what))
+        }
+    }
+}
+
+/// Converts an SDK error to one line: the bucket's error, or the reason why it did not answer.
+fn io_error<E>(error: SdkError<E>) -> io::Error
+where
+    E: ProvideErrorMetadata + StdError + 'static,
+{
+    let code = error.code().unwrap_or_default().to_owned();
+    let status = error
+        .raw_response()
+        .map(|response| response.status().as_u16());
+    let kind = match code.as_str() {
+        "NotFound" | "NoSuchKey" => io::ErrorKind::NotFound,
+        "AccessDenied" | "Forbidden" => io::ErrorKind::PermissionDenied,
+        "InvalidRequest" => io::ErrorKind::Unsupported,
+        _ if matches!(status, Some(405 | 501)) => io::ErrorKind::Unsupported,
+        _ => io::ErrorKind::Other,
+    };
+    let mut what = match error.message() {
+        Some(message) => format!("{code}: {message}"),
+        None => code,
+    };
+    if what.is_empty() {
+        what = causes(&error);
+    }
+    io::Error::new(kind, what)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,48 @@
+//! Finalises files that clients uploaded directly to a bucket: records them in the database, and moves them to their final
+//! keys.
+
+use eider_base::clock;
+use eider_storage::Storage;
+
+use super::{BlobStore as _, Bucket, Error, is_telling};
+
+/// Finalises a file if its client has uploaded it. Called at the first download, or when maintenance finds the file.
+///
+/// The file is copied to its final key before its row is marked as stored. A reader of the row therefore finds the file, a later
+/// upload to the same URL changes nothing, and the next call completes the work after a crash. A file without a row is deleted,
+/// however late it arrives.
+///
+/// # Errors
+/// If the bucket or the database fails.
+pub async fn take_up(
+    bucket: &Bucket,
+    storage: &dyn Storage,
+    id: &str,
+    bytes_max: u64,
+) -> Result<(), Error> {
+    let unusable = |error| Error::Store(bucket.place(), error);
+    let _turn = bucket.turn(id).await;
+    let now = clock::timestamp();
+    match storage.upload_get(id).await? {
+        Some(upload) if upload.stored_at.is_some() => {}
+        Some(upload) if upload.expires_at > now => {
+            let Some(arrival) = bucket.arrival(id).await.map_err(unusable)? else {
+                return Ok(());
+            };
+            // Not every store enforces the signed length.
+            if arrival.size == upload.size {
+                let kept = bucket.keep(id, arrival.size).await;
+                kept.map_err(unusable)?;
+                let kind = arrival.content_type.filter(|kind| is_telling(kind));
+                let kind = kind.as_deref();
+                if !storage.upload_store(id, kind, bytes_max, now).await? {
+                    // Another member was faster, or the account was deleted. The next call handles either case.
+                    return Ok(());
+                }
+            }
+        }
+        // A copy may exist if the row was deleted meanwhile.
+        _ => bucket.remove(id).await.map_err(unusable)?,
+    }
+    bucket.dismiss(id).await.map_err(unusable)
+}

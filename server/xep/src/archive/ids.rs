@@ -1,0 +1,89 @@
+//! The stanza-ids in archive queries and their answers, which are the old ones for imported messages.
+
+use eider_core::messages::stanza_ids::StanzaIds;
+use eider_storage::{
+    AccountId, ArchiveFilter, ArchivedRow, Direction, PageRequest, Position, Storage,
+};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::StanzaError;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::payload::{mam, rsm};
+use eider_xmpp::stanza::Stanza;
+
+use crate::storage_error;
+
+/// All ids that a query refers to.
+pub(super) fn named_ids(query: &mam::Query, page: &rsm::Request) -> Vec<String> {
+    let anchor = match &page.position {
+        rsm::Position::After(id) | rsm::Position::Before(id) => Some(id),
+        _ => None,
+    };
+    let bounds = query
+        .after_id
+        .iter()
+        .chain(&query.before_id)
+        .chain(&page.until);
+    bounds
+        .chain(anchor)
+        .chain(query.ids.iter().flatten())
+        .cloned()
+        .collect()
+}
+
+/// The id of a row in the archive of `owner`, whose address is `by`.
+pub(super) fn row_id(ids: &StanzaIds, owner: AccountId, by: &BareJid, row: &ArchivedRow) -> String {
+    match Stanza::parse_stored(row.bytes.clone()) {
+        Ok(stored) => ids.of(owner, by.as_str(), row.pos, &stored),
+        Err(_) => ids.encode(owner, row.pos.0),
+    }
+}
+
+/// The id at a position. Only a row of imported history is read for it, so a message that was imported after live ones gets an
+/// id of this server here. Queries accept both.
+async fn id_at(
+    storage: &dyn Storage,
+    ids: &StanzaIds,
+    (owner, by): (AccountId, &BareJid),
+    position: Position,
+) -> Result<String, StanzaError> {
+    let mut row = None;
+    if position.is_imported() {
+        let filter = ArchiveFilter {
+            ids: Some(vec![position]),
+            ..ArchiveFilter::default()
+        };
+        let page = PageRequest {
+            direction: Direction::Forward,
+            anchor: None,
+            limit: 1,
+            bytes_max: 0,
+            count_max: 0,
+        };
+        let found = storage.archive_query(owner, &filter, &page).await;
+        row = found.map_err(|error| storage_error(&error))?.rows.pop();
+    }
+    Ok(match row {
+        Some(row) => row_id(ids, owner, by, &row),
+        None => ids.encode(owner, position.0),
+    })
+}
+
+/// §5: the first and the last message of the archive of `owner`, whose address is `by`.
+///
+/// # Errors
+/// If the database fails.
+pub async fn metadata(
+    storage: &dyn Storage,
+    ids: &StanzaIds,
+    owner: AccountId,
+    by: &BareJid,
+) -> Result<Element, StanzaError> {
+    let found = storage.archive_metadata(owner).await;
+    let found = found.map_err(|error| storage_error(&error))?;
+    let Some((first, last)) = found.first.zip(found.last) else {
+        return Ok(mam::metadata(None));
+    };
+    let start = Box::pin(id_at(storage, ids, (owner, by), first.0)).await?;
+    let end = Box::pin(id_at(storage, ids, (owner, by), last.0)).await?;
+    Ok(mam::metadata(Some([(&start, first.1.0), (&end, last.1.0)])))
+}

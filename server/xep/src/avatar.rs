@@ -1,0 +1,300 @@
+//! XEP-0398: User Avatar to vCard-Based Avatars Conversion. Keeps an account's PEP avatar (XEP-0084) and its vCard avatar
+//! (XEP-0153) the same.
+
+use std::sync::{Arc, Weak};
+
+use aws_lc_rs::digest;
+use eider_base::metrics::Metrics;
+use eider_config::Feature;
+use eider_core::presence::{Presence, PresenceStamp};
+use eider_storage::{AccountId, Storage, VCard};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::StanzaCondition;
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::payload::vcard::{self, Photo, Update};
+use eider_xmpp::stanza::Stanza;
+use futures_util::future::BoxFuture;
+use quick_cache::sync::Cache;
+
+use crate::pep::Pep;
+use crate::{Request, Spec, Status, Target};
+
+/// Declares support for XEP-0398.
+pub const SPEC: Spec = Spec {
+    number: 398,
+    name: "User Avatar to vCard-Based Avatars Conversion",
+    version: "1.0.1",
+    status: Status::Complete,
+    note: "",
+    features: &[(Target::Account, ns::PEP_VCARD_CONVERSION)],
+    switch: Some(Feature::Vcard),
+};
+
+/// XEP-0084, whose nodes the conversion looks at.
+pub const AVATAR_SPEC: Spec = Spec {
+    number: 84,
+    name: "User Avatar",
+    version: "1.1.4",
+    status: Status::Complete,
+    note: "through PEP (XEP-0163)",
+    features: &[],
+    switch: Some(Feature::Pep),
+};
+
+/// XEP-0153.
+pub const UPDATE_SPEC: Spec = Spec {
+    number: 153,
+    name: "vCard-Based Avatars",
+    version: "1.1.1",
+    status: Status::Complete,
+    note: "the server adds the avatar's hash to presence (XEP-0398)",
+    features: &[],
+    switch: Some(Feature::Vcard),
+};
+
+/// Synchronises vCard photos with PEP avatars, and adds their hash to presence.
+pub struct Avatars {
+    storage: Arc<dyn Storage>,
+    pep: Arc<Pep>,
+    presence: Weak<Presence>,
+    /// The hash of each account's avatar, cached for [`Avatars::current`].
+    hashes: Cache<AccountId, Option<Arc<str>>>,
+}
+
+/// The dependencies of [`Avatars`].
+pub struct AvatarParts {
+    /// vCards.
+    pub storage: Arc<dyn Storage>,
+    /// Avatars as published.
+    pub pep: Arc<Pep>,
+    /// Rebroadcasts an account's presence when its avatar has changed.
+    pub presence: Weak<Presence>,
+    /// Accounts whose hashes are held in memory.
+    pub entries: usize,
+}
+
+impl Avatars {
+    /// Clears the cache when slots arrive, because their accounts' avatars may have changed on another member.
+    pub fn forget_all(&self) {
+        self.hashes.clear();
+    }
+
+    /// Invalidates the hash of an account whose vCard was replaced in storage.
+    pub fn forget(&self, account: AccountId) {
+        self.hashes.remove(&account);
+    }
+
+    /// Creates the service with an empty cache.
+    pub fn new(parts: AvatarParts) -> Avatars {
+        Avatars {
+            storage: parts.storage,
+            pep: parts.pep,
+            presence: parts.presence,
+            hashes: Cache::new(parts.entries),
+        }
+    }
+
+    /// Rebroadcasts the account's presence with the new hash, after the request is answered.
+    fn announce(&self, request: &Request) {
+        if let Some(presence) = self.presence.upgrade() {
+            let account = request.to.clone();
+            let again = async move { presence.announce_again(&account).await };
+            request.afterwards.set(again);
+        }
+    }
+
+    /// The photo's hash in presence: SHA-1 in lower-case hexadecimal.
+    pub fn hash(photo: &Photo) -> String {
+        let hash = digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, &photo.bytes);
+        vcard::hex(hash.as_ref())
+    }
+
+    /// §3.2: publishes the photo of a new vCard as the PEP avatar, or removes the avatar if there is no photo. The hashes are
+    /// those of the old and the new photo.
+    pub async fn vcard_written(
+        &self,
+        request: &Request,
+        id: AccountId,
+        photo: Option<&Photo>,
+        (before, hash): (&str, &str),
+    ) {
+        self.hashes.insert(id, Some(hash.into()));
+        if before == hash {
+            return;
+        }
+        self.announce(request);
+        let account = &request.to;
+        let changes = match photo {
+            Some(photo) => published(photo, hash),
+            None => removal_requests(before),
+        };
+        for change in changes {
+            let pubsub = Element::new("pubsub", ns::PUBSUB).with_child(change);
+            if let Err(error) = self.pep.publish(account, &pubsub).await {
+                tracing::debug!(%account, %error, "the avatar does not follow the vCard");
+                return;
+            }
+        }
+    }
+
+    /// Checks whether a completed pubsub request changed the account's avatar. Any change to the metadata node can: a publish,
+    /// retract, purge or delete.
+    pub async fn after(&self, request: &Request) {
+        let mut parts = request.payload.children();
+        let concerns = parts.any(|part| part.attr("node") == Some(ns::AVATAR_METADATA));
+        let id = request.session.as_ref().and_then(|session| session.account);
+        if let Some(id) = id.filter(|_| concerns && request.set && request.is_own()) {
+            self.metadata_changed(request, id).await;
+        }
+    }
+
+    /// §3.1: copies a changed PEP avatar to the vCard, or removes the photo if the avatar was removed.
+    async fn metadata_changed(&self, request: &Request, id: AccountId) {
+        let account = &request.to;
+        let Some(photo) = self.published(account).await else {
+            return;
+        };
+        let hash = photo.as_ref().map(Self::hash).unwrap_or_default();
+        if *self.current(id).await.unwrap_or_default() == *hash {
+            return;
+        }
+        let stored = match self.storage.vcard_get(id).await {
+            Ok(stored) => stored,
+            Err(error) => {
+                return tracing::warn!(%account, %error, "cannot copy the avatar to the vCard");
+            }
+        };
+        let card = stored.and_then(|stored| Element::parse_stored(stored.xml).ok());
+        let card = vcard::with_photo(card.unwrap_or_else(vcard::empty), photo.as_ref());
+        let written = VCard {
+            xml: card.to_xml(),
+            photo_hash: hash.clone(),
+        };
+        match self.storage.vcard_set(id, Some(&written)).await {
+            Ok(()) => {
+                self.hashes.insert(id, Some(hash.into()));
+                self.announce(request);
+            }
+            Err(error) => tracing::warn!(%account, %error, "cannot copy the avatar to the vCard"),
+        }
+    }
+
+    /// The published avatar. `Some(None)` if it was removed, and `None` if it is unreadable or does not match its hash.
+    async fn published(&self, account: &BareJid) -> Option<Option<Photo>> {
+        let Some(metadata) = self.item(account, ns::AVATAR_METADATA, None).await? else {
+            return Some(None);
+        };
+        let Some(info) = metadata
+            .children()
+            .find(|info| info.is("info", ns::AVATAR_METADATA) && info.attr("url").is_none())
+        else {
+            return metadata.first_child().is_none().then_some(None);
+        };
+        let id = info.attr("id")?;
+        let data = self.item(account, ns::AVATAR_DATA, Some(id)).await??;
+        let bytes = vcard::decode(&data.text())?;
+        let photo = Photo::new(bytes, info.attr("type").unwrap_or_default());
+        (Self::hash(&photo) == id).then_some(Some(photo))
+    }
+
+    /// The payload of an item, or of the newest one: `Some(None)` where there is none, `None` where it cannot be read.
+    async fn item(
+        &self,
+        account: &BareJid,
+        node: &str,
+        id: Option<&str>,
+    ) -> Option<Option<Element>> {
+        let wanted = id.map(|id| Element::new("item", ns::PUBSUB).with_attr("id", id));
+        let items = Element::new("items", ns::PUBSUB)
+            .with_attr("node", node)
+            .with_attr_opt("max_items", id.is_none().then_some("1"))
+            .with_children(wanted);
+        let pubsub = Element::new("pubsub", ns::PUBSUB).with_child(items);
+        let answer = match self.pep.items(account, &pubsub).await {
+            Ok(answer) => answer?,
+            Err(error) if error.condition == StanzaCondition::ItemNotFound => return Some(None),
+            Err(_) => return None,
+        };
+        let item = answer.child("items", ns::PUBSUB)?.first_child();
+        Some(item.and_then(Element::first_child).cloned())
+    }
+
+    /// The hash of the account's photo, empty if its vCard has none. `None` if there is no vCard or it cannot be read.
+    pub async fn current(&self, id: AccountId) -> Option<Arc<str>> {
+        if let Some(hash) = self.hashes.get(&id) {
+            return hash;
+        }
+        let card = self.storage.vcard_get(id).await.ok()?;
+        let hash = card.map(|card| Arc::<str>::from(card.photo_hash));
+        self.hashes.insert(id, hash.clone());
+        hash
+    }
+
+    /// Available presence of an account with the hash of its photo, unless the client
+    /// says that it has none to show. Without a photo it gets an empty `<photo/>` (XEP-0153 §4.1), or contacts keep the old one.
+    async fn stamped(&self, id: AccountId, presence: &Stanza) -> Stanza {
+        let said = presence.child("x", ns::VCARD_UPDATE);
+        if vcard::parse_update(said.as_ref()) == Update::NoPhoto {
+            return presence.clone();
+        }
+        let Some(hash) = self.current(id).await else {
+            return presence.clone();
+        };
+        if vcard::parse_update(said.as_ref()) == Update::Hash(hash.to_string()) {
+            return presence.clone();
+        }
+        let update = vcard::update(&hash).into();
+        let stale = |child: &eider_xmpp::stanza::Child<'_>| child.is("x", ns::VCARD_UPDATE);
+        presence.rewrite().strip(&stale).append(&update).build()
+    }
+
+    /// Reports the size of the cache.
+    pub fn measure(&self, metrics: &Metrics) {
+        metrics.cache(
+            "avatar_hashes",
+            self.hashes.weight(),
+            self.hashes.capacity(),
+        );
+    }
+}
+
+/// The requests that publish a photo as the avatar (XEP-0084 §3.1 and §3.2).
+fn published(photo: &Photo, hash: &str) -> Vec<Element> {
+    let data = Element::new("data", ns::AVATAR_DATA).with_text(vcard::encode(&photo.bytes));
+    let info = Element::new("info", ns::AVATAR_METADATA)
+        .with_attr("id", hash)
+        .with_attr("bytes", photo.bytes.len().to_string())
+        .with_attr("type", photo.media_type.as_str());
+    let metadata = Element::new("metadata", ns::AVATAR_METADATA).with_child(info);
+    vec![
+        publish(ns::AVATAR_DATA, Some(hash), data),
+        publish(ns::AVATAR_METADATA, Some(hash), metadata),
+    ]
+}
+
+/// The requests that disable the avatar (XEP-0084 §3.5) and retract the image with this hash.
+fn removal_requests(hash: &str) -> Vec<Element> {
+    let item = Element::new("item", ns::PUBSUB).with_attr("id", hash);
+    let retract = Element::new("retract", ns::PUBSUB)
+        .with_attr("node", ns::AVATAR_DATA)
+        .with_child(item);
+    let metadata = Element::new("metadata", ns::AVATAR_METADATA);
+    vec![publish(ns::AVATAR_METADATA, None, metadata), retract]
+}
+
+fn publish(node: &str, id: Option<&str>, payload: Element) -> Element {
+    let item = Element::new("item", ns::PUBSUB)
+        .with_attr_opt("id", id)
+        .with_child(payload);
+    Element::new("publish", ns::PUBSUB)
+        .with_attr("node", node)
+        .with_child(item)
+}
+
+impl PresenceStamp for Avatars {
+    /// XEP-0398 §4.
+    fn stamp<'a>(&'a self, account: AccountId, presence: &'a Stanza) -> BoxFuture<'a, Stanza> {
+        Box::pin(self.stamped(account, presence))
+    }
+}

@@ -1,0 +1,241 @@
+//! XEP-0191: Blocking Command
+
+use std::sync::Arc;
+
+use eider_config::Feature;
+use eider_core::account::cache::AccountCache;
+use eider_core::hooks::report_events;
+use eider_core::presence::Presence;
+use eider_core::sessions::mailbox::Delivery;
+use eider_core::sessions::{SessionHandle, Sessions};
+use eider_core::spam::strangers::PerMinute;
+use eider_storage::{AccountId, Report, Storage};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::blocking::{Change, Error, block_list};
+use eider_xmpp::payload::reporting::reports;
+use eider_xmpp::stanza::Stanza;
+use parking_lot::Mutex;
+
+use crate::{
+    Access, Answer, Request, Route, Spec, Status, Target, handler, privacy, storage_error,
+};
+
+/// Declares support for XEP-0191.
+pub const SPEC: Spec = Spec {
+    number: 191,
+    name: "Blocking Command",
+    version: "1.3",
+    status: Status::Complete,
+    note: "",
+    features: &[(Target::Server, ns::BLOCKING)],
+    switch: Some(Feature::Blocking),
+};
+
+/// XEP-0377: abuse reports for administrators, sent with a block request.
+pub const REPORTS_SPEC: Spec = Spec {
+    number: 377,
+    name: "Blocking Command Reports",
+    version: "0.4.1",
+    status: Status::Complete,
+    note: "administrators can forward a report if the reporter has agreed",
+    features: &[(Target::Server, ns::REPORTING)],
+    switch: Some(Feature::Blocking),
+};
+
+/// The limit on reports per account and minute. Beyond it, the block applies but the report is discarded.
+const REPORTS_PER_MINUTE: u32 = 20;
+
+/// Handles block list requests.
+pub struct Blocking {
+    /// The lists.
+    pub storage: Arc<dyn Storage>,
+    /// The cached lists, against which every stanza is checked.
+    pub facts: Arc<AccountCache>,
+    /// Updates presence after a change.
+    pub presence: Arc<Presence>,
+    /// The sessions that are notified of changes.
+    pub sessions: Arc<Sessions>,
+    /// Counts each account's reports.
+    pub reported: Mutex<PerMinute<BareJid>>,
+}
+
+fn refusal(error: Error) -> StanzaError {
+    let condition = match error {
+        Error::Malformed => StanzaCondition::BadRequest,
+        Error::Jid => StanzaCondition::JidMalformed,
+    };
+    StanzaError::new(condition).text(error.to_string())
+}
+
+impl Blocking {
+    /// The routes for reading the list, blocking and unblocking.
+    pub fn routes(self: &Arc<Self>) -> Vec<Route> {
+        ["blocklist", "block", "unblock"]
+            .map(|name| Route {
+                target: Target::Account,
+                ns: ns::BLOCKING,
+                name,
+                access: Access::Own,
+                switch: Some(Feature::Blocking),
+                handler: handler(
+                    self,
+                    |this, request| async move { this.answer(&request).await },
+                ),
+            })
+            .into()
+    }
+
+    async fn answer(&self, request: &Request) -> Answer {
+        let session = request.own_session()?;
+        let account = session
+            .account
+            .ok_or_else(|| StanzaError::new(StanzaCondition::ServiceUnavailable))?;
+        match (request.payload.name(), request.set) {
+            ("blocklist", false) => self.list(session, account).await,
+            ("block" | "unblock", true) => {
+                let change = Change::parse(&request.payload).map_err(refusal)?;
+                self.change(request, session, account, change).await
+            }
+            _ => Err(StanzaError::new(StanzaCondition::BadRequest)),
+        }
+    }
+
+    /// §3.2: returns the list, and subscribes the session to its changes.
+    async fn list(&self, session: &SessionHandle, account: AccountId) -> Answer {
+        session.set_blocking_interest();
+        let list = self.storage.blocking_list(account).await;
+        let list = list.map_err(|error| storage_error(&error))?;
+        Ok(Some(block_list(list.jids.iter().map(String::as_str))))
+    }
+
+    /// §3.3 to §3.5: the list is in force before the result leaves.
+    async fn change(
+        &self,
+        request: &Request,
+        session: &SessionHandle,
+        account: AccountId,
+        change: Change,
+    ) -> Answer {
+        let texts = |jids: &[Jid]| jids.iter().map(|jid| jid.as_str().to_owned()).collect();
+        let changed = match &change {
+            Change::Block(jids) => {
+                if jids
+                    .iter()
+                    .any(|jid| jid.bare_str() == session.bare.as_str())
+                {
+                    return Err(StanzaError::new(StanzaCondition::NotAllowed));
+                }
+                let most = request.config.limits.blocked_jids;
+                let jids: Vec<String> = texts(jids);
+                let added = self.storage.blocking_add(account, &jids, most).await;
+                added.map(|_| Vec::new())
+            }
+            Change::Unblock(jids) => {
+                let removed: Vec<String> = texts(jids);
+                let removed = self.storage.blocking_remove(account, Some(&removed));
+                removed.await.map(|_| jids.clone())
+            }
+            Change::UnblockAll => self.unblock_all(account).await,
+        };
+        // Also after an error, because the change may have been stored.
+        self.invalidate(&session.bare);
+        let unblocked = changed.map_err(|error| match error {
+            eider_storage::Error::Conflict(_) => StanzaError::over("blocked_jids"),
+            other => storage_error(&other),
+        })?;
+        if let Change::Block(jids) = &change {
+            self.keep_reports(request, session).await;
+            let shown = self.presence.blocked(&session.bare, jids).await;
+            log_presence(&session.bare, shown);
+        }
+        privacy::push_default(self, session).await;
+        let (sessions, presence) = (self.sessions.clone(), self.presence.clone());
+        let account = session.bare.clone();
+        request.afterwards.set(async move {
+            for session in sessions.of(account.as_str()) {
+                if session.blocking_interest() {
+                    push(&session, change.to_element());
+                }
+            }
+            log_presence(&account, presence.unblocked(&account, &unblocked).await);
+        });
+        Ok(None)
+    }
+
+    /// Drops the copies of a block list that may have changed.
+    pub(crate) fn invalidate(&self, account: &BareJid) {
+        self.facts.forget(account.as_str());
+        for session in self.sessions.of(account.as_str()) {
+            session.set_may_block(true);
+        }
+    }
+
+    /// XEP-0377 §6: stores the reports of a block request. The block applies even if this fails.
+    async fn keep_reports(&self, request: &Request, session: &SessionHandle) {
+        let (account, now) = (&session.bare, eider_base::clock::timestamp());
+        for said in reports(&request.payload) {
+            let is_kept = self
+                .reported
+                .lock()
+                .count(account.clone(), 1, REPORTS_PER_MINUTE, now);
+            if !is_kept {
+                return tracing::info!(%account, "too many abuse reports from one account in a minute; the rest are discarded");
+            }
+            let report = Report {
+                id: crate::pep::token(),
+                host: account.domain().to_owned(),
+                at: now,
+                reporter: account.as_str().to_owned(),
+                reported: said.jid.as_str().to_owned(),
+                reason: said.reason,
+                text: said.text,
+                messages: said.messages,
+                to_origin: said.to_origin,
+                to_third_party: said.to_third_party,
+                ..Report::default()
+            };
+            let most = request.config.limits.abuse_reports;
+            let added = async {
+                let events = report_events(&*self.storage, &request.config, &report).await?;
+                self.storage.report_add(&report, most, &events).await
+            };
+            match added.await {
+                Ok(()) => tracing::info!(%account, reported = report.reported, "abuse reported"),
+                Err(error) => tracing::warn!(%account, %error, "cannot store an abuse report"),
+            }
+        }
+    }
+
+    /// Empties the list, and returns the addresses that were on it.
+    async fn unblock_all(&self, account: AccountId) -> Result<Vec<Jid>, eider_storage::Error> {
+        let before = self.storage.blocking_list(account).await?;
+        self.storage.blocking_remove(account, None).await?;
+        Ok(before
+            .jids
+            .iter()
+            .filter_map(|jid| Jid::parse(jid).ok())
+            .collect())
+    }
+}
+
+/// Logs a failure to update presence.
+pub(crate) fn log_presence(account: &BareJid, shown: Result<(), eider_storage::Error>) {
+    if let Err(error) = shown {
+        tracing::warn!(%account, %error, "cannot update presence after a change to the block list");
+    }
+}
+
+/// §3.3: pushes a change to a session.
+pub(crate) fn push(session: &SessionHandle, change: Element) {
+    let push = Element::new("iq", ns::CLIENT)
+        .with_attr("type", "set")
+        .with_attr("id", crate::pep::token())
+        .with_attr("to", session.full.as_str())
+        .with_child(change);
+    let _ = session
+        .mailbox
+        .push(Delivery::push(Stanza::from_element(&push)));
+}

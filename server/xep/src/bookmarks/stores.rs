@@ -1,0 +1,246 @@
+//! Reads and writes the three places in which an account's bookmarks are stored.
+
+use std::collections::BTreeMap;
+
+use eider_storage::{AccountId, Storage};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::ns;
+use eider_xmpp::payload::bookmarks::{self, Bookmark, List};
+use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
+
+use crate::pep::Pep;
+use crate::{Request, private};
+
+/// XEP-0048 §3.1: the id of the legacy node's only item.
+pub const LEGACY_ITEM: &str = "current";
+
+/// XEP-0402 §3.3. The legacy node needs the first two, which keep it private (XEP-0223).
+const NODE_OPTIONS: [(&str, &str); 4] = [
+    ("pubsub#persist_items", "true"),
+    ("pubsub#access_model", "whitelist"),
+    ("pubsub#max_items", "max"),
+    ("pubsub#send_last_published_item", "never"),
+];
+
+/// A store with a copy of the list.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Legacy {
+    /// Private XML (XEP-0049).
+    Private,
+    /// The PEP node `storage:bookmarks` (XEP-0048).
+    Pep,
+}
+
+/// An item of the native node.
+struct Item {
+    /// As its publisher spelled it.
+    id: String,
+    conference: Element,
+}
+
+/// The stores of the requesting account, and what they contain.
+pub struct Stores<'a> {
+    storage: &'a dyn Storage,
+    pep: &'a Pep,
+    request: &'a Request,
+    account: AccountId,
+    /// By room.
+    native: BTreeMap<String, Item>,
+    /// The copy in private XML.
+    pub private: Option<Element>,
+    legacy_node: Option<Element>,
+}
+
+impl<'a> Stores<'a> {
+    /// Nothing is read until [`Stores::merge`].
+    pub fn new(
+        storage: &'a dyn Storage,
+        pep: &'a Pep,
+        request: &'a Request,
+        account: AccountId,
+    ) -> Stores<'a> {
+        Stores {
+            storage,
+            pep,
+            request,
+            account,
+            native: BTreeMap::new(),
+            private: None,
+            legacy_node: None,
+        }
+    }
+
+    /// The bookmarks in the native node.
+    pub fn list(&self) -> List {
+        let items = self.native.iter();
+        items
+            .map(|(room, item)| (room.clone(), Bookmark::parse(&item.conference)))
+            .collect()
+    }
+
+    /// Reads the stores and makes each contain the bookmarks of all. Returns what the legacy node contained before.
+    pub async fn merge(&mut self) -> Result<List, StanzaError> {
+        self.read_nodes().await?;
+        self.private =
+            private::get(self.storage, self.account, ns::BOOKMARKS_OLD, "storage").await?;
+        let parse = |copy: Option<&Element>| copy.map(bookmarks::parse_legacy).unwrap_or_default();
+        let (published, private) = (
+            parse(self.legacy_node.as_ref()),
+            parse(self.private.as_ref()),
+        );
+        let mut list = self.list();
+        for (room, bookmark) in published.clone().into_iter().chain(private) {
+            let known = list.entry(room).or_insert_with(|| bookmark.clone());
+            known.complete_from(bookmark);
+        }
+        self.write(&list, None).await?;
+        Ok(published)
+    }
+
+    /// Updates the copies after a client has changed one of the nodes.
+    pub async fn refresh(&mut self) -> Result<(), StanzaError> {
+        self.read_nodes().await?;
+        self.write(&self.list(), None).await
+    }
+
+    async fn read_nodes(&mut self) -> Result<(), StanzaError> {
+        let native = |item: Element| {
+            let id = item.attr("id")?.to_owned();
+            let conference = item.child("conference", ns::BOOKMARKS)?.clone();
+            Some((bookmarks::room_key(&id)?, Item { id, conference }))
+        };
+        let items = self.items(ns::BOOKMARKS, None).await?;
+        self.native = items.into_iter().filter_map(native).collect();
+        let newest = self.items(ns::BOOKMARKS_OLD, Some("1")).await?.pop();
+        self.legacy_node =
+            newest.and_then(|item| item.child("storage", ns::BOOKMARKS_OLD).cloned());
+        Ok(())
+    }
+
+    async fn items(
+        &self,
+        node: &str,
+        max_items: Option<&str>,
+    ) -> Result<Vec<Element>, StanzaError> {
+        use StanzaCondition::{FeatureNotImplemented, ItemNotFound};
+        let items = verb("items", node).with_attr_opt("max_items", max_items);
+        let answer = match self.pep.items(&self.request.to, &pubsub(items)).await {
+            // The node does not exist, or stores no items.
+            Err(error) if matches!(error.condition, ItemNotFound | FeatureNotImplemented) => None,
+            other => other?,
+        };
+        let Some(answer) = answer else {
+            return Ok(Vec::new());
+        };
+        if max_items.is_none() && answer.has("set", ns::RSM) {
+            // A list that does not fit into one answer would not fit into one legacy item either.
+            return Err(StanzaError::over("pep_item_bytes"));
+        }
+        let items = answer.child("items", ns::PUBSUB).into_iter();
+        Ok(items.flat_map(Element::children).cloned().collect())
+    }
+
+    /// Writes `list` to each store that differs from it. `submitted` replaces the other content of one copy.
+    pub async fn write(
+        &mut self,
+        list: &List,
+        submitted: Option<(Legacy, &Element)>,
+    ) -> Result<(), StanzaError> {
+        // The node would make room by dropping its oldest bookmarks.
+        let max = self.request.config.limits.pep_items;
+        if list.len() > max as usize {
+            let text = format!("an account can have at most {max} bookmarks");
+            return Err(StanzaError::over("pep_items").text(text));
+        }
+        self.write_native(list).await?;
+        let updated = |store: Legacy, stored: Option<&Element>| {
+            let submitted = submitted.filter(|(to, _)| *to == store);
+            let previous = submitted.map(|(_, storage)| storage).or(stored);
+            let copy = bookmarks::to_legacy(list, previous);
+            let is_needed = previous.is_some() || !list.is_empty();
+            (is_needed && stored != Some(&copy)).then_some(copy)
+        };
+        if let Some(copy) = updated(Legacy::Private, self.private.as_ref()) {
+            private::set(self.storage, self.request, self.account, &copy).await?;
+            self.private = Some(copy);
+        }
+        if let Some(copy) = updated(Legacy::Pep, self.legacy_node.as_ref()) {
+            self.publish(ns::BOOKMARKS_OLD, LEGACY_ITEM, &copy, &NODE_OPTIONS[..2])
+                .await?;
+            self.legacy_node = Some(copy);
+        }
+        Ok(())
+    }
+
+    /// §5.3.2: only changed items cause notifications.
+    async fn write_native(&mut self, list: &List) -> Result<(), StanzaError> {
+        let removed = self
+            .native
+            .extract_if(.., |room, _| !list.contains_key(room));
+        let removed: Vec<Item> = removed.map(|(_, item)| item).collect();
+        // One at a time: clients expect one item in each notification.
+        for item in removed {
+            let retract = verb("retract", ns::BOOKMARKS).with_attr("notify", "true");
+            let retract = pubsub(retract.with_child(item_element(&item.id)));
+            self.pep.publish(&self.request.to, &retract).await?;
+        }
+        for (room, bookmark) in list {
+            let known = self.native.get(room);
+            let previous = known.map(|item| &item.conference);
+            if previous.is_some_and(|previous| Bookmark::parse(previous) == *bookmark) {
+                continue;
+            }
+            let id = known.map_or(room, |item| &item.id).clone();
+            let conference = bookmark.to_element(ns::BOOKMARKS, previous);
+            self.publish(ns::BOOKMARKS, &id, &conference, &NODE_OPTIONS)
+                .await?;
+            self.native.insert(room.clone(), Item { id, conference });
+        }
+        Ok(())
+    }
+
+    /// Publishes an item. A node with other options is reconfigured first, because contacts may be able to read it.
+    async fn publish(
+        &self,
+        node: &str,
+        id: &str,
+        payload: &Element,
+        options: &[(&'static str, &str)],
+    ) -> Result<(), StanzaError> {
+        let form = |form_type: &'static str| {
+            let mut form = Form::typed(FormKind::Submit, form_type);
+            for (var, value) in options {
+                form = form.with(Field::new(*var, FieldKind::TextSingle).value(*value));
+            }
+            form.to_element()
+        };
+        let item = item_element(id).with_child(payload.clone());
+        let required = Element::new("publish-options", ns::PUBSUB)
+            .with_child(form(ns::PUBSUB_PUBLISH_OPTIONS));
+        let publish = pubsub(verb("publish", node).with_child(item)).with_child(required);
+        let account = &self.request.to;
+        match self.pep.publish(account, &publish).await {
+            Err(error) if error.condition == StanzaCondition::Conflict => {}
+            other => return other,
+        }
+        let configure = Element::new("configure", ns::PUBSUB_OWNER)
+            .with_attr("node", node)
+            .with_child(form(ns::PUBSUB_NODE_CONFIG));
+        let configure = Element::new("pubsub", ns::PUBSUB_OWNER).with_child(configure);
+        self.pep.publish(account, &configure).await?;
+        self.pep.publish(account, &publish).await
+    }
+}
+
+fn pubsub(verb: Element) -> Element {
+    Element::new("pubsub", ns::PUBSUB).with_child(verb)
+}
+
+fn verb(name: &'static str, node: &str) -> Element {
+    Element::new(name, ns::PUBSUB).with_attr("node", node)
+}
+
+fn item_element(id: &str) -> Element {
+    Element::new("item", ns::PUBSUB).with_attr("id", id)
+}

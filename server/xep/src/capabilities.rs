@@ -1,0 +1,329 @@
+//! XEP-0115: Entity Capabilities, used to learn which PEP notifications each client wants.
+//!
+//! A client's presence carries a hash of its features. The first client that presents a hash is queried, and its answer is
+//! verified and cached for everyone. Other clients with that hash wait for the answer. If an answer does not match its hash or
+//! cannot be verified, it is used only for the client that gave it. If the queried client goes offline or loses its connection,
+//! the next one is queried.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use eider_base::metrics::Metrics;
+use eider_base::tasks;
+use eider_core::sessions::SessionHandle;
+use eider_core::sessions::mailbox::Delivery;
+use eider_xmpp::element::Element;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::caps::{Caps, Hash, Interests, Verdict};
+use eider_xmpp::payload::disco::Info;
+use eider_xmpp::stanza::{IqType, Stanza};
+use parking_lot::Mutex;
+use quick_cache::sync::Cache;
+use tokio::time::Instant;
+
+/// The prefix of our query ids. A number follows.
+const ID_PREFIX: &str = "caps-";
+/// The limit on pending queries. Beyond it, clients are not queried.
+const MAX_QUESTIONS: usize = 10_000;
+/// The limit on clients that wait for another client's answer.
+const MAX_WAITING: usize = 100_000;
+/// A client that does not answer in this time is passed over.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
+/// How often a query that others wait for checks whether its client can still answer.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The change in a client's interests.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Learned {
+    /// The interests have not grown, or a query is pending.
+    Nothing,
+    /// The nodes that are newly of interest. For a client that just came online, these are all its nodes.
+    New(Vec<String>),
+}
+
+/// The pending queries. Only one client is queried at a time for each hash.
+#[derive(Default)]
+struct Questions {
+    last_id: u64,
+    /// By id.
+    asked: HashMap<u64, Question>,
+    /// The other clients that advertise a queried hash, by cache key.
+    waiting: HashMap<String, Line>,
+    waiting_count: usize,
+}
+
+/// The sessions that wait for the answer to one query.
+struct Line {
+    /// The id of the query.
+    id: u64,
+    sessions: VecDeque<Weak<SessionHandle>>,
+}
+
+struct Question {
+    session: Weak<SessionHandle>,
+    caps: Caps,
+    key: String,
+}
+
+/// The cache of capability hashes, and the queries that are waiting for an answer.
+pub struct Capabilities {
+    known: Cache<String, Arc<Interests>>,
+    questions: Mutex<Questions>,
+}
+
+impl Capabilities {
+    /// A cache of at most `entries` hashes.
+    pub fn new(entries: usize) -> Capabilities {
+        Capabilities {
+            known: Cache::new(entries),
+            questions: Mutex::default(),
+        }
+    }
+
+    /// A client of ours has sent available presence. `came_online`: it was not available before.
+    pub fn presence(
+        self: &Arc<Self>,
+        session: &Arc<SessionHandle>,
+        presence: &Stanza,
+        came_online: bool,
+    ) -> Learned {
+        let Some(caps) = Caps::of(presence) else {
+            session.set_interests(None);
+            return Learned::Nothing;
+        };
+        let known = self.known.get(&key(&caps));
+        match known.or_else(|| self.known.get(&own_key(&caps, session))) {
+            Some(interests) => learn(session, &interests, came_online),
+            None => {
+                if came_online {
+                    session.set_interests(None);
+                }
+                self.query_or_wait(session, caps);
+                Learned::Nothing
+            }
+        }
+    }
+
+    /// Queries the client, or queues it behind another client with the same hash.
+    fn query_or_wait(self: &Arc<Self>, session: &Arc<SessionHandle>, caps: Caps) {
+        let key = match caps.hash.as_deref().and_then(Hash::from_name) {
+            Some(_) => key(&caps),
+            None => own_key(&caps, session),
+        };
+        let mut questions = self.questions.lock();
+        let full = questions.waiting_count >= MAX_WAITING;
+        if let Some(line) = questions.waiting.get_mut(&key) {
+            let (id, waiting) = (line.id, &mut line.sessions);
+            let same = |other: &Weak<SessionHandle>| other.as_ptr() == Arc::as_ptr(session);
+            // A client that repeats its presence is queued only once.
+            if !full && waiting.back().is_none_or(|last| !same(last)) {
+                waiting.push_back(Arc::downgrade(session));
+                questions.waiting_count += 1;
+            }
+            if can_answer(session, &caps) {
+                self.pass_over_absent(&mut questions, id);
+            }
+            return;
+        }
+        if questions.asked.len() < MAX_QUESTIONS && !full {
+            self.ask(&mut questions, session, caps, key, VecDeque::new());
+        }
+    }
+
+    /// Asks the client, on its account's behalf (XEP-0060 §9.2).
+    fn ask(
+        self: &Arc<Self>,
+        questions: &mut Questions,
+        session: &Arc<SessionHandle>,
+        caps: Caps,
+        key: String,
+        sessions: VecDeque<Weak<SessionHandle>>,
+    ) {
+        questions.last_id += 1;
+        let id = questions.last_id;
+        questions.waiting.insert(key.clone(), Line { id, sessions });
+        let query = Element::new("query", ns::DISCO_INFO).with_attr("node", caps.disco_node());
+        let iq = Element::new("iq", ns::CLIENT)
+            .with_attr("type", "get")
+            .with_attr("id", format!("{ID_PREFIX}{id}"))
+            .with_attr("from", asker(session).as_str())
+            .with_attr("to", session.full.as_str())
+            .with_child(query);
+        let question = Question {
+            session: Arc::downgrade(session),
+            caps,
+            key,
+        };
+        questions.asked.insert(id, question);
+        let _ = session
+            .mailbox
+            .push(Delivery::copy(Stanza::from_element(&iq)));
+        let this = Arc::downgrade(self);
+        tasks::spawn(async move {
+            let deadline = Instant::now() + ANSWER_TIMEOUT;
+            while Instant::now() < deadline {
+                tokio::time::sleep(CHECK_INTERVAL).await;
+                if !this.upgrade().is_some_and(|this| this.keeps_waiting(id)) {
+                    return;
+                }
+            }
+            if let Some(this) = this.upgrade() {
+                let unanswered = this.questions.lock().asked.remove(&id);
+                if let Some(question) = unanswered {
+                    this.ask_another(question);
+                }
+            }
+        });
+    }
+
+    /// Checks on the client of a query. Returns whether its answer is still expected.
+    fn keeps_waiting(self: &Arc<Self>, id: u64) -> bool {
+        let mut questions = self.questions.lock();
+        self.pass_over_absent(&mut questions, id);
+        questions.asked.contains_key(&id)
+    }
+
+    /// If the queried client cannot answer and a waiting one can, they swap places. The first may yet resume its session.
+    fn pass_over_absent(self: &Arc<Self>, questions: &mut Questions, id: u64) -> Option<()> {
+        let question = questions.asked.get(&id)?;
+        let waiting = &mut questions.waiting.get_mut(&question.key)?.sessions;
+        let able =
+            |one: &Weak<SessionHandle>| one.upgrade().filter(|one| can_answer(one, &question.caps));
+        if waiting.is_empty() || able(&question.session).is_some() {
+            return None;
+        }
+        let (at, next) =
+            (waiting.iter().enumerate()).find_map(|(at, one)| Some((at, able(one)?)))?;
+        let question = questions.asked.remove(&id)?;
+        waiting[at] = question.session;
+        let waiting = std::mem::take(waiting);
+        self.ask(questions, &next, question.caps, question.key, waiting);
+        Some(())
+    }
+
+    /// Queries the next client with the same hash, after one gave no usable answer.
+    fn ask_another(self: &Arc<Self>, question: Question) {
+        let mut questions = self.questions.lock();
+        let Some(line) = questions.waiting.remove(&question.key) else {
+            return;
+        };
+        let mut waiting = line.sessions;
+        while let Some(next) = waiting.pop_front() {
+            questions.waiting_count -= 1;
+            if let Some(session) = next.upgrade().filter(|next| shows(next, &question.caps)) {
+                return self.ask(
+                    &mut questions,
+                    &session,
+                    question.caps,
+                    question.key,
+                    waiting,
+                );
+            }
+        }
+    }
+
+    /// Handles an IQ result or error from a session to its own account. Returns the sessions whose interests it reveals, or
+    /// nothing if it answers no query.
+    pub fn answered(
+        self: &Arc<Self>,
+        session: &Arc<SessionHandle>,
+        iq: &Stanza,
+    ) -> Vec<(Arc<SessionHandle>, Learned)> {
+        let Some(question) = self.question(session, iq) else {
+            return Vec::new();
+        };
+        let query = iq.child("query", ns::DISCO_INFO);
+        let info = query.and_then(|query| Info::parse(&query).ok());
+        let Some(info) = info.filter(|_| iq.iq_type() == Ok(IqType::Result)) else {
+            self.ask_another(question);
+            return Vec::new();
+        };
+        let interests = Arc::new(Interests::of(&info));
+        let mut learned = Vec::new();
+        if shows(session, &question.caps) {
+            learned.push((session.clone(), learn(session, &interests, false)));
+        }
+        if question.caps.verify(&info) != Verdict::Valid {
+            let own = own_key(&question.caps, session);
+            self.known.insert(own, interests);
+            self.ask_another(question);
+            return learned;
+        }
+        self.known.insert(question.key.clone(), interests.clone());
+        for other in self.no_longer_waiting(&question.key) {
+            if shows(&other, &question.caps) {
+                let new = learn(&other, &interests, false);
+                learned.push((other, new));
+            }
+        }
+        learned
+    }
+
+    fn question(&self, session: &Arc<SessionHandle>, iq: &Stanza) -> Option<Question> {
+        let id: u64 = iq.id()?.strip_prefix(ID_PREFIX)?.parse().ok()?;
+        let asker = asker(session);
+        let is_for_another = |to: &Jid| *to != asker;
+        if iq.to().is_some_and(is_for_another) {
+            return None;
+        }
+        let mut questions = self.questions.lock();
+        let asked = questions.asked.get(&id)?;
+        if asked.session.as_ptr() != Arc::as_ptr(session) {
+            return None;
+        }
+        questions.asked.remove(&id)
+    }
+
+    fn no_longer_waiting(&self, key: &str) -> Vec<Arc<SessionHandle>> {
+        let mut questions = self.questions.lock();
+        let line = questions.waiting.remove(key);
+        let waiting = line.map(|line| line.sessions).unwrap_or_default();
+        questions.waiting_count -= waiting.len();
+        waiting.iter().filter_map(Weak::upgrade).collect()
+    }
+
+    /// Reports the size of the cache.
+    pub fn measure(&self, metrics: &Metrics) {
+        metrics.cache("capabilities", self.known.weight(), self.known.capacity());
+    }
+}
+
+/// The sender of a query: the client's account, or the host to which a federated client sent its presence.
+fn asker(session: &SessionHandle) -> Jid {
+    let shown_to = session.presence().and_then(|shown| shown.to().cloned());
+    let host = shown_to.and_then(|to| BareJid::new(None, to.domain()).ok());
+    host.unwrap_or_else(|| session.bare.clone()).to_jid()
+}
+
+/// Whether the session's presence is still one with these capabilities.
+fn shows(session: &SessionHandle, caps: &Caps) -> bool {
+    let shown = session.presence().and_then(|presence| Caps::of(&presence));
+    shown.is_some_and(|shown| key(&shown) == key(caps))
+}
+
+fn can_answer(session: &SessionHandle, caps: &Caps) -> bool {
+    session.has_stream() && !session.ended().is_cancelled() && shows(session, caps)
+}
+
+fn learn(session: &SessionHandle, interests: &Arc<Interests>, came_online: bool) -> Learned {
+    let before = session.set_interests(Some(interests.clone()));
+    let is_new =
+        |node: &&String| came_online || before.as_ref().is_none_or(|before| !before.include(node));
+    let new: Vec<String> = interests.nodes().iter().filter(is_new).cloned().collect();
+    if new.is_empty() {
+        Learned::Nothing
+    } else {
+        Learned::New(new)
+    }
+}
+
+fn key(caps: &Caps) -> String {
+    format!("{}\n{}", caps.hash.as_deref().unwrap_or_default(), caps.ver)
+}
+
+/// The cache key for an answer that is trusted only for this session.
+fn own_key(caps: &Caps, session: &SessionHandle) -> String {
+    format!("{}\n{}", key(caps), session.key)
+}

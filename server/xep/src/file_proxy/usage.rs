@@ -1,0 +1,247 @@
+//! Counts the bytes of transfers against the monthly quotas, and maintains their usage records.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::{clock, random};
+use eider_config::{Config, ConfigWatch};
+use eider_core::hooks;
+use eider_core::peers::payload::{Activation, Bytestream};
+use eider_storage::{
+    Allowance, Error, Reservation, Storage, Timestamp, Transfer, TransferQuota, TransferQuotas,
+};
+use time::OffsetDateTime;
+use tokio::time::{Instant, sleep};
+
+use super::FileProxy;
+
+/// How often the record of a running transfer is stored.
+pub(super) const UPDATE_INTERVAL: Duration = Duration::from_secs(60);
+/// The smallest and the largest reservation. The largest is the most that a crash can leave out of a record.
+const RESERVATION_BYTES: (u64, u64) = (16 << 20, 64 << 20);
+/// How long a transfer waits for a database that fails.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// A running transfer whose record is not updated for this long has died with its server.
+const STALE_SECONDS: u64 = 600;
+/// The time between two rounds of maintenance if the proxy is off, and only old records can be left.
+const DISABLED_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
+const ROWS_PER_STEP: u32 = 500;
+
+/// How a transfer ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Outcome {
+    /// Both parties closed their connections.
+    Closed,
+    /// A connection failed or was reset.
+    Broken,
+    /// Nothing was relayed for `file_proxy.idle_seconds`.
+    Idle,
+    /// A quota is used up.
+    Quota,
+    /// The server stopped or crashed, its database failed, or the host no longer has the proxy.
+    Interrupted,
+}
+
+impl Outcome {
+    fn as_str(self) -> &'static str {
+        match self {
+            Outcome::Closed => "closed",
+            Outcome::Broken => "broken",
+            Outcome::Idle => "idle",
+            Outcome::Quota => "quota",
+            Outcome::Interrupted => "interrupted",
+        }
+    }
+}
+
+/// The calendar month in UTC, for example 202603.
+fn month(at: Timestamp) -> i64 {
+    let at = OffsetDateTime::from(at.to_system());
+    i64::from(at.year()) * 100 + i64::from(u8::from(at.month()))
+}
+
+/// The option that sets a quota.
+fn option(quota: TransferQuota) -> &'static str {
+    match quota {
+        TransferQuota::AccountTransfers => "file_proxy.monthly_transfers_per_account",
+        TransferQuota::AccountBytes => "file_proxy.monthly_bytes_per_account",
+        TransferQuota::HostBytes => "file_proxy_monthly_bytes",
+        TransferQuota::ServerBytes => "file_proxy.monthly_bytes",
+    }
+}
+
+/// The usage of one running transfer.
+pub(super) struct Meter {
+    proxy: Arc<FileProxy>,
+    record: Transfer,
+    /// The total that the transfer may relay before it has to reserve more.
+    reserved: u64,
+}
+
+impl Meter {
+    /// Creates the record, with a first reservation.
+    pub async fn start(proxy: &Arc<FileProxy>, stream: &Bytestream) -> Result<Meter, Activation> {
+        let now = clock::timestamp();
+        let mut meter = Meter {
+            proxy: proxy.clone(),
+            record: Transfer {
+                id: format!("{:032x}", u128::from_be_bytes(random::bytes())),
+                host: stream.host.clone(),
+                account: stream.account.clone(),
+                peer: stream.peer.clone(),
+                month: month(now),
+                started_at: now,
+                updated_at: now,
+                bytes: 0,
+                outcome: None,
+            },
+            reserved: 0,
+        };
+        match meter.reserve(RESERVATION_BYTES.0).await {
+            Ok(Allowance::UpTo(_)) => Ok(meter),
+            Ok(Allowance::Exhausted(quota)) => Err(proxy.over(option(quota))),
+            Ok(Allowance::Ended) | Err(_) => Err(Activation::Failed),
+        }
+    }
+
+    /// The bytes that have been relayed.
+    pub fn bytes(&self) -> u64 {
+        self.record.bytes
+    }
+
+    /// Counts bytes that [`Meter::allowed`] has allowed.
+    pub fn count(&mut self, bytes: usize) {
+        self.record.bytes += bytes as u64;
+        self.proxy.metrics.file_proxy_bytes.inc_by(bytes as u64);
+    }
+
+    /// How many of the `wanted` bytes may be relayed now: at least one. The error says why the transfer must end.
+    pub async fn allowed(&mut self, wanted: usize) -> Result<usize, Outcome> {
+        let mut failing_since = None;
+        while self.reserved <= self.record.bytes {
+            let (min, max) = RESERVATION_BYTES;
+            match self
+                .reserve(self.bytes().saturating_mul(4).clamp(min, max))
+                .await
+            {
+                Ok(Allowance::UpTo(_)) => {}
+                Ok(Allowance::Exhausted(quota)) => {
+                    self.proxy.metrics.refused(option(quota));
+                    return Err(Outcome::Quota);
+                }
+                Err(_) if may_retry(&mut failing_since) => sleep(RETRY_PAUSE).await,
+                Ok(Allowance::Ended) | Err(_) => return Err(Outcome::Interrupted),
+            }
+        }
+        Ok((self.reserved - self.record.bytes).min(wanted as u64) as usize)
+    }
+
+    /// Stores the record. If the database fails, the transfer can go on with what it has reserved.
+    pub async fn update(&mut self) -> Result<(), Outcome> {
+        match self.reserve(0).await {
+            Ok(Allowance::Ended) => Err(Outcome::Interrupted),
+            _ => Ok(()),
+        }
+    }
+
+    async fn reserve(&mut self, bytes: u64) -> Result<Allowance, Error> {
+        let config = self.proxy.config.borrow().clone();
+        let host = config.host(&self.record.host);
+        let Some(host) = host.filter(|host| config.file_proxy_domain(host).is_some()) else {
+            return Ok(Allowance::Ended);
+        };
+        let reservation = Reservation {
+            is_first: self.reserved == 0,
+            bytes,
+            quotas: TransferQuotas {
+                account_transfers: config.file_proxy.monthly_transfers_per_account.into(),
+                account_bytes: config.file_proxy.monthly_bytes_per_account,
+                host_bytes: host.file_proxy_monthly_bytes,
+                server_bytes: config.file_proxy.monthly_bytes,
+            },
+        };
+        self.record.updated_at = clock::timestamp();
+        let storage = &self.proxy.storage;
+        let allowance = storage.transfer_store(&self.record, reservation, &[]).await;
+        match &allowance {
+            Ok(Allowance::UpTo(total)) => self.reserved = *total,
+            Ok(_) => {}
+            Err(error) => tracing::debug!("cannot store the record of a transfer: {error}"),
+        }
+        allowance
+    }
+
+    /// Stores the final record. If that fails, [`maintain`] completes the last one that was stored.
+    pub async fn end(mut self, outcome: Outcome) {
+        self.proxy.metrics.file_proxy_transfers.inc();
+        self.record.updated_at = clock::timestamp();
+        let config = self.proxy.config.borrow().clone();
+        let mut failing_since = None;
+        while let Err(error) = end(&*self.proxy.storage, &config, &mut self.record, outcome).await {
+            if !may_retry(&mut failing_since) {
+                let (id, bytes) = (&self.record.id, self.record.bytes);
+                tracing::warn!(%id, bytes, "cannot store the final record of a transfer: {error}");
+                return;
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+}
+
+fn may_retry(failing_since: &mut Option<Instant>) -> bool {
+    failing_since.get_or_insert_with(Instant::now).elapsed() < RETRY_TIMEOUT
+}
+
+/// Stores the outcome with its events, and returns the unused bytes to the quotas.
+async fn end(
+    storage: &dyn Storage,
+    config: &Config,
+    record: &mut Transfer,
+    outcome: Outcome,
+) -> Result<(), Error> {
+    record.outcome = Some(outcome.as_str().to_owned());
+    let events = hooks::transfer_events(storage, config, record).await?;
+    let stored = storage.transfer_store(record, Reservation::default(), &events);
+    stored.await.map(drop)
+}
+
+/// Ends the records of transfers that died with their server, and deletes old records. Runs until it is dropped.
+///
+/// `started` is when this process began to serve. On a single server, no transfer from before can still be running.
+pub async fn maintain(storage: Arc<dyn Storage>, watch: ConfigWatch, started: Timestamp) {
+    loop {
+        let config = watch.borrow().clone();
+        let stale = clock::timestamp().minus_seconds(STALE_SECONDS);
+        let stale = match config.cluster.is_on() {
+            true => stale,
+            false => stale.max(started),
+        };
+        if let Err(error) = clean_up(&*storage, &config, stale).await {
+            // The health check reports a database outage.
+            tracing::debug!("cannot clean up the records of transfers: {error}");
+        }
+        match config.file_proxy.enabled {
+            true => sleep(UPDATE_INTERVAL).await,
+            false => sleep(DISABLED_INTERVAL).await,
+        }
+    }
+}
+
+async fn clean_up(storage: &dyn Storage, config: &Config, stale: Timestamp) -> Result<(), Error> {
+    for mut record in storage.transfer_stale(stale, ROWS_PER_STEP).await? {
+        end(storage, config, &mut record, Outcome::Interrupted).await?;
+    }
+    let now = clock::timestamp();
+    let before = now.minus_seconds(u64::from(config.file_proxy.record_days) * 86_400);
+    // A transfer is charged to the month in which it started, so the counters of the previous month stay too.
+    let oldest_month = month(now.minus_seconds(31 * 86_400));
+    while storage
+        .transfer_sweep(before, oldest_month, ROWS_PER_STEP)
+        .await?
+        > 0
+    {
+        sleep(RETRY_PAUSE).await;
+    }
+    Ok(())
+}

@@ -1,0 +1,116 @@
+//! XEP-0012: Last Activity
+
+use std::sync::{Arc, Weak};
+use std::time::Instant;
+
+use eider_config::Feature;
+use eider_core::account::cache::CachedAccount;
+use eider_core::presence::Presence;
+use eider_core::sessions::Sessions;
+use eider_pubsub::Audience;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::ns;
+use eider_xmpp::payload::last_activity;
+use eider_xmpp::payload::privacy::Traffic;
+
+use crate::pep::audience::Accounts;
+use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
+
+/// Declares support for XEP-0012.
+pub const SPEC: Spec = Spec {
+    number: 12,
+    name: "Last Activity",
+    version: "2.0",
+    status: Status::Complete,
+    note: "",
+    features: &[(Target::Server, ns::LAST), (Target::Account, ns::LAST)],
+    switch: Some(Feature::LastActivity),
+};
+
+/// Answers about the server and its accounts.
+pub struct LastActivities {
+    /// When accounts were last seen.
+    pub presence: Weak<Presence>,
+    /// The connected sessions.
+    pub sessions: Arc<Sessions>,
+    /// Decides who may query an account.
+    pub accounts: Arc<Accounts>,
+    /// When the server was started.
+    pub started: Instant,
+}
+
+impl LastActivities {
+    /// The routes for the server and for accounts.
+    pub fn routes(self: &Arc<Self>) -> Vec<Route> {
+        [Target::Server, Target::Account]
+            .map(|target| Route {
+                target,
+                ns: ns::LAST,
+                name: "query",
+                access: Access::Anyone,
+                switch: Some(Feature::LastActivity),
+                handler: handler(self, move |this, request| async move {
+                    this.answer(target, &request).await
+                }),
+            })
+            .into()
+    }
+
+    async fn answer(&self, target: Target, request: &Request) -> Answer {
+        if request.set {
+            return Err(StanzaError::new(StanzaCondition::NotAllowed));
+        }
+        match target {
+            Target::Server => Ok(Some(last_activity::result(
+                self.started.elapsed().as_secs(),
+                "",
+            ))),
+            Target::Account => self.account(request).await,
+            Target::Component(_) => Err(StanzaError::new(StanzaCondition::ServiceUnavailable)),
+        }
+    }
+
+    /// §3: answers only those who may see the account's presence. Nobody else learns whether the account exists.
+    async fn account(&self, request: &Request) -> Answer {
+        let asker = request.from.bare();
+        if asker != request.to {
+            let contact = self.accounts.contact(&request.to, &asker).await;
+            let contact = contact.map_err(|error| storage_error(&error))?;
+            if !contact.sees_presence || contact.blocked {
+                return Err(StanzaError::new(StanzaCondition::Forbidden));
+            }
+        }
+        let here = Ok(Some(last_activity::result(0, "")));
+        if !self
+            .accounts
+            .available(&request.to, &request.from)
+            .is_empty()
+        {
+            return here;
+        }
+        let facts = self.accounts.facts.load(&request.to).await;
+        let facts = facts.map_err(|error| storage_error(&error))?;
+        let denies =
+            |facts: &CachedAccount| facts.denies(None, &request.from, Traffic::PresenceOut);
+        if facts.as_deref().is_some_and(denies) {
+            return Err(StanzaError::new(StanzaCondition::Forbidden));
+        }
+        let last = match (facts, self.presence.upgrade()) {
+            (Some(facts), Some(presence)) => presence.last_activity(facts.id).await,
+            _ => Ok(None),
+        };
+        // An account that has sent unavailable presence appears offline, even if it is still connected.
+        let Some(last) = last.map_err(|error| storage_error(&error))? else {
+            let sessions = self.sessions.of(request.to.as_str());
+            return if sessions.iter().all(|one| !one.shows_to(&request.from)) {
+                // The account has never been online, so there is no time to report.
+                Err(StanzaError::new(StanzaCondition::ItemNotFound))
+            } else {
+                here
+            };
+        };
+        let now = eider_base::clock::timestamp();
+        let seconds = u64::try_from((now.0 - last.at.0) / 1_000_000).unwrap_or(0);
+        Ok(Some(last_activity::result(seconds, &last.status)))
+    }
+}

@@ -1,0 +1,433 @@
+//! Protocol extensions: the list of supported specifications, and the routes of IQ requests.
+//!
+//! Each extension has one file here, whose `SPEC` declares what it supports. Those that other crates implement are listed in
+//! `declarations.rs`. Service discovery, the table in
+//! `docs/reference/specifications.md` and the DOAP file are generated from these declarations.
+
+mod amp;
+pub mod archive;
+pub mod avatar;
+pub mod blocking;
+pub mod bookmarks;
+pub mod bytestreams;
+pub mod capabilities;
+mod captcha;
+pub mod carbons;
+pub mod clients;
+pub mod commands;
+mod components;
+mod declarations;
+pub mod disco;
+pub mod error_codes;
+pub mod external_services;
+pub mod file_proxy;
+pub mod invisible;
+pub mod last_activity;
+pub mod pep;
+pub mod ping;
+pub mod preauth;
+pub mod privacy;
+pub mod private;
+pub mod published;
+pub mod push;
+pub mod received_reports;
+pub mod register;
+mod result_sets;
+pub mod roster;
+pub mod session;
+pub mod time;
+pub mod upload;
+pub mod user_search;
+pub mod vcard;
+pub mod version;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use eider_base::errors::storage_error;
+use eider_base::tasks;
+use eider_base::tasks::to_its_end;
+use eider_config::{Config, Feature, Host};
+use eider_core::messages::stanza_ids;
+use eider_core::sessions::SessionHandle;
+use eider_core::spec::{Component, Spec, Status, Target};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::stanza::{Child, IqType, Stanza};
+use foldhash::fast::RandomState;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+
+use crate::upload;
+
+/// Everything supported, by number.
+pub const SPECS: &[&Spec] = &[
+    &last_activity::SPEC,
+    &privacy::SPEC,
+    &disco::SPEC,
+    &declarations::ROOMS,
+    &private::SPEC,
+    &commands::SPEC,
+    &vcard::SPEC,
+    &user_search::SPEC,
+    &result_sets::SPEC,
+    &pep::PUBSUB_SPEC,
+    &bytestreams::SPEC,
+    &register::SPEC,
+    &amp::SPEC,
+    &avatar::AVATAR_SPEC,
+    &error_codes::SPEC,
+    &version::SPEC,
+    &pep::CAPABILITIES_SPEC,
+    &components::SPEC,
+    &privacy::INVISIBILITY_SPEC,
+    &disco::EXTENSIONS_SPEC,
+    &declarations::ADMINISTRATION,
+    &avatar::UPDATE_SPEC,
+    &disco::CONTACT_SPEC,
+    &disco::SOFTWARE_SPEC,
+    &captcha::SPEC,
+    &declarations::OFFLINE,
+    &pep::SPEC,
+    &pep::NICK_SPEC,
+    &invisible::SPEC,
+    &blocking::SPEC,
+    &ping::SPEC,
+    &time::SPEC,
+    &declarations::STREAM_MANAGEMENT,
+    &external_services::SPEC,
+    &pep::COLLECTIONS_SPEC,
+    &declarations::ROOM_INVITATIONS,
+    &carbons::SPEC,
+    &archive::SPEC,
+    &declarations::HATS,
+    &declarations::HINTS,
+    &declarations::CLIENT_STATE,
+    &components::DELEGATION_SPEC,
+    &components::PRIVILEGE_SPEC,
+    &push::SPEC,
+    &stanza_ids::SPEC,
+    &upload::SPEC,
+    &blocking::REPORTS_SPEC,
+    &preauth::SUBSCRIPTION_SPEC,
+    &pep::OMEMO_SPEC,
+    &declarations::BIND2,
+    &declarations::SASL2,
+    &avatar::SPEC,
+    &commands::invitations::SPEC,
+    &bookmarks::SPEC,
+    &bookmarks::PRIVATE_SPEC,
+    &declarations::SELF_PING,
+    &declarations::OCCUPANT_ID,
+    &declarations::RETRACTION,
+    &declarations::MODERATION,
+    &archive::FULLTEXT_SPEC,
+    &declarations::CHANNEL_SEARCH,
+    &archive::PREFERENCES_SPEC,
+    &preauth::SPEC,
+    &declarations::MENTIONS,
+    &declarations::SASL_UPGRADE,
+    &declarations::FAST,
+    &declarations::ROOM_AVATARS,
+    &pep::DISPLAYED_SPEC,
+    &push::SETTINGS_SPEC,
+    &declarations::OAUTH,
+    &clients::SPEC,
+    &declarations::SLOW_MODE,
+];
+
+/// Whether a host offers a specification, according to its feature switch and the options that can disable it.
+fn is_served(spec: &Spec, config: &Config, host: &Host) -> bool {
+    spec.switch.is_none_or(|feature| host.has(feature))
+        && match spec.number {
+            160 => host.offline_messages,
+            215 => config.calls.is_on(),
+            355 => components::is_delegating(config, host),
+            398 | 402 => host.has(Feature::Pep),
+            431 => archive::has_fulltext(config, host),
+            _ => true,
+        }
+}
+
+/// Features that `host` announces for `target`, in order and once each.
+pub fn features(config: &Config, host: &Host, target: Target) -> Vec<&'static str> {
+    let mut features: Vec<&str> = SPECS
+        .iter()
+        .filter(|spec| is_served(spec, config, host))
+        .flat_map(|spec| spec.features.iter())
+        .filter(|(of, _)| *of == target)
+        .map(|(_, feature)| *feature)
+        .collect();
+    features.sort_unstable();
+    features.dedup();
+    features
+}
+
+/// An iq of type get or set for the server or one of its accounts.
+pub struct Request {
+    /// The whole stanza, `from` stamped.
+    pub stanza: Stanza,
+    /// Its one payload.
+    pub payload: Element,
+    /// Whether it is of type set.
+    pub set: bool,
+    /// The requester.
+    pub from: Jid,
+    /// The recipient: the domain of a host or of one of its components, or an account's bare JID.
+    pub to: BareJid,
+    /// The requester's session, if it is one of ours.
+    pub session: Option<Arc<SessionHandle>>,
+    /// The configuration valid when it was read.
+    pub config: Arc<Config>,
+    /// Work to run after the answer is sent.
+    pub afterwards: Afterwards,
+}
+
+/// Work that a handler defers until its answer is sent, such as pushes and notifications that must not precede it. It also runs
+/// if the requesting session ends before the answer.
+#[derive(Clone, Default)]
+pub struct Afterwards(Arc<Pending>);
+
+#[derive(Default)]
+struct Pending(Mutex<Option<BoxFuture<'static, ()>>>);
+
+impl Drop for Pending {
+    /// Runs the work if the request was dropped without an answer.
+    fn drop(&mut self) {
+        if let Some(work) = self.0.get_mut().take() {
+            tasks::spawn(work);
+        }
+    }
+}
+
+impl Afterwards {
+    /// Schedules `work` to run after the answer.
+    pub fn set(&self, work: impl Future<Output = ()> + Send + 'static) {
+        *self.0.0.lock() = Some(Box::pin(work));
+    }
+
+    /// Runs the deferred work. Call this after sending the answer.
+    pub async fn run(&self) {
+        let work = self.0.0.lock().take();
+        if let Some(work) = work {
+            to_its_end(work).await;
+        }
+    }
+}
+
+impl Request {
+    /// The settings of the host asked, or of the account asked.
+    pub fn host(&self) -> &Host {
+        let domain = self.to.domain();
+        let component = || Component::of(&self.config, domain).map(|(_, host)| host);
+        let host = self.config.host(domain).or_else(component);
+        host.expect("routed only for hosts that are served")
+    }
+
+    /// Whether a session addresses its own account.
+    pub fn is_own(&self) -> bool {
+        self.session.is_some() && self.from.bare_str() == self.to.as_str()
+    }
+
+    /// The requester's session.
+    ///
+    /// # Errors
+    /// `not-allowed` if the requester has no session here.
+    pub fn own_session(&self) -> Result<&Arc<SessionHandle>, StanzaError> {
+        self.session
+            .as_ref()
+            .ok_or_else(|| StanzaError::new(StanzaCondition::NotAllowed))
+    }
+}
+
+/// The result's payload, or the error.
+pub type Answer = Result<Option<Element>, StanzaError>;
+
+/// How a route answers requests.
+pub enum Handler {
+    /// With an empty result, so the payload need not be parsed.
+    Empty,
+    /// By calling this function.
+    By(Box<dyn Fn(Request) -> BoxFuture<'static, Answer> + Send + Sync>),
+}
+
+impl Handler {
+    /// A handler that knows its answer at once.
+    pub fn at_once(answer: impl Fn(Request) -> Answer + Send + Sync + 'static) -> Handler {
+        Handler::By(Box::new(move |request| {
+            Box::pin(std::future::ready(answer(request)))
+        }))
+    }
+}
+
+/// A handler that gives each request, with a clone of the parts it needs, to `answer`.
+pub fn handler<P, F>(parts: &P, answer: impl Fn(P, Request) -> F + Send + Sync + 'static) -> Handler
+where
+    P: Clone + Send + Sync + 'static,
+    F: Future<Output = Answer> + Send + 'static,
+{
+    let parts = parts.clone();
+    Handler::By(Box::new(move |request| {
+        Box::pin(answer(parts.clone(), request))
+    }))
+}
+
+/// Who may ask an account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Access {
+    /// The account itself.
+    Own,
+    /// Anyone. The handler does its own access checks.
+    Anyone,
+}
+
+/// Maps an IQ payload and a kind of recipient to a handler.
+pub struct Route {
+    /// The kind of recipient.
+    pub target: Target,
+    /// The payload's namespace.
+    pub ns: &'static str,
+    /// The payload's name.
+    pub name: &'static str,
+    /// Who may send the request. Requests to the server itself are open to anyone.
+    pub access: Access,
+    /// The feature that a host must have enabled.
+    pub switch: Option<Feature>,
+    /// Answers the request.
+    pub handler: Handler,
+}
+
+impl Route {
+    fn is(&self, target: Target, name: &str) -> bool {
+        self.target == target && self.name == name
+    }
+
+    fn serves(&self, target: Target, is_own: bool) -> bool {
+        target == Target::Server || self.access == Access::Anyone || is_own
+    }
+}
+
+/// All routes, by the payload's namespace.
+pub struct Routes {
+    routes: HashMap<&'static str, Vec<Route>, RandomState>,
+}
+
+impl Routes {
+    /// Takes the routes of every extension. Two of one key are a programming error.
+    pub fn new(routes: impl IntoIterator<Item = Route>) -> Routes {
+        let mut map: HashMap<&str, Vec<Route>, RandomState> = HashMap::default();
+        for route in routes {
+            let of_namespace = map.entry(route.ns).or_default();
+            let (target, name) = (route.target, route.name);
+            let same = of_namespace.iter().any(|other| other.is(target, name));
+            assert!(!same, "two routes for {name} of {} to {target:?}", route.ns);
+            of_namespace.push(route);
+        }
+        Routes { routes: map }
+    }
+
+    fn find(&self, target: Target, ns: &str, name: &str, host: &Host) -> Option<&Route> {
+        let mut of_namespace = self.routes.get(ns)?.iter();
+        let found = of_namespace.find(|route| route.is(target, name));
+        found.filter(|route| route.switch.is_none_or(|feature| host.has(feature)))
+    }
+
+    /// Whether a request with this payload always gets an empty result. `is_own` means that a session addresses its own account.
+    pub fn answers_empty(
+        &self,
+        target: Target,
+        payload: &Child<'_>,
+        host: &Host,
+        is_own: bool,
+    ) -> bool {
+        let found = self.find(target, &payload.ns, payload.name, host);
+        found.is_some_and(|route| {
+            matches!(route.handler, Handler::Empty) && route.serves(target, is_own)
+        })
+    }
+
+    /// Every route, for tests and tables.
+    pub fn all(&self) -> impl Iterator<Item = &Route> {
+        self.routes.values().flatten()
+    }
+
+    /// Answers a request. The error is `service-unavailable` if no route matches (RFC 6121 §8.5.1, RFC 6120 §8.4), or if the
+    /// route is only for the account itself. A set request runs to completion even if the session ends meanwhile.
+    pub fn answer(&self, target: Target, request: Request) -> BoxFuture<'static, Answer> {
+        let unavailable = || StanzaError::new(StanzaCondition::ServiceUnavailable);
+        let (ns, name) = (request.payload.ns(), request.payload.name());
+        let found = self.find(target, ns, name, request.host());
+        let Some(route) = found.filter(|route| route.serves(target, request.is_own())) else {
+            return Box::pin(std::future::ready(Err(unavailable())));
+        };
+        let Handler::By(handler) = &route.handler else {
+            return Box::pin(std::future::ready(Ok(None)));
+        };
+        let set = request.set;
+        let answer = handler(request);
+        if set {
+            return Box::pin(async move { to_its_end(answer).await });
+        }
+        answer
+    }
+}
+
+/// `Some(true)` for an IQ set, `Some(false)` for a get, and `None` otherwise.
+pub fn request_kind(stanza: &Stanza) -> Option<bool> {
+    match stanza.iq_type() {
+        Ok(IqType::Get) => Some(false),
+        Ok(IqType::Set) => Some(true),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use eider_xmpp::ns;
+    use tokio::sync::Notify;
+
+    use super::*;
+
+    fn set() -> Request {
+        let payload = Element::new("query", ns::ROSTER);
+        let iq = Element::new("iq", ns::CLIENT)
+            .with_attr("type", "set")
+            .with_attr("id", "1")
+            .with_child(payload.clone());
+        Request {
+            stanza: Stanza::from_element(&iq),
+            payload,
+            set: true,
+            from: Jid::parse("localhost").unwrap(),
+            to: BareJid::parse("localhost").unwrap(),
+            session: None,
+            config: Arc::new(Config::default()),
+            afterwards: Afterwards::default(),
+        }
+    }
+
+    /// A session that is replaced or kicked drops what it was doing, half way.
+    #[tokio::test]
+    async fn a_change_goes_on_to_its_end_without_who_asked() {
+        let (storage, told) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
+        let (wrote, tells) = (storage.clone(), told.clone());
+        let routes = Routes::new([Route {
+            target: Target::Server,
+            ns: ns::ROSTER,
+            name: "query",
+            access: Access::Own,
+            switch: None,
+            handler: handler(&(wrote, tells), |(wrote, tells), request| async move {
+                wrote.notified().await;
+                request.afterwards.set(async move { tells.notify_one() });
+                Ok(None)
+            }),
+        }]);
+        let mut answer = routes.answer(Target::Server, set());
+        assert!(futures_util::poll!(&mut answer).is_pending());
+        drop(answer);
+        storage.notify_one();
+        told.notified().await;
+    }
+}

@@ -1,0 +1,569 @@
+//! XEP-0163: Personal Eventing Protocol, which gives each account its own pubsub service (XEP-0060).
+
+pub mod audience;
+mod notices;
+
+use std::sync::Arc;
+
+use aws_lc_rs::rand::{SecureRandom, SystemRandom};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use eider_base::tasks;
+use eider_config::{ConfigWatch, Feature};
+use eider_core::account::cache::AccountCache;
+use eider_core::messages::federation::RemoteDomains;
+use eider_core::peers::messages;
+use eider_core::presence::PresenceWatcher;
+use eider_core::roster::Rosters;
+use eider_core::sessions::mailbox::Delivery;
+use eider_core::sessions::{SessionHandle, Sessions};
+use eider_core::spec::Component;
+use eider_pubsub::{ACCOUNT_FEATURES, Call, Engine, SERVICE_FEATURES};
+use eider_storage::Timestamp;
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::ns;
+use eider_xmpp::payload::data_forms::Form;
+use eider_xmpp::stanza::Stanza;
+use futures_util::future::BoxFuture;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use crate::avatar::Avatars;
+use crate::bookmarks::Bookmarks;
+use crate::capabilities::{Capabilities, Learned};
+use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler};
+
+/// Declares support for XEP-0163.
+pub const SPEC: Spec = Spec {
+    number: 163,
+    name: "Personal Eventing Protocol",
+    version: "1.2.2",
+    status: Status::Complete,
+    note: "",
+    features: &of(Target::Account, ACCOUNT_FEATURES),
+    switch: Some(Feature::Pep),
+};
+
+/// Declares a specification that needs nothing from the server beyond XEP-0163.
+const fn published(number: u16, name: &'static str, version: &'static str) -> Spec {
+    Spec {
+        number,
+        name,
+        version,
+        status: Status::Complete,
+        note: "through PEP (XEP-0163)",
+        features: &[],
+        switch: Some(Feature::Pep),
+    }
+}
+
+/// XEP-0172.
+pub const NICK_SPEC: Spec = published(172, "User Nickname", "1.1");
+/// XEP-0384.
+pub const OMEMO_SPEC: Spec = published(384, "OMEMO Encryption", "0.9.1");
+/// XEP-0490.
+pub const DISPLAYED_SPEC: Spec = published(490, "Message Displayed Synchronization", "1.0.1");
+
+/// Pairs each feature with its target.
+const fn of<const N: usize>(
+    target: Target,
+    names: [&'static str; N],
+) -> [(Target, &'static str); N] {
+    let mut features = [(target, ""); N];
+    let mut at = 0;
+    while at < N {
+        features[at].1 = names[at];
+        at += 1;
+    }
+    features
+}
+
+/// XEP-0060: the service of a host, in `services/src/pubsub/`. Accounts have what XEP-0163 asks for.
+pub const PUBSUB_SPEC: Spec = Spec {
+    number: 60,
+    name: "Publish-Subscribe",
+    version: "1.30.0",
+    status: Status::Partial,
+    note: "notification digests are not supported",
+    features: &of(Target::Component(Component::Pubsub), SERVICE_FEATURES),
+    switch: Some(Feature::Pubsub),
+};
+
+/// XEP-0248, at the same services.
+pub const COLLECTIONS_SPEC: Spec = Spec {
+    number: 248,
+    name: "PubSub Collection Nodes",
+    version: "0.5.0",
+    status: Status::Partial,
+    note: "a node can be in only one collection, and only an owner of both can add it; items are retrieved from leaf nodes only",
+    features: &[(
+        Target::Component(Component::Pubsub),
+        "http://jabber.org/protocol/pubsub#collections",
+    )],
+    switch: Some(Feature::Pubsub),
+};
+
+/// XEP-0115, for `+notify`.
+pub const CAPABILITIES_SPEC: Spec = Spec {
+    number: 115,
+    name: "Entity Capabilities",
+    version: "1.6.0",
+    status: Status::Complete,
+    note: "",
+    features: &[
+        (Target::Server, ns::CAPS),
+        (Target::Server, ns::CAPS_OPTIMIZE),
+    ],
+    switch: None,
+};
+
+/// The limit on concurrent reads of last items over all sessions, so that a burst of presence cannot saturate the database.
+const LAST_ITEMS_AT_ONCE: usize = 32;
+
+/// Nodes whose last items are read at once: an item may be of 256 KiB.
+pub const LAST_ITEMS_NODES: usize = 16;
+
+/// The dependencies of [`Pep`].
+pub struct PepParts {
+    /// The current configuration.
+    pub config: ConfigWatch,
+    /// Answers requests.
+    pub engine: Engine,
+    /// The notifications that each client wants.
+    pub capabilities: Arc<Capabilities>,
+    /// Block lists.
+    pub facts: Arc<AccountCache>,
+    /// Rosters.
+    pub rosters: Arc<Rosters>,
+    /// Bound sessions.
+    pub sessions: Arc<Sessions>,
+    /// Other servers.
+    pub remote_domains: Arc<RemoteDomains>,
+}
+
+/// Pubsub on the accounts of our hosts.
+pub struct Pep {
+    parts: PepParts,
+    /// Limits the concurrent reads of last items.
+    turns: Semaphore,
+}
+
+/// A name nobody can guess: 128 random bits.
+pub fn token() -> String {
+    let mut bytes = [0u8; 16];
+    SystemRandom::new()
+        .fill(&mut bytes)
+        .expect("the system has randomness");
+    URL_SAFE_NO_PAD.encode(bytes)
+}
+
+fn now() -> Timestamp {
+    eider_base::clock::timestamp()
+}
+
+impl Pep {
+    /// Creates the service.
+    pub fn new(parts: PepParts) -> Pep {
+        Pep {
+            parts,
+            turns: Semaphore::new(LAST_ITEMS_AT_ONCE),
+        }
+    }
+
+    /// The pubsub engine, which the hosts' pubsub services use too.
+    pub fn engine(&self) -> &Engine {
+        &self.parts.engine
+    }
+
+    /// Waits for a permit to read last items. Hold it during the read.
+    pub async fn turn(&self) -> Option<SemaphorePermit<'_>> {
+        self.turns.acquire().await.ok()
+    }
+
+    fn call<'a>(&self, service: &'a BareJid, from: &'a Jid, set: bool) -> Call<'a> {
+        Call {
+            service,
+            authority: self.parts.engine.account(service, from),
+            from,
+            set,
+            now: now(),
+            token: &token,
+        }
+    }
+
+    /// Routes of both namespaces. Requests pass through `bookmarks` and then `avatars`, which keep other stores in step.
+    pub fn routes(bookmarks: &Arc<Bookmarks>, avatars: &Arc<Avatars>) -> Vec<Route> {
+        let parts = (bookmarks.clone(), avatars.clone());
+        let route = |ns: &'static str| Route {
+            target: Target::Account,
+            ns,
+            name: "pubsub",
+            access: Access::Anyone,
+            switch: Some(Feature::Pep),
+            handler: handler(&parts, |(bookmarks, avatars), request| async move {
+                let answer = bookmarks.pubsub(&request).await?;
+                avatars.after(&request).await;
+                Ok(answer)
+            }),
+        };
+        vec![route(ns::PUBSUB), route(ns::PUBSUB_OWNER)]
+    }
+
+    /// Answers a pubsub request to an account, and sends the notifications that it causes.
+    pub(crate) async fn request(&self, request: &Request) -> Answer {
+        self.may_know(request).await?;
+        let answer = self
+            .parts
+            .engine
+            .handle(
+                &self.call(&request.to, &request.from, request.set),
+                &request.payload,
+            )
+            .await?;
+        if request.set {
+            self.note_change(&request.to, &request.payload);
+        }
+        self.send(answer.notices).await;
+        Ok(answer.payload)
+    }
+
+    /// Push notifications follow the nicknames and settings in bookmarks (XEP-0492).
+    fn note_change(&self, account: &BareJid, pubsub: &Element) {
+        let mut parts = pubsub.children();
+        if parts.any(|part| part.attr("node") == Some(ns::BOOKMARKS)) {
+            self.parts.facts.forget_bookmarks(account.as_str());
+        }
+    }
+
+    /// Prevents account enumeration (RFC 6121 §8.5.1). A requester who cannot see the account's presence can reach its existing
+    /// nodes, and otherwise gets the same error as for a missing account.
+    async fn may_know(&self, request: &Request) -> Result<(), StanzaError> {
+        let account = &request.to;
+        let failed = |error| eider_base::errors::storage_error(&error);
+        let unavailable = || StanzaError::new(StanzaCondition::ServiceUnavailable);
+        let known = self.parts.facts.load(account).await.map_err(failed)?;
+        let facts = known.ok_or_else(unavailable)?;
+        if request.is_own() {
+            return Ok(());
+        }
+        let contacts = self.parts.rosters.contacts(facts.id).await;
+        if contacts
+            .map_err(failed)?
+            .state(request.from.bare_str())
+            .from()
+        {
+            return Ok(());
+        }
+        let mut parts = request.payload.children();
+        let node = parts.find_map(|part| part.attr("node"));
+        let found = self
+            .parts
+            .engine
+            .has_node(account, node.unwrap_or_default());
+        if found.await.map_err(failed)? {
+            Ok(())
+        } else {
+            Err(unavailable())
+        }
+    }
+
+    /// XEP-0060 §5.3 to §5.5: disco#info or disco#items of a node, or disco#items of the account.
+    ///
+    /// # Errors
+    /// If the pubsub engine refuses the request.
+    pub async fn disco(&self, request: &Request) -> Result<Element, StanzaError> {
+        let call = self.call(&request.to, &request.from, false);
+        let set = request.payload.child("set", ns::RSM);
+        let engine = &self.parts.engine;
+        let answer = match (request.payload.ns(), request.payload.attr("node")) {
+            (ns::DISCO_INFO, Some(node)) => engine.node_info(&call, node).await,
+            (_, Some(node)) => engine.item_list(&call, node, set).await,
+            (_, None) => engine.node_list(&call).await,
+        };
+        answer.map_err(|problem| problem.to_error())
+    }
+
+    /// Whether an account has such a node and the asker may read its items.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn shows(&self, request: &Request, node: &str) -> Result<bool, StanzaError> {
+        let call = self.call(&request.to, &request.from, false);
+        let shown = self.parts.engine.shows(&call, node).await;
+        shown.map_err(|problem| problem.to_error())
+    }
+
+    /// disco#items of an account: every node that the asker may see.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn nodes(&self, request: &Request) -> Result<Element, StanzaError> {
+        let call = self.call(&request.to, &request.from, false);
+        let list = self.parts.engine.node_list(&call).await;
+        list.map_err(|problem| problem.to_error())
+    }
+
+    /// Updates a client's notification interests from its available presence.
+    pub fn presence(
+        self: &Arc<Self>,
+        session: &Arc<SessionHandle>,
+        presence: &Stanza,
+        came_online: bool,
+    ) {
+        // For a federated client, the relevant host is the one to which it sent presence.
+        let is_visitor = self.parts.remote_domains.has(&session.full);
+        let shown_to = presence.to().filter(|_| is_visitor).map(Jid::domain);
+        let host = shown_to.unwrap_or(session.bare.domain());
+        let has_pep = {
+            let config = self.parts.config.borrow();
+            let host = config.host(host);
+            host.is_some_and(|host| host.has(Feature::Pep))
+        };
+        if !has_pep {
+            return;
+        }
+        self.learned(
+            session,
+            self.parts
+                .capabilities
+                .presence(session, presence, came_online),
+        );
+    }
+
+    /// Handles an IQ result or error from a client to its own account, which may answer a capabilities query.
+    pub fn answered(self: &Arc<Self>, session: &Arc<SessionHandle>, iq: &Stanza) {
+        for (session, learned) in self.parts.capabilities.answered(session, iq) {
+            self.learned(&session, learned);
+        }
+    }
+
+    /// XEP-0163 §4.3.4: sends the last items of newly interesting nodes, in the background.
+    fn learned(self: &Arc<Self>, session: &Arc<SessionHandle>, learned: Learned) {
+        let Learned::New(mut nodes) = learned else {
+            return;
+        };
+        // Include the nodes whose items may not have been sent yet.
+        if session.last_items.is_under_way()
+            && let Some(interests) = session.interests()
+        {
+            nodes = interests.nodes().to_vec();
+        }
+        self.start_last_items(session, nodes);
+    }
+
+    fn start_last_items(self: &Arc<Self>, session: &Arc<SessionHandle>, nodes: Vec<String>) {
+        let (pep, to) = (self.clone(), session.clone());
+        session.last_items.start(session.ended(), async move {
+            let mut services = vec![to.bare.clone()];
+            if pep.parts.remote_domains.has(&to.full) {
+                services = to.directed().iter().map(Jid::bare).collect();
+            }
+            if let Some(account) = to.account
+                && let Ok(contacts) = pep.parts.rosters.contacts(account).await
+            {
+                let seen = contacts.iter().filter(|contact| contact.state.to());
+                services.extend(seen.map(|contact| contact.jid.clone()));
+            }
+            for service in services {
+                pep.last_items(&service, &to, &nodes).await;
+            }
+        });
+    }
+
+    /// Sends the last items of a service's nodes, as fast as the client reads them.
+    async fn last_items(&self, service: &BareJid, to: &SessionHandle, nodes: &[String]) {
+        if self.parts.config.borrow().host(service.domain()).is_none() {
+            return;
+        }
+        for nodes in nodes.chunks(LAST_ITEMS_NODES) {
+            let last_items = async {
+                // The permit covers only the read, not the wait for a slow client.
+                let _turn = self.turn().await;
+                let from = to.full.clone();
+                let call = self.call(service, &from, false);
+                self.parts.engine.last_items(&call, &to.full, nodes).await
+            };
+            match last_items.await {
+                Ok(notices) => {
+                    if self.blocks(&to.bare, service).await {
+                        return;
+                    }
+                    for notice in notices {
+                        let stanza = Stanza::from_element(&notice.message);
+                        let addressed = stanza.rewrite().to(to.full.clone()).build();
+                        to.mailbox.half_empty().await;
+                        to.mailbox.push_when_room(Delivery::copy(addressed)).await;
+                    }
+                }
+                Err(error) => {
+                    tracing::warn!(%service, %error, "cannot send the last published PEP items")
+                }
+            }
+        }
+    }
+
+    /// Handles a change to a contact's presence subscription, roster groups or blocking. Explicit subscriptions that lose access
+    /// end before this returns. A contact who gains access gets the last items in the background.
+    pub async fn contact_changed(
+        self: &Arc<Self>,
+        account: &BareJid,
+        contact: &BareJid,
+        sees_more: bool,
+    ) {
+        let from = account.to_jid();
+        let call = self.call(account, &from, true);
+        match self.parts.engine.contact_changed(&call, contact).await {
+            Ok(answer) => self.send(answer.notices).await,
+            Err(error) => {
+                tracing::warn!(%account, %error, "cannot update PEP subscriptions after a roster change")
+            }
+        }
+        if sees_more {
+            self.send_last_items(account, contact);
+        }
+    }
+
+    /// Sends an account's last items to the clients of a contact, wherever its home is.
+    fn send_last_items(self: &Arc<Self>, account: &BareJid, contact: &BareJid) {
+        let peers = &self.parts.sessions.peers;
+        match peers.remote_slot(&contact.to_jid()) {
+            Some(slot) => {
+                let (viewer, account) = (contact.clone(), account.clone());
+                peers.send(slot, &messages::LastItems { viewer, account }, drop);
+            }
+            None => self.show_last_items(contact, account),
+        }
+    }
+
+    /// The clients of `viewer`, whose home is here, get the last items of an account.
+    pub fn show_last_items(self: &Arc<Self>, viewer: &BareJid, account: &BareJid) {
+        let (pep, account) = (self.clone(), account.clone());
+        let sessions = self.parts.sessions.of(viewer.as_str());
+        tasks::spawn(async move {
+            for session in sessions {
+                if let Some(interests) = session.interests() {
+                    pep.last_items(&account, &session, interests.nodes()).await;
+                }
+            }
+        });
+    }
+
+    /// Handles an account's message to itself that answers a subscription request (XEP-0060 §8.6). Returns whether the message
+    /// was such an answer.
+    pub async fn authorization(&self, from: &SessionHandle, message: &Stanza) -> bool {
+        let Some(form) = message.child("x", ns::DATA_FORMS) else {
+            return false;
+        };
+        let sender = from.full.clone();
+        match self
+            .parts
+            .engine
+            .authorization(&self.call(&from.bare, &sender, true), &form)
+            .await
+        {
+            Ok(Some(answer)) => {
+                self.send(answer.notices).await;
+                true
+            }
+            Ok(None) => false,
+            Err(error) => {
+                tracing::debug!(account = %from.bare, %error, "not a decision");
+                true
+            }
+        }
+    }
+
+    /// Publishes for an account, as itself.
+    ///
+    /// # Errors
+    /// As for a client of the account.
+    pub async fn publish(&self, account: &BareJid, pubsub: &Element) -> Result<(), StanzaError> {
+        let from = account.to_jid();
+        let answer = self
+            .parts
+            .engine
+            .handle(&self.call(account, &from, true), pubsub)
+            .await?;
+        self.note_change(account, pubsub);
+        self.send(answer.notices).await;
+        Ok(())
+    }
+
+    /// Items of an account's node, as the account sees them: `<pubsub/>` of the result.
+    ///
+    /// # Errors
+    /// As for a client of the account.
+    pub async fn items(
+        &self,
+        account: &BareJid,
+        pubsub: &Element,
+    ) -> Result<Option<Element>, StanzaError> {
+        let from = account.to_jid();
+        let answer = self
+            .parts
+            .engine
+            .handle(&self.call(account, &from, false), pubsub)
+            .await?;
+        Ok(answer.payload)
+    }
+}
+
+/// Whether a message is for pubsub alone: from an account to itself, with the form that
+/// decides on a subscription request.
+pub fn decides_on_subscription(from: &SessionHandle, stanza: &Stanza) -> bool {
+    let to_self = stanza
+        .to()
+        .is_none_or(|to| to.as_str() == from.bare.as_str());
+    to_self
+        && !stanza.is_error()
+        && stanza.child("x", ns::DATA_FORMS).is_some_and(|form| {
+            Form::parse(&form)
+                .is_ok_and(|form| form.form_type() == Some(ns::PUBSUB_SUBSCRIBE_AUTHORIZATION))
+        })
+}
+
+/// The configured limits for an account's nodes.
+pub fn limits(config: &eider_config::Limits) -> eider_pubsub::Limits {
+    eider_pubsub::Limits {
+        max_items: config.pep_items,
+        max_payload_bytes: config.pep_item_bytes,
+        max_bytes: config.pep_bytes,
+        max_nodes: config.pep_nodes,
+        max_subscriptions: config.pep_subscriptions,
+        max_affiliations: config.pep_subscriptions,
+        max_per_account: config.pep_subscriptions_per_account,
+    }
+}
+
+/// Passes presence events to PEP.
+pub struct Watcher(pub Arc<Pep>);
+
+impl PresenceWatcher for Watcher {
+    fn available(&self, session: &Arc<SessionHandle>, presence: &Stanza, initial: bool) {
+        self.0.presence(session, presence, initial);
+    }
+
+    fn unavailable(&self, session: &Arc<SessionHandle>) {
+        session.set_interests(None);
+    }
+
+    fn missed_events(&self, session: &Arc<SessionHandle>) {
+        if let Some(interests) = session.interests() {
+            self.0.start_last_items(session, interests.nodes().to_vec());
+        }
+    }
+
+    fn subscribed(&self, account: &BareJid, contact: &BareJid) {
+        self.0.send_last_items(account, contact);
+    }
+
+    fn subscription_changed<'a>(
+        &'a self,
+        account: &'a BareJid,
+        contact: &'a BareJid,
+        sees_presence: bool,
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(self.0.contact_changed(account, contact, sees_presence))
+    }
+}

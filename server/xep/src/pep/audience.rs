@@ -1,0 +1,158 @@
+//! XEP-0163 §4: determines from rosters and sessions who may receive an account's PEP notifications.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use eider_core::account::cache::{AccountCache, CachedAccount};
+use eider_core::messages::federation::RemoteDomains;
+use eider_core::peers::messages;
+use eider_core::roster::contacts::Contacts;
+use eider_core::roster::{Rosters, contacts};
+use eider_core::sessions::{SessionHandle, Sessions};
+use eider_pubsub::{Audience, Contact};
+use eider_storage::AccountId;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::privacy::Traffic;
+use futures_util::future::BoxFuture;
+
+/// Contacts and sessions of this host's accounts.
+pub struct Accounts {
+    /// Block lists.
+    pub facts: Arc<AccountCache>,
+    /// Rosters.
+    pub rosters: Arc<Rosters>,
+    /// Bound sessions.
+    pub sessions: Arc<Sessions>,
+    /// Federated contacts.
+    pub remote_domains: Arc<RemoteDomains>,
+}
+
+impl Accounts {
+    /// The available resources of an account whose home is here, except those that hide from `viewer`.
+    pub fn available(&self, account: &BareJid, viewer: &Jid) -> Vec<Jid> {
+        let all = self.sessions.of(account.as_str()).into_iter();
+        let shown = all.filter(|one| one.priority().is_some() && one.shows_to(viewer));
+        shown.map(|one| one.full.clone()).collect()
+    }
+
+    async fn facts(
+        &self,
+        account: &BareJid,
+    ) -> Result<Option<Arc<CachedAccount>>, eider_storage::Error> {
+        self.facts.load(account).await
+    }
+
+    async fn roster(&self, account: AccountId) -> Result<Contacts, eider_storage::Error> {
+        self.rosters.contacts(account).await
+    }
+}
+
+/// The available resources of `entity` that this member knows, each with whether it wants notifications from `node`.
+pub fn local_resources(
+    sessions: &Sessions,
+    remote_domains: &RemoteDomains,
+    entity: &BareJid,
+    node: &str,
+) -> Vec<(Jid, bool)> {
+    let mut all = sessions.of(entity.as_str());
+    if all.is_empty() {
+        all = remote_domains.present(entity);
+    }
+    all.retain(|session| session.priority().is_some() && session.full.resource().is_some());
+    let wants = |session: &SessionHandle| session.interests().is_some_and(|all| all.include(node));
+    all.iter()
+        .map(|one| (one.full.clone(), wants(one)))
+        .collect()
+}
+
+/// Whether the account blocks `other`, or its default privacy list denies all stanzas to it.
+fn is_blocked(facts: &CachedAccount, other: &BareJid) -> bool {
+    let other = other.to_jid();
+    facts.blocks(&other) || facts.denies(None, &other, Traffic::Other)
+}
+
+fn contact(found: &contacts::Contact, facts: &CachedAccount) -> Contact {
+    Contact {
+        jid: found.jid.clone(),
+        sees_presence: found.state.from(),
+        groups: found.groups.iter().map(|group| group.to_string()).collect(),
+        blocked: is_blocked(facts, &found.jid),
+    }
+}
+
+impl Audience for Accounts {
+    fn contact<'a>(
+        &'a self,
+        account: &'a BareJid,
+        other: &'a BareJid,
+    ) -> BoxFuture<'a, Result<Contact, eider_storage::Error>> {
+        Box::pin(async move {
+            let stranger = Contact {
+                jid: other.clone(),
+                sees_presence: false,
+                groups: Vec::new(),
+                blocked: false,
+            };
+            let Some(facts) = self.facts(account).await? else {
+                return Ok(stranger);
+            };
+            let blocked = is_blocked(&facts, other);
+            let roster = self.roster(facts.id).await?;
+            let found = roster.find(other.as_str());
+            Ok(found.map_or(
+                Contact {
+                    blocked,
+                    ..stranger
+                },
+                |found| contact(found, &facts),
+            ))
+        })
+    }
+
+    fn contacts<'a>(
+        &'a self,
+        account: &'a BareJid,
+    ) -> BoxFuture<'a, Result<Vec<Contact>, eider_storage::Error>> {
+        Box::pin(async move {
+            let Some(facts) = self.facts(account).await? else {
+                return Ok(Vec::new());
+            };
+            let roster = self.roster(facts.id).await?;
+            let seeing = roster.iter().filter(|contact| contact.state.from());
+            Ok(seeing
+                .map(|found| contact(found, &facts))
+                .filter(|c| !c.blocked)
+                .collect())
+        })
+    }
+
+    fn groups<'a>(
+        &'a self,
+        account: &'a BareJid,
+    ) -> BoxFuture<'a, Result<BTreeSet<String>, eider_storage::Error>> {
+        Box::pin(async move {
+            let Some(facts) = self.facts(account).await? else {
+                return Ok(BTreeSet::new());
+            };
+            let roster = self.roster(facts.id).await?;
+            let groups = roster.iter().flat_map(|contact| contact.groups.iter());
+            Ok(groups.map(|group| group.to_string()).collect())
+        })
+    }
+
+    fn resources<'a>(
+        &'a self,
+        entity: &'a BareJid,
+        node: &'a str,
+    ) -> BoxFuture<'a, Vec<(Jid, bool)>> {
+        Box::pin(async move {
+            let peers = &self.sessions.peers;
+            let Some(slot) = peers.remote_slot(&entity.to_jid()) else {
+                return local_resources(&self.sessions, &self.remote_domains, entity, node);
+            };
+            let (account, node) = (entity.clone(), node.to_owned());
+            let asked = peers.ask(slot, &messages::Resources { account, node });
+            asked.get().await.unwrap_or_default()
+        })
+    }
+}

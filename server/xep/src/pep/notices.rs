@@ -1,0 +1,93 @@
+//! XEP-0163 §4.3: delivers PEP notifications to sessions on this member, other members and remote servers.
+
+use eider_base::metrics::Metrics;
+use eider_core::account::cache::CachedAccount;
+use eider_core::peers::{handled, messages};
+use eider_core::sessions::mailbox::Delivery;
+use eider_pubsub::Notice;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::stanza::Stanza;
+
+use super::Pep;
+use super::audience::local_resources;
+
+impl Pep {
+    /// Delivers notices.
+    pub(super) async fn send(&self, notices: Vec<Notice>) {
+        let (peers, mut told) = (&self.parts.sessions.peers, Vec::new());
+        for notice in notices {
+            let stanza = Stanza::from_element(&notice.message);
+            self.engine().notifications.inc_by(notice.to.len() as u64);
+            for to in notice.to {
+                match peers.remote_slot(&to) {
+                    Some(slot) => {
+                        let notice = messages::Notice {
+                            to,
+                            stanza: stanza.clone(),
+                            is_pep: true,
+                        };
+                        told.push(peers.ask(slot, &notice));
+                    }
+                    None => self.notify_here(&to, &stanza).await,
+                }
+                if peers.is_busy() {
+                    handled(told.drain(..)).await;
+                }
+            }
+        }
+        handled(told).await;
+    }
+
+    /// Answers another member's [`messages::Resources`]: the account's available resources, and whether each wants `node`.
+    pub fn resources(&self, account: &BareJid, node: &str) -> Vec<(Jid, bool)> {
+        local_resources(
+            &self.parts.sessions,
+            &self.parts.remote_domains,
+            account,
+            node,
+        )
+    }
+
+    /// Whether a local account blocks `service`, does not exist or cannot be loaded.
+    pub(super) async fn blocks(&self, account: &BareJid, service: &BareJid) -> bool {
+        // Remote servers apply their own users' block lists.
+        if self.parts.remote_domains.has(&account.to_jid()) {
+            return false;
+        }
+        let known = self.parts.facts.load(account).await;
+        let is_free =
+            |facts: &CachedAccount| account == service || !facts.blocks(&service.to_jid());
+        !known.is_ok_and(|facts| facts.is_some_and(|facts| is_free(&facts)))
+    }
+
+    /// Delivers a notification at the recipient's home, unless the recipient blocks the publisher.
+    pub async fn notify_here(&self, to: &Jid, stanza: &Stanza) {
+        let Some(service) = stanza.from().map(Jid::bare) else {
+            return;
+        };
+        if self.blocks(&to.bare(), &service).await {
+            return;
+        }
+        let addressed = stanza.rewrite().to(to.clone()).build();
+        if self.parts.remote_domains.has(to) {
+            return self.parts.remote_domains.tell(addressed);
+        }
+        for session in self.parts.sessions.of(to.bare_str()) {
+            if session.full == *to || (to.is_bare() && session.takes_messages()) {
+                let _ = session.mailbox.push(Delivery::copy(addressed.clone()));
+            }
+        }
+    }
+
+    /// Reports the pubsub engine, which the pubsub services use too, and the cache of capabilities.
+    pub fn measure(&self, metrics: &Metrics) {
+        let engine = self.engine();
+        metrics
+            .pubsub_publishes
+            .set(&[], engine.publishes.get() as f64);
+        metrics
+            .pubsub_notifications
+            .set(&[], engine.notifications.get() as f64);
+        self.parts.capabilities.measure(metrics);
+    }
+}

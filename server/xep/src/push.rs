@@ -1,0 +1,139 @@
+//! XEP-0357: Push Notifications. Handles the requests of clients; `core/src/push/` sends the notifications.
+
+use std::sync::Arc;
+
+use eider_base::errors::storage_error;
+use eider_config::{Action, Feature};
+use eider_core::messages::federation::RemoteDomains;
+use eider_core::push::Push;
+use eider_core::sessions::SessionHandle;
+use eider_net::access::{Policy, Subject};
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::ns;
+use eider_xmpp::payload::push::{self, Enable};
+
+use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler};
+
+/// Declares support for XEP-0357.
+pub const SPEC: Spec = Spec {
+    number: 357,
+    name: "Push Notifications",
+    version: "0.4.1",
+    status: Status::Complete,
+    note: "With Tigase's extensions for encryption, priority, calls, muted chats and group chats.",
+    features: &[
+        (Target::Account, ns::PUSH),
+        (Target::Account, ns::TIGASE_ENCRYPT),
+        (Target::Account, ns::TIGASE_ENCRYPT_AES),
+        (Target::Account, ns::TIGASE_PRIORITY),
+        (Target::Account, ns::TIGASE_JINGLE),
+        (Target::Account, ns::TIGASE_MUTED),
+        (Target::Account, ns::TIGASE_GROUPCHAT),
+    ],
+    switch: Some(Feature::Push),
+};
+
+/// Declares support for XEP-0492.
+pub const SETTINGS_SPEC: Spec = Spec {
+    number: 492,
+    name: "Chat notification settings",
+    version: "0.2.0",
+    status: Status::Complete,
+    note: "Push notifications for group chats follow the settings in bookmarks.",
+    features: &[],
+    switch: Some(Feature::Push),
+};
+
+/// The size limit of a request. Most of it is for the lists of muted chats and of rooms.
+const REQUEST_BYTES_MAX: usize = 32 * 1024;
+/// The size limit of the node and the publish options together, which every notification repeats.
+const OPTIONS_BYTES_MAX: usize = 4 * 1024;
+
+/// Handles `<enable/>` and `<disable/>`.
+pub struct Registrations {
+    /// Stores the registrations.
+    pub push: Arc<Push>,
+    /// Access rules.
+    pub policy: Arc<Policy>,
+    /// Knows the federation rules.
+    pub remote_domains: Arc<RemoteDomains>,
+}
+
+impl Registrations {
+    /// The routes of both requests.
+    pub fn routes(self) -> Vec<Route> {
+        let this = Arc::new(self);
+        let route = |name| Route {
+            target: Target::Account,
+            ns: ns::PUSH,
+            name,
+            access: Access::Own,
+            switch: Some(Feature::Push),
+            handler: handler(
+                &this,
+                |this, request| async move { this.answer(&request).await },
+            ),
+        };
+        vec![route("enable"), route("disable")]
+    }
+
+    async fn answer(&self, request: &Request) -> Answer {
+        let bad = |text| StanzaError::new(StanzaCondition::BadRequest).text(text);
+        let (session, payload) = (request.own_session()?, &request.payload);
+        if !request.set {
+            return Err(bad("the request must be of type set"));
+        }
+        if session.account.is_none() || session.full.is_bare() {
+            let text = "only the clients of registered accounts can use push notifications";
+            return Err(StanzaError::new(StanzaCondition::NotAllowed).text(text));
+        }
+        let done = if payload.name() == "enable" {
+            let settings = Enable::parse(payload).map_err(bad)?;
+            self.check(request, session, &settings)?;
+            self.push.enable(session, &settings, payload).await
+        } else {
+            let (service, node) = (push::service(payload).map_err(bad)?, payload.attr("node"));
+            let removed = self.push.disable(&session.bare, &service, node).await;
+            removed.map(drop)
+        };
+        done.map(|()| None).map_err(|error| storage_error(&error))
+    }
+
+    /// Notifications come from the host and carry data of the client's choice, so they must not get around the account's rules.
+    fn check(
+        &self,
+        request: &Request,
+        session: &SessionHandle,
+        settings: &Enable,
+    ) -> Result<(), StanzaError> {
+        let refuse = |condition, text| Err(StanzaError::new(condition).text(text));
+        let options = settings.options.as_ref().map(|form| form.to_xml());
+        let repeated = options.iter().chain(&settings.node).map(String::len);
+        if repeated.sum::<usize>() > OPTIONS_BYTES_MAX {
+            let text = "the node and the publish options must not exceed 4 KiB";
+            return refuse(StanzaCondition::NotAcceptable, text);
+        }
+        if request.payload.to_xml().len() > REQUEST_BYTES_MAX {
+            let text = "the request must not exceed 32 KiB";
+            return refuse(StanzaCondition::NotAcceptable, text);
+        }
+        let service = &settings.service;
+        if !self.remote_domains.has(service) {
+            let text = "the app server must be a remote server or an external component";
+            return refuse(StanzaCondition::NotAcceptable, text);
+        }
+        let subject = Subject {
+            account: Some(session.bare.as_str()),
+            host: Some(session.bare.domain()),
+            address: session.peer(),
+        };
+        let is_allowed = request.config.component(service.domain()).is_some()
+            || self.policy.allows(Action::SendOutside, &subject);
+        let forbidden = self.remote_domains.forbids(&session.full, service);
+        if !is_allowed || forbidden.is_some() {
+            let text = "this server's rules do not allow you to reach the app server";
+            return refuse(StanzaCondition::NotAllowed, text);
+        }
+        Ok(())
+    }
+}

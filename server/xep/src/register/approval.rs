@@ -1,0 +1,127 @@
+//! Registrations that await an administrator's approval: their limit, the notification, and their expiry.
+//!
+//! Such an account is disabled. Enabling it approves it, and removing it rejects it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eider_base::{clock, tasks};
+use eider_config::{Config, Host};
+use eider_core::account::changes::{Account, Change, Error};
+use eider_storage::{AccountFilter, DisabledBy};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{ErrorType, StanzaError};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::ns;
+use eider_xmpp::stanza::Stanza;
+
+use super::Registration;
+use crate::pep::token;
+use crate::storage_error;
+
+/// Added to the instructions of the registration form.
+pub(super) const NOTICE: &str = "An administrator must approve your account before you can log in.";
+/// Time between two searches for expired registrations.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
+/// The most accounts of a host that one search removes.
+const EXPIRED_MAX: u32 = 1_000;
+
+fn pending() -> AccountFilter {
+    AccountFilter {
+        disabled_by: Some(DisabledBy::Approval),
+        ..AccountFilter::default()
+    }
+}
+
+impl Registration {
+    /// Refuses a registration if the host has its maximum of accounts that await approval.
+    pub(super) async fn check_pending(
+        &self,
+        config: &Config,
+        host: &Host,
+    ) -> Result<(), StanzaError> {
+        let (most, filter) = (config.registration.pending_accounts, pending());
+        let found = self
+            .parts
+            .storage
+            .account_select(&host.name, None, &filter, most)
+            .await;
+        if found.map_err(|error| storage_error(&error))?.len() < most as usize {
+            return Ok(());
+        }
+        let error = StanzaError::over("pending_accounts").kind(ErrorType::Wait);
+        Err(error.text("too many accounts await approval; try again later"))
+    }
+
+    /// Sends the host's administrators a message about a new account, in the background.
+    pub(super) fn notify(&self, host: &Host, account: &BareJid) {
+        let Ok(from) = BareJid::parse(&host.name) else {
+            return;
+        };
+        let text = format!(
+            "The new account {account} awaits approval. Enable it to approve it, or remove it to reject it."
+        );
+        for admin in &host.admins {
+            let message = Element::new("message", ns::CLIENT)
+                .with_attr("type", "chat")
+                .with_attr("id", token())
+                .with_attr("from", from.as_str())
+                .with_attr("to", admin.as_str())
+                .with_child(Element::new("body", ns::CLIENT).with_text(&text));
+            let sent = (self.parts.courier)(from.clone(), Stanza::from_element(&message));
+            let admin = admin.clone();
+            tasks::spawn(async move {
+                if let Err(error) = sent.await {
+                    tracing::warn!(
+                        admin,
+                        error,
+                        "cannot notify an administrator of an account that awaits approval"
+                    );
+                }
+            });
+        }
+    }
+
+    /// Periodically removes the accounts that have awaited approval for `registration.pending_days`. Never returns.
+    pub async fn expire_pending(self: Arc<Self>) {
+        loop {
+            let config = self.parts.config.borrow().clone();
+            for host in &config.hosts {
+                if let Err(error) = self.expire(&config, host).await {
+                    tracing::warn!(host = host.name, %error, "cannot remove accounts that were not approved; will retry");
+                }
+            }
+            tokio::time::sleep(EXPIRY_INTERVAL).await;
+        }
+    }
+
+    async fn expire(&self, config: &Arc<Config>, host: &Host) -> Result<(), Error> {
+        let seconds = u64::from(config.registration.pending_days) * 86_400;
+        let filter = AccountFilter {
+            created_before: Some(clock::timestamp().minus_seconds(seconds)),
+            ..pending()
+        };
+        for _ in 0..EXPIRED_MAX {
+            // One at a time, so that an account that has been approved meanwhile stays.
+            let mut found = self
+                .parts
+                .storage
+                .account_select(&host.name, None, &filter, 1)
+                .await?;
+            let Some(expired) = found.pop() else { break };
+            let account = Account {
+                localpart: expired.localpart,
+                host: host.name.clone(),
+            };
+            let (jid, changes) = (account.jid(), &self.parts.changes);
+            changes
+                .change(config.clone(), account, Change::Remove, None)
+                .await?;
+            tracing::info!(
+                account = jid,
+                "account removed because it was not approved in time"
+            );
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,272 @@
+//! XEP-0363: HTTP File Upload. Answers requests for upload and download URLs, which `uploads/src/http.rs` serves.
+
+use std::sync::Arc;
+
+use eider_base::clock;
+use eider_base::errors::storage_error;
+use eider_base::metrics::Metrics;
+use eider_config::{Config, Feature, Host};
+use eider_core::spec::{Component, Spec, Status, Target};
+use eider_storage::{AccountId, Reserved, Storage, Timestamp, Upload, UploadLimits, UploadPurpose};
+use eider_uploads::store;
+use eider_uploads::store::{Backend, Files};
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::ns;
+use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
+use eider_xmpp::payload::disco::{Identity, Info};
+use eider_xmpp::payload::upload::{Purpose, SlotRequest, retry, slot, too_large};
+
+use crate::{Access, Answer, Request, Route, features, handler};
+
+const TARGET: Target = Target::Component(Component::Upload);
+
+/// Declares support for XEP-0363.
+pub const SPEC: Spec = Spec {
+    number: 363,
+    name: "HTTP File Upload",
+    version: "1.2.0",
+    status: Status::Complete,
+    note: "",
+    features: &[
+        (TARGET, ns::DISCO_INFO),
+        (TARGET, ns::DISCO_ITEMS),
+        (TARGET, ns::UPLOAD),
+        (TARGET, ns::UPLOAD_MESSAGE),
+        (TARGET, ns::UPLOAD_PROFILE),
+        (TARGET, ns::UPLOAD_EPHEMERAL),
+        (TARGET, ns::UPLOAD_PERMANENT),
+    ],
+    switch: Some(Feature::Uploads),
+};
+
+/// The longest name that recipients' file systems accept.
+const NAME_BYTES_MAX: usize = 255;
+/// A longer text after the last dot is not treated as an extension.
+const EXTENSION_BYTES_MAX: usize = 16;
+
+/// The service discovery information of the upload service (§3).
+pub fn info(config: &Config, host: &Host) -> Info {
+    let max = config.uploads.file_max_bytes.to_string();
+    let max = Field::new("max-file-size", FieldKind::TextSingle).value(max);
+    Info {
+        node: None,
+        identities: vec![Identity::new("store", "file").named(Component::Upload.name())],
+        features: features(config, host, TARGET)
+            .into_iter()
+            .map(Into::into)
+            .collect(),
+        forms: vec![Form::typed(FormKind::Result, ns::UPLOAD).with(max)],
+    }
+}
+
+/// The route for slot requests. `files` is `None` if no store is configured.
+pub fn routes(
+    storage: &Arc<dyn Storage>,
+    files: Option<&Arc<Files>>,
+    metrics: &Arc<Metrics>,
+) -> Vec<Route> {
+    let parts = Arc::new((storage.clone(), files.cloned(), metrics.clone()));
+    vec![Route {
+        target: TARGET,
+        ns: ns::UPLOAD,
+        name: "request",
+        access: Access::Anyone,
+        switch: Some(Feature::Uploads),
+        handler: handler(&parts, |parts, request| async move {
+            answer(&*parts.0, parts.1.as_deref(), &parts.2, &request).await
+        }),
+    }]
+}
+
+async fn answer(
+    storage: &dyn Storage,
+    files: Option<&Files>,
+    metrics: &Metrics,
+    request: &Request,
+) -> Answer {
+    let (config, host) = (&request.config, request.host());
+    let own = request.own_session()?.account;
+    let own = own.filter(|_| request.from.domain() == host.name);
+    let account = own.ok_or_else(|| {
+        let text = format!("Only accounts of {} can upload files here", host.name);
+        StanzaError::new(StanzaCondition::Forbidden).text(text)
+    })?;
+    let bad = |text: String| StanzaError::new(StanzaCondition::BadRequest).text(text);
+    if request.set {
+        return Err(bad(
+            "Request an upload slot with an IQ of type get".to_owned()
+        ));
+    }
+    let asked = SlotRequest::parse(&request.payload).map_err(|error| bad(error.to_string()))?;
+    let files = files.ok_or_else(unavailable)?;
+    let size = asked.size;
+    let (put, get) = give(storage, files, (config, host), account, asked).await?;
+    let counters = metrics.host(&host.name);
+    counters.uploads.inc();
+    counters.upload_bytes.inc_by(size);
+    Ok(Some(slot(&put, &get)))
+}
+
+fn unavailable() -> StanzaError {
+    let error = StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait);
+    error.text("Uploads are temporarily unavailable. Try again later")
+}
+
+/// Reserves an upload slot for an account, and returns its PUT and GET URLs.
+///
+/// # Errors
+/// The error for the client.
+pub async fn give(
+    storage: &dyn Storage,
+    files: &Files,
+    (config, host): (&Config, &Host),
+    account: AccountId,
+    asked: SlotRequest,
+) -> Result<(String, String), StanzaError> {
+    check(config, &asked)?;
+    let store = files.store().ok_or_else(unavailable)?;
+    let now = clock::timestamp();
+    let upload = Upload {
+        id: store::new_id(),
+        account,
+        host: host.name.clone(),
+        purpose: match asked.purpose {
+            Purpose::Message => UploadPurpose::Message,
+            Purpose::Profile => UploadPurpose::Profile,
+            Purpose::Ephemeral(_) => UploadPurpose::Ephemeral,
+            Purpose::Permanent => UploadPurpose::Permanent,
+        },
+        name: file_name(&asked.filename),
+        content_type: asked.content_type,
+        size: asked.size,
+        made_at: now,
+        stored_at: None,
+        expires_at: end(config, asked.purpose, now),
+    };
+    reserve(storage, (config, host), &upload).await?;
+    let get = store::url(config, host, &upload);
+    let put = match store.backend() {
+        Backend::Directory(_) => get.clone(),
+        Backend::Bucket(bucket) => {
+            let signed = bucket.address_to_put(&upload.id, upload.size).await;
+            signed.map_err(|error| {
+                tracing::error!(%error, "cannot sign an upload URL");
+                unavailable()
+            })?
+        }
+    };
+    Ok((put, get))
+}
+
+/// Checks the size limit, which does not depend on a quota.
+fn check(config: &Config, asked: &SlotRequest) -> Result<(), StanzaError> {
+    let max = config.uploads.file_max_bytes;
+    if asked.size > max {
+        return Err(StanzaError::new(StanzaCondition::NotAcceptable)
+            .kind(ErrorType::Modify)
+            .limit("file_max_bytes")
+            .text(format!(
+                "File too large. The maximum file size is {max} bytes"
+            ))
+            .application(too_large(max)));
+    }
+    Ok(())
+}
+
+/// A name that recipients can save: without path separators, and shortened before its extension if it is too long.
+pub fn file_name(asked: &str) -> String {
+    let mut name = asked.replace(['/', '\\'], "_");
+    if name.len() > NAME_BYTES_MAX {
+        let dot = name
+            .rfind('.')
+            .filter(|dot| name.len() - dot <= EXTENSION_BYTES_MAX);
+        let extension = dot.unwrap_or(name.len());
+        let room = NAME_BYTES_MAX - (name.len() - extension);
+        let cut = (0..=room).rfind(|at| name.is_char_boundary(*at));
+        name.replace_range(cut.unwrap_or_default()..extension, "");
+    }
+    name
+}
+
+/// The expiry time of a file whose slot is requested now.
+pub fn end(config: &Config, purpose: Purpose, now: Timestamp) -> Timestamp {
+    let uploads = &config.uploads;
+    let days = match purpose {
+        Purpose::Message => uploads.message_days,
+        Purpose::Profile => uploads.profile_days,
+        Purpose::Ephemeral(_) => uploads.ephemeral_days,
+        Purpose::Permanent => uploads.permanent_days,
+    };
+    let kept = match days {
+        0 => i64::MAX,
+        days => now.0.saturating_add(i64::from(days) * 86_400_000_000),
+    };
+    match purpose {
+        Purpose::Ephemeral(end) => Timestamp(kept.min(end)),
+        _ => Timestamp(kept),
+    }
+}
+
+async fn reserve(
+    storage: &dyn Storage,
+    (config, host): (&Config, &Host),
+    upload: &Upload,
+) -> Result<(), StanzaError> {
+    let uploads = &config.uploads;
+    let limits = UploadLimits {
+        per_day: uploads.files_per_day,
+        bytes_max: uploads.quota_bytes,
+        lasting_bytes_max: uploads.lasting_quota_bytes,
+        host_bytes_max: host.upload_quota_bytes,
+    };
+    let wait = |limit| StanzaError::over(limit).kind(ErrorType::Wait);
+    match storage.upload_reserve(upload, limits).await {
+        Ok(Reserved::Yes) => Ok(()),
+        Ok(Reserved::NotBefore(at)) => {
+            let text = format!(
+                "You can upload at most {} files in 24 hours",
+                limits.per_day
+            );
+            Err(wait("files_per_day").text(text).application(retry(at.0)))
+        }
+        Err(eider_storage::Error::Full(eider_storage::HOST_UPLOADS)) => {
+            let text = format!("This file exceeds the upload quota of {}", host.name);
+            Err(wait("upload_quota_bytes").text(text))
+        }
+        Err(eider_storage::Error::Full(_)) => {
+            let text = "This file exceeds your upload quota, and none of your older files can be deleted to make room";
+            Err(wait("quota_bytes").text(text))
+        }
+        Err(error) => Err(storage_error(&error)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_goes_when_its_purpose_or_its_sender_says() {
+        const DAY: i64 = 86_400_000_000;
+        let mut config = Config::default();
+        let ends = |config: &Config, purpose| end(config, purpose, Timestamp(DAY)).0;
+        assert_eq!(ends(&config, Purpose::Message), i64::MAX);
+        config.uploads.message_days = 7;
+        config.uploads.ephemeral_days = 2;
+        assert_eq!(ends(&config, Purpose::Message), 8 * DAY);
+        assert_eq!(ends(&config, Purpose::Ephemeral(2 * DAY)), 2 * DAY);
+        assert_eq!(ends(&config, Purpose::Ephemeral(9 * DAY)), 3 * DAY);
+    }
+
+    #[test]
+    fn names_are_made_safe_to_save() {
+        assert_eq!(file_name("très cool.jpg"), "très cool.jpg");
+        assert_eq!(file_name("../a/b\\c.txt"), ".._a_b_c.txt");
+        let long = "ä".repeat(200);
+        assert_eq!(file_name(&format!("{long}.jpg")), "ä".repeat(125) + ".jpg");
+        assert_eq!(
+            file_name(&format!("a.{long}")),
+            format!("a.{}", "ä".repeat(126))
+        );
+    }
+}
