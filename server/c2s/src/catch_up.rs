@@ -62,27 +62,27 @@ pub struct CatchUp {
 pub struct OwedMessages {
     storage: Arc<dyn Storage>,
     delivery: Arc<LocalDelivery>,
-    facts: Arc<AccountCache>,
+    cache: Arc<AccountCache>,
 }
 
 impl OwedMessages {
-    /// Reads from `storage`; `delivery` gives the stanza-ids, `facts` counts what is owed.
+    /// Reads from `storage`; `delivery` gives the stanza-ids, `cache` counts what is owed.
     pub fn new(
         storage: Arc<dyn Storage>,
         delivery: Arc<LocalDelivery>,
-        facts: Arc<AccountCache>,
+        cache: Arc<AccountCache>,
     ) -> OwedMessages {
         OwedMessages {
             storage,
             delivery,
-            facts,
+            cache,
         }
     }
 
     /// The account has left, and everything it was owed is paid.
     pub fn settled(&self, bare: &str) {
-        if let Some(Some(facts)) = self.facts.cached(bare) {
-            facts.owed.settle(tokio::time::Instant::now());
+        if let Some(Some(cache)) = self.cache.cached(bare) {
+            cache.owed.settle(tokio::time::Instant::now());
         }
     }
 
@@ -107,8 +107,8 @@ impl OwedMessages {
         bare: String,
         cursor: i64,
     ) -> BoxFuture<'static, Page> {
-        if let Some(Some(facts)) = self.facts.cached(&bare) {
-            facts.owed.forget();
+        if let Some(Some(cache)) = self.cache.cached(&bare) {
+            cache.owed.forget();
         }
         let this = self.clone();
         Box::pin(async move {

@@ -107,7 +107,7 @@ pub enum After {
 /// Passes stanzas from clients, remote servers and components to the code that handles their destination.
 pub struct Router {
     config: ConfigWatch,
-    facts: Arc<AccountCache>,
+    cache: Arc<AccountCache>,
     sessions: Arc<Sessions>,
     post: Post,
     delivery: Arc<LocalDelivery>,
@@ -136,7 +136,7 @@ pub struct RouterParts {
     /// Bound sessions.
     pub sessions: Arc<Sessions>,
     /// The account cache.
-    pub facts: Arc<AccountCache>,
+    pub cache: Arc<AccountCache>,
     /// Rosters.
     pub rosters: Arc<Rosters>,
     /// Delivery to local accounts.
@@ -170,14 +170,14 @@ impl Router {
     pub fn new(parts: RouterParts) -> Router {
         let pipeline = Pipeline::new(
             parts.sessions.clone(),
-            parts.facts.clone(),
+            parts.cache.clone(),
             parts.rosters.clone(),
             parts.remote_domains.clone(),
         );
         let post = Post {
             config: parts.config.clone(),
             pipeline,
-            facts: parts.facts.clone(),
+            cache: parts.cache.clone(),
             rosters: parts.rosters,
             delivery: parts.delivery.clone(),
             writer: parts.writer.clone(),
@@ -186,7 +186,7 @@ impl Router {
         Router {
             write_order: Arc::default(),
             config: parts.config,
-            facts: parts.facts,
+            cache: parts.cache,
             sessions: parts.sessions,
             post,
             delivery: parts.delivery,
@@ -415,12 +415,12 @@ impl Router {
 
     /// Loads accounts into the cache, and has the stanza routed again.
     fn load(&self, from: &Arc<SessionHandle>, stanza: &Stanza, accounts: Vec<BareJid>) -> Step {
-        let facts = self.facts.clone();
+        let cache = self.cache.clone();
         read_first(from, stanza, move || {
-            let (facts, accounts) = (facts.clone(), accounts.clone());
+            let (cache, accounts) = (cache.clone(), accounts.clone());
             async move {
                 for account in &accounts {
-                    facts.load(account).await?;
+                    cache.load(account).await?;
                 }
                 Ok(())
             }
@@ -438,10 +438,10 @@ impl Router {
 
     /// Loads the size of an account's offline backlog, and has the stanza routed again.
     fn load_owed(&self, from: &Arc<SessionHandle>, stanza: &Stanza, account: BareJid) -> Step {
-        let facts = self.facts.clone();
+        let cache = self.cache.clone();
         read_first(from, stanza, move || {
-            let (facts, account) = (facts.clone(), account.clone());
-            async move { facts.load_owed(&account).await }
+            let (cache, account) = (cache.clone(), account.clone());
+            async move { cache.load_owed(&account).await }
         })
     }
 

@@ -61,7 +61,7 @@ pub struct Presence {
     pub push: Arc<Push>,
     pub(crate) config: ConfigWatch,
     sessions: Arc<Sessions>,
-    facts: Arc<AccountCache>,
+    cache: Arc<AccountCache>,
     pub(crate) rosters: Arc<Rosters>,
     storage: Arc<dyn Storage>,
     metrics: Arc<Metrics>,
@@ -79,13 +79,13 @@ pub struct Presence {
 /// What an account's own side says of who sees what.
 #[derive(Default)]
 struct Own {
-    facts: Known,
+    cache: Known,
     contacts: Contacts,
 }
 
 impl Own {
     fn blocks(&self, jid: &Jid) -> bool {
-        self.facts.as_deref().is_some_and(|facts| facts.blocks(jid))
+        self.cache.as_deref().is_some_and(|cache| cache.blocks(jid))
     }
 }
 
@@ -94,7 +94,7 @@ impl Presence {
     pub fn new(
         config: ConfigWatch,
         sessions: Arc<Sessions>,
-        facts: Arc<AccountCache>,
+        cache: Arc<AccountCache>,
         rosters: Arc<Rosters>,
         storage: Arc<dyn Storage>,
         metrics: Arc<Metrics>,
@@ -105,13 +105,13 @@ impl Presence {
                 &config,
                 &storage,
                 &sessions,
-                &facts,
+                &cache,
                 &remote_domains,
                 &metrics,
             ),
             config,
             sessions,
-            facts,
+            cache,
             rosters,
             last_activities: LastActivities::new(storage.clone()),
             storage,
@@ -270,7 +270,7 @@ impl Presence {
                 self.records.note(from);
             }
             self.introduce(from, &own).await;
-            self.show_requests(from, own.facts.as_deref()).await;
+            self.show_requests(from, own.cache.as_deref()).await;
         }
         for watcher in self.watchers() {
             watcher.available(from, &stamped, initial);
@@ -433,22 +433,22 @@ impl Presence {
 
     /// What the account's own side says; nothing for anonymous users and hosts without rosters.
     async fn own(&self, account: &BareJid) -> Result<Own, eider_storage::Error> {
-        let facts = self.facts.load(account).await?;
-        let contacts = match &facts {
-            Some(facts) if self.has_rosters(account) => self.rosters.contacts(facts.id).await?,
+        let cache = self.cache.load(account).await?;
+        let contacts = match &cache {
+            Some(cache) if self.has_rosters(account) => self.rosters.contacts(cache.id).await?,
             _ => Contacts::default(),
         };
-        Ok(Own { facts, contacts })
+        Ok(Own { cache, contacts })
     }
 
     /// The same also where the host's rosters, or the host itself, have been taken away.
     async fn stored(&self, account: &BareJid) -> Result<Own, eider_storage::Error> {
-        let facts = self.facts.load(account).await?;
-        let contacts = match &facts {
-            Some(facts) => self.rosters.contacts(facts.id).await?,
+        let cache = self.cache.load(account).await?;
+        let contacts = match &cache {
+            Some(cache) => self.rosters.contacts(cache.id).await?,
             None => Contacts::default(),
         };
-        Ok(Own { facts, contacts })
+        Ok(Own { cache, contacts })
     }
 
     fn has_rosters(&self, account: &BareJid) -> bool {
@@ -495,10 +495,10 @@ impl Presence {
         if shown {
             return Some(true);
         }
-        let Some(facts) = self.facts.cached(owner.as_str())? else {
+        let Some(cache) = self.cache.cached(owner.as_str())? else {
             return Some(false);
         };
-        let contacts = self.rosters.cached_contacts(facts.id)?;
+        let contacts = self.rosters.cached_contacts(cache.id)?;
         Some(contacts.state(viewer.as_str()).from())
     }
 }
@@ -515,8 +515,8 @@ fn request_of(kind: PresenceType) -> Option<Request> {
 }
 
 /// Whether a known account refuses what comes from `jid`.
-fn refuses(facts: Option<&CachedAccount>, jid: &Jid) -> bool {
-    facts.is_some_and(|facts| facts.blocks(jid))
+fn refuses(cache: Option<&CachedAccount>, jid: &Jid) -> bool {
+    cache.is_some_and(|cache| cache.blocks(jid))
 }
 
 /// XEP-0115 §8.4: a client may leave out capabilities that have not changed. They are added again, because the first presence

@@ -73,9 +73,9 @@ impl Task {
         let mut out = Effects::default();
         for notification in notifications {
             let account = notification.to.bare();
-            let known = self.shared.facts.load(&account).await.unwrap_or_default();
+            let known = self.shared.cache.load(&account).await.unwrap_or_default();
             let blocks =
-                known.is_some_and(|facts| message.from().is_some_and(|by| facts.blocks(by)));
+                known.is_some_and(|cache| message.from().is_some_and(|by| cache.blocks(by)));
             if !blocks && self.shared.banned(&account, self.jid.domain()).is_none() {
                 out.0.push(Effect::Post(Box::new(notification)));
             }

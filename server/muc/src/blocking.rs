@@ -127,7 +127,7 @@ impl Shared {
         if self.config.borrow().host(jid.domain()).is_none() {
             return Ok(None);
         }
-        self.facts.load(jid).await
+        self.cache.load(jid).await
     }
 
     /// Whether the lists of `own`, whose account this is, stop a stanza from or to `other`.
@@ -143,7 +143,7 @@ impl Shared {
         let has_blocking = host.is_some_and(|host| host.has(Feature::Blocking));
         other.addresses().any(|jid| {
             (has_blocking && account.blocks(jid))
-                || self.facts.barriers.separates(&own.real, jid)
+                || self.cache.barriers.separates(&own.real, jid)
                 || account.refuses(&self.sessions, &own.real, jid, traffic)
         })
     }
@@ -170,7 +170,7 @@ impl Shared {
         at: Timestamp,
     ) -> Option<Wake> {
         let wake = Wake::for_room(account, message, &place, at)?;
-        if (account.blocks_anybody() || account.privacy.is_some() || self.facts.barriers.is_used())
+        if (account.blocks_anybody() || account.privacy.is_some() || self.cache.barriers.is_used())
             && let Some(parties) = room.parties_of_mention(message, account.bare())
             && self.recipient_refuses(account, &parties, Traffic::Message)
         {
@@ -200,7 +200,7 @@ impl Shared {
         }
         let failed = |error: Error| storage_error(&error);
         if let Some(account) = self.account(&from).await.map_err(failed)? {
-            let is_beyond_barrier = |jid: &Jid| self.facts.barriers.separates(&sender.real, jid);
+            let is_beyond_barrier = |jid: &Jid| self.cache.barriers.separates(&sender.real, jid);
             if account.excludes(&recipient.real) || recipient.addresses().any(is_beyond_barrier) {
                 return Err(separated());
             }

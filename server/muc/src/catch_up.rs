@@ -122,7 +122,7 @@ impl Task {
             What::Awake(client) => self.wake(&client).await,
             What::Read(client, missed) => self.tell_read(&client, missed).await,
             What::Back(client, address, position) => {
-                delivery::note_blocks(&self.shared.facts, &client).await;
+                delivery::note_blocks(&self.shared.cache, &client).await;
                 self.come_back(&client, &address, position)
             }
             What::Absent => self.give_up_absent(),
@@ -193,7 +193,7 @@ impl Task {
         let then = then.map(|stanza| (now.step, stanza));
         let news = news.into_iter().map(|(step, stanza)| (step, (stanza, 0)));
         for (step, stanza) in news.chain(then) {
-            if let Err(refused) = delivery::tell_one(to, stanza, &self.shared.facts).await {
+            if let Err(refused) = delivery::tell_one(to, stanza, &self.shared.cache).await {
                 self.fall_behind(to, heard, refused);
                 return Told::Part;
             }
@@ -302,7 +302,7 @@ impl Task {
             }
             let told = match room.for_late_delivery(row) {
                 Some(stanza) => {
-                    delivery::tell_one(to, (stanza, row.pos.0), &self.shared.facts).await
+                    delivery::tell_one(to, (stanza, row.pos.0), &self.shared.cache).await
                 }
                 None => Ok(()),
             };

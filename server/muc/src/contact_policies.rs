@@ -161,7 +161,7 @@ impl Task {
         let leaving = self.shared.admit(room, ask).await;
         let leaving = leaving.map_err(|error| storage_error(&error))?;
         let leaving = leaving.ok_or_else(|| refuse(StanzaCondition::NotAllowed).text(REASON))?;
-        let own = self.shared.facts.cached(ask.from.bare.as_str()).flatten();
+        let own = self.shared.cache.cached(ask.from.bare.as_str()).flatten();
         if !room.occupants.is_mixed() || own.is_some_and(|own| own.has_policy()) {
             room.policies_checked = None;
         }
@@ -180,7 +180,7 @@ impl Task {
             _ => return false,
         };
         room.policies_checked.is_none_or(|last| {
-            if last.version == self.shared.facts.version() {
+            if last.version == self.shared.cache.version() {
                 last.at.elapsed() >= RECHECK_INTERVAL
             } else {
                 is_message || last.at.elapsed() >= RECHECK_INTERVAL_MIN
@@ -192,7 +192,7 @@ impl Task {
         let Known::Room(room) = &mut self.known else {
             return;
         };
-        let version = self.shared.facts.version();
+        let version = self.shared.cache.version();
         let keys = self.shared.in_conflict(room).await;
         room.policies_checked = Some(PolicyCheck {
             version,

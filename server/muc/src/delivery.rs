@@ -26,8 +26,8 @@ pub fn answer(to: &Arc<SessionHandle>, stanza: Stanza) -> bool {
 
 /// Whether a joining client gets this presence or history message. It gets nothing from occupants that it blocks, because it
 /// would not see them leave either.
-pub async fn is_shown(to: &SessionHandle, stanza: &Stanza, facts: &AccountCache) -> bool {
-    !(may_block(facts, to) && blocks(facts, to, stanza).await)
+pub async fn is_shown(to: &SessionHandle, stanza: &Stanza, cache: &AccountCache) -> bool {
+    !(may_block(cache, to) && blocks(cache, to, stanza).await)
 }
 
 /// Whether a stanza is an unavailable presence.
@@ -95,7 +95,7 @@ pub fn is_only_live(frame: &Frame) -> bool {
 pub async fn tell(
     room: &Room,
     frame: &Frame,
-    facts: &AccountCache,
+    cache: &AccountCache,
     metrics: &Metrics,
 ) -> Vec<Late> {
     let (mut late, mut told, mut batch) = (Vec::new(), 0, Batch::default());
@@ -111,7 +111,7 @@ pub async fn tell(
             continue;
         }
         let handle = &client.handle;
-        if may_block(facts, handle) && blocks(facts, handle, stanza).await {
+        if may_block(cache, handle) && blocks(cache, handle, stanza).await {
             continue;
         }
         let is_live = client.delivery_state == DeliveryState::Live && (wakes || handle.is_awake());
@@ -139,43 +139,43 @@ pub async fn tell(
 pub async fn tell_one(
     to: &Arc<SessionHandle>,
     (stanza, position): (Stanza, i64),
-    facts: &AccountCache,
+    cache: &AccountCache,
 ) -> Result<(), Refused> {
-    if may_block(facts, to) && blocks(facts, to, &stanza).await {
+    if may_block(cache, to) && blocks(cache, to, &stanza).await {
         return Ok(());
     }
     to.mailbox.push(Delivery::room(stanza, position))
 }
 
-fn may_block(facts: &AccountCache, handle: &SessionHandle) -> bool {
-    handle.may_block() || facts.barriers.is_used()
+fn may_block(cache: &AccountCache, handle: &SessionHandle) -> bool {
+    handle.may_block() || cache.barriers.is_used()
 }
 
-async fn blocks(facts: &AccountCache, handle: &SessionHandle, stanza: &Stanza) -> bool {
+async fn blocks(cache: &AccountCache, handle: &SessionHandle, stanza: &Stanza) -> bool {
     // The client may have joined before the barrier was raised.
     if stanza
         .from()
-        .is_some_and(|from| facts.barriers.separates(&handle.full, from))
+        .is_some_and(|from| cache.barriers.separates(&handle.full, from))
     {
         return true;
     }
     if !handle.may_block() {
         return false;
     }
-    let known = match facts.cached(handle.bare.as_str()) {
+    let known = match cache.cached(handle.bare.as_str()) {
         Some(known) => known,
-        None => facts.load(&handle.bare).await.unwrap_or_default(),
+        None => cache.load(&handle.bare).await.unwrap_or_default(),
     };
     let from = stanza.from();
-    known.is_some_and(|facts| from.is_some_and(|from| facts.blocks(from)))
+    known.is_some_and(|cache| from.is_some_and(|from| cache.blocks(from)))
 }
 
 /// Records whether a joining client blocks anyone. Broadcasts check the block list only for clients that do.
-pub async fn note_blocks(facts: &AccountCache, handle: &SessionHandle) {
+pub async fn note_blocks(cache: &AccountCache, handle: &SessionHandle) {
     // Cleared before the lookup, so that a concurrent change of the block list sets it again.
     handle.set_may_block(false);
-    let known = facts.load(&handle.bare).await;
-    let is_open = known.is_ok_and(|known| known.is_none_or(|facts| !facts.blocks_anybody()));
+    let known = cache.load(&handle.bare).await;
+    let is_open = known.is_ok_and(|known| known.is_none_or(|cache| !cache.blocks_anybody()));
     if !is_open {
         handle.set_may_block(true);
     }

@@ -112,9 +112,9 @@ impl Task {
             self.await_absent();
         }
         self.given_up = HashMap::new();
-        let facts = &self.shared.facts;
+        let cache = &self.shared.cache;
         stream::iter(&clients)
-            .for_each_concurrent(READ_AT_ONCE, |client| delivery::note_blocks(facts, client))
+            .for_each_concurrent(READ_AT_ONCE, |client| delivery::note_blocks(cache, client))
             .await;
         fault::reached(Point::RoomLoaded);
         self.known = Known::Room(Box::new(room));

@@ -39,7 +39,7 @@ pub(crate) struct Wakeable {
 
 fn versions(shared: &Shared, room: &Room) -> Option<(u64, u64)> {
     let occupants = room.occupants.version();
-    Some((shared.facts.registered.version(), occupants))
+    Some((shared.cache.registered.version(), occupants))
 }
 
 impl Task {
@@ -63,12 +63,12 @@ impl Task {
 
 /// Brings the room's list up to date, and loads its accounts into the cache.
 async fn prepare(shared: &Shared, room: &mut Room) {
-    let (facts, deadline) = (&*shared.facts, Instant::now() + LOAD_TIMEOUT);
+    let (cache, deadline) = (&*shared.cache, Instant::now() + LOAD_TIMEOUT);
     let timed_out_at = room.wakeable.timed_out_at;
     let may_wait = timed_out_at.is_none_or(|at| at.elapsed() >= TIMEOUT_PAUSE);
     if room.wakeable.built_for != versions(shared, room) {
         if may_wait {
-            let _ = timeout_at(deadline, facts.registered.complete()).await;
+            let _ = timeout_at(deadline, cache.registered.complete()).await;
         }
         room.wakeable = list(shared, room);
     }
@@ -77,18 +77,18 @@ async fn prepare(shared: &Shared, room: &mut Room) {
     }
     let mut uncached = Vec::new();
     for (account, _) in &room.wakeable.accounts {
-        if facts.cached(account.as_str()).is_none() {
+        if cache.cached(account.as_str()).is_none() {
             uncached.push(account.clone());
         }
     }
     let load = |account: BareJid| async move {
-        let _ = facts.load(&account).await;
+        let _ = cache.load(&account).await;
     };
     let loading = stream::iter(uncached).for_each_concurrent(LOADS_AT_ONCE, load);
     let _ = timeout_at(deadline, loading).await;
     room.wakeable.timed_out_at = (Instant::now() >= deadline).then(Instant::now);
     room.wakeable.accounts.retain(|(account, _)| {
-        let cached = facts.cached(account.as_str());
+        let cached = cache.cached(account.as_str());
         cached.is_none_or(|known| known.is_some_and(|known| known.push.is_some()))
     });
 }
@@ -96,7 +96,7 @@ async fn prepare(shared: &Shared, room: &mut Room) {
 fn list(shared: &Shared, room: &Room) -> Wakeable {
     // Read first, so that a concurrent registration makes the list outdated.
     let built_for = versions(shared, room);
-    let may_have_push = |account: &str| shared.facts.registered.may_contain(account);
+    let may_have_push = |account: &str| shared.cache.registered.may_contain(account);
     let mut nicks = BTreeMap::new();
     for account in room.affiliations.members() {
         if may_have_push(account) {
@@ -157,7 +157,7 @@ fn select(shared: &Shared, push: &Arc<Push>, room: &Room, message: &Stanza) -> V
             is_mentioned: mentioned.contains(account.as_str()),
             mentions: mentions.clone(),
         };
-        match shared.facts.cached(account.as_str()) {
+        match shared.cache.cached(account.as_str()) {
             Some(Some(known)) => wakes.extend(shared.wake(room, &known, message, place, at)),
             Some(None) => {}
             None => uncached.push((account.clone(), place)),

@@ -62,7 +62,7 @@ pub struct RoomsParts {
     /// Bound sessions.
     pub sessions: Arc<Sessions>,
     /// The account cache.
-    pub facts: Arc<AccountCache>,
+    pub cache: Arc<AccountCache>,
     /// Rosters.
     pub rosters: Arc<Rosters>,
     /// Delivery to local accounts.
@@ -91,7 +91,7 @@ pub struct Shared {
     pub(crate) config: ConfigWatch,
     pub(crate) storage: Arc<dyn Storage>,
     pub(crate) sessions: Arc<Sessions>,
-    pub(crate) facts: Arc<AccountCache>,
+    pub(crate) cache: Arc<AccountCache>,
     pub(crate) ids: Arc<Ids>,
     pub(crate) post: Post,
     pub(crate) remote_domains: Arc<RemoteDomains>,
@@ -122,7 +122,7 @@ impl Rooms {
             config,
             storage,
             sessions,
-            facts,
+            cache,
             rosters,
             delivery,
             writer,
@@ -133,21 +133,21 @@ impl Rooms {
         } = parts;
         let pipeline = Pipeline::new(
             sessions.clone(),
-            facts.clone(),
+            cache.clone(),
             rosters.clone(),
             remote_domains.clone(),
         );
         let post = Post {
             config: config.clone(),
             pipeline,
-            facts: facts.clone(),
+            cache: cache.clone(),
             rosters,
             delivery,
             writer,
             peers: sessions.peers.clone(),
         };
         Rooms(Arc::new(Shared {
-            archives: Archives::new(storage.clone(), facts.clone(), ids.clone()),
+            archives: Archives::new(storage.clone(), cache.clone(), ids.clone()),
             ids: Arc::new(Ids {
                 messages: ids,
                 occupants: hmac::Key::new(hmac::HMAC_SHA256, &occupant_key),
@@ -155,7 +155,7 @@ impl Rooms {
             config,
             storage,
             sessions,
-            facts,
+            cache,
             post,
             remote_domains,
             metrics,

@@ -348,7 +348,7 @@ impl Task {
         let client = match &event {
             Event::Received(ask, _) if ask.stanza.kind() == Kind::Presence => {
                 if ask.stanza.has("x", ns::MUC) {
-                    delivery::note_blocks(&self.shared.facts, &ask.from).await;
+                    delivery::note_blocks(&self.shared.cache, &ask.from).await;
                 }
                 Some(ask.from.clone())
             }
@@ -482,7 +482,7 @@ impl Task {
         match effect {
             Effect::Answer(to, stanza) => self.answer(&to, stanza),
             Effect::Show(to, stanza) => {
-                if delivery::is_shown(&to, &stanza, &self.shared.facts).await {
+                if delivery::is_shown(&to, &stanza, &self.shared.cache).await {
                     self.answer(&to, stanza);
                 }
             }
@@ -543,7 +543,7 @@ impl Task {
         };
         let before = room.note(frame);
         self.telling = Some(before);
-        let late = delivery::tell(room, frame, &self.shared.facts, &self.shared.metrics).await;
+        let late = delivery::tell(room, frame, &self.shared.cache, &self.shared.metrics).await;
         let mut out = Effects::default();
         for late in late {
             out.0.extend(self.tell_late(late, frame, before).await.0);

@@ -39,7 +39,7 @@ pub use eider_base::byte_stream::Bytes;
 use eider_base::metrics::Metrics;
 use eider_config::{Config, ConfigWatch};
 use eider_storage::{LoginRecord, Storage};
-use eider_tls::{TlsContext, TlsFacts};
+use eider_tls::{TlsContext, TlsInfo};
 use eider_xmpp::element::Element;
 use eider_xmpp::framing::Framer;
 use eider_xmpp::jid::BareJid;
@@ -110,7 +110,7 @@ pub struct Authenticated {
     /// The id of the stream.
     pub stream_id: String,
     /// The negotiated TLS parameters.
-    pub tls: TlsFacts,
+    pub tls: TlsInfo,
     /// Counts the client's traffic against its traffic class.
     pub meter: Meter,
     /// Set if the stream already has a session, which has moved to another home.
@@ -127,7 +127,7 @@ pub enum Start {
     /// Direct TLS (XEP-0368).
     Tls(TcpStream),
     /// TLS is already established, with these parameters and channel bindings.
-    Secured(Secured, TlsFacts, ChannelBindings),
+    Secured(Secured, TlsInfo, ChannelBindings),
 }
 
 /// An accepted connection that is ready for negotiation.

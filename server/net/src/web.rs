@@ -21,7 +21,7 @@ use axum::Router;
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, header};
 use eider_config::{Config, ConfigWatch, Host, WebTls};
-use eider_tls::{ClientSocket, TlsFacts, TlsKind};
+use eider_tls::{ClientSocket, TlsInfo, TlsKind};
 use eider_xmpp::sasl::ChannelBindings;
 use tokio::io::AsyncBufReadExt as _;
 use tokio::net::TcpStream;
@@ -102,7 +102,7 @@ pub async fn begin(
     };
     let accepted = match tls {
         WebTls::None => {
-            let nothing = (TlsFacts::unknown(), ChannelBindings::default());
+            let nothing = (TlsInfo::unknown(), ChannelBindings::default());
             http.serve(connection.socket, connection.permit, nothing)
                 .await
         }
@@ -128,12 +128,7 @@ async fn open(
     parts: &StreamParts,
     socket: TcpStream,
     peer: SocketAddr,
-) -> Option<(
-    Box<TlsStream<ClientSocket>>,
-    TlsFacts,
-    ChannelBindings,
-    bool,
-)> {
+) -> Option<(Box<TlsStream<ClientSocket>>, TlsInfo, ChannelBindings, bool)> {
     let opening = async {
         let done = stream::handshake(parts, socket, peer, TlsKind::Web).await;
         let (mut socket, tls, bindings) = done?;

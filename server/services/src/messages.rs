@@ -28,8 +28,8 @@ pub struct Post {
     pub config: ConfigWatch,
     /// The stages of messages.
     pub pipeline: Pipeline,
-    /// Account facts.
-    pub facts: Arc<AccountCache>,
+    /// The account cache.
+    pub cache: Arc<AccountCache>,
     /// Rosters.
     pub rosters: Arc<Rosters>,
     /// Delivery to local accounts.
@@ -133,7 +133,7 @@ impl Post {
         sides: Sides,
     ) -> Result<Next, StanzaError> {
         let from = stanza.from().ok_or_else(not_stored)?;
-        if self.facts.barriers.separates(from, to) {
+        if self.cache.barriers.separates(from, to) {
             return Ok(Next::End(error_reply(stanza, &separated())));
         }
         loop {
@@ -142,7 +142,7 @@ impl Post {
             let next = (self.pipeline).message(&config, (from, to), destination, stanza, sides);
             let read = match next {
                 Next::Load(accounts) => self.load(&accounts).await,
-                Next::LoadOwed(account) => self.facts.load_owed(&account).await,
+                Next::LoadOwed(account) => self.cache.load_owed(&account).await,
                 Next::LoadContacts(account) => self.load_contacts(&account).await,
                 next => return Ok(next),
             };
@@ -177,14 +177,14 @@ impl Post {
 
     async fn load(&self, accounts: &[BareJid]) -> Result<(), eider_storage::Error> {
         for account in accounts {
-            self.facts.load(account).await?;
+            self.cache.load(account).await?;
         }
         Ok(())
     }
 
     async fn load_contacts(&self, account: &BareJid) -> Result<(), eider_storage::Error> {
-        if let Some(facts) = self.facts.load(account).await? {
-            self.rosters.contacts(facts.id).await?;
+        if let Some(cache) = self.cache.load(account).await? {
+            self.rosters.contacts(cache.id).await?;
         }
         Ok(())
     }

@@ -38,7 +38,7 @@ const MIRRORS_KEPT: Duration = Duration::from_secs(120);
 /// The parts of the core that the handlers of peer messages use.
 pub(crate) struct Dispatcher {
     pub parts: Arc<SessionParts>,
-    pub facts: Arc<AccountCache>,
+    pub cache: Arc<AccountCache>,
     pub rosters: Arc<Rosters>,
     pub remote_domains: Arc<RemoteDomains>,
     pub servers: Arc<Federation>,
@@ -94,7 +94,7 @@ impl Taker for Dispatcher {
             self.parts.router.rooms().await_absent();
             // The dead members may have changed account data without invalidating our caches.
             let peers = &sessions.peers;
-            self.facts
+            self.cache
                 .forget_where(|name| !peers.serves(peers.slot(name)));
             self.rosters.forget_all();
             self.repeat_presence(&failed);

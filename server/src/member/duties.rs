@@ -198,7 +198,7 @@ impl Member {
         let (parts, peers) = (&core.parts, &self.peers);
         let is_new =
             |name: &str| slots.contains(&peers.slot(name.split('/').next().unwrap_or(name)));
-        core.dispatcher.facts.forget_where(is_new);
+        core.dispatcher.cache.forget_where(is_new);
         core.dispatcher.rosters.forget_all();
         core.extensions.avatars.forget_all();
         parts.resends.suspect_all(is_new);

@@ -250,7 +250,7 @@ async fn reconfigure(parts: Arc<SessionParts>) {
 fn presence_over(
     ground: &Ground,
     sessions: &Arc<Sessions>,
-    facts: &Arc<AccountCache>,
+    cache: &Arc<AccountCache>,
     remote_domains: &Arc<RemoteDomains>,
 ) -> (Arc<Rosters>, Arc<Presence>) {
     let accounts_max = ground.config.borrow().limits.facts_cache_entries as usize;
@@ -259,7 +259,7 @@ fn presence_over(
     let presence = Presence::new(
         ground.config.clone(),
         sessions.clone(),
-        facts.clone(),
+        cache.clone(),
         rosters.clone(),
         ground.storage.clone(),
         ground.metrics.clone(),
@@ -302,9 +302,9 @@ async fn base(
     )
     .await?;
     let sessions = Arc::new(sessions);
-    let facts = AccountCache::new(storage.clone(), config.clone(), peers.clone());
-    let facts = Arc::new(facts.with_barriers(ground.policy.barriers.clone()));
-    let (rosters, presence) = presence_over(ground, &sessions, &facts, remote_domains);
+    let cache = AccountCache::new(storage.clone(), config.clone(), peers.clone());
+    let cache = Arc::new(cache.with_barriers(ground.policy.barriers.clone()));
+    let (rosters, presence) = presence_over(ground, &sessions, &cache, remote_domains);
     let notices = Notices::load(storage.clone(), sessions.clone()).await?;
     let base = ExtensionParts {
         answers: ground.answers.clone(),
@@ -313,9 +313,9 @@ async fn base(
         storage: storage.clone(),
         files: ground.files.clone(),
         calls: ground.calls.clone(),
-        changes: AccountChanges::new(&sessions, &facts, &presence, storage),
+        changes: AccountChanges::new(&sessions, &cache, &presence, storage),
         sessions,
-        facts,
+        cache,
         rosters,
         ids,
         policy: ground.policy.clone(),
@@ -333,9 +333,9 @@ async fn parts(
 ) -> Result<(Dispatcher, Extensions, WriterTask), eider_storage::Error> {
     let (base, presence, resumption_ids) = base(ground, remote_domains).await?;
     let (config, storage) = (base.config.clone(), base.storage.clone());
-    let (sessions, facts, rosters) = (
+    let (sessions, cache, rosters) = (
         base.sessions.clone(),
-        base.facts.clone(),
+        base.cache.clone(),
         base.rosters.clone(),
     );
     let delivery = LocalDelivery::new(sessions.clone(), base.ids.clone(), remote_domains.clone());
@@ -350,7 +350,7 @@ async fn parts(
         config: config.clone(),
         storage: storage.clone(),
         sessions: sessions.clone(),
-        facts: facts.clone(),
+        cache: cache.clone(),
         rosters: rosters.clone(),
         delivery: delivery.clone(),
         presence: presence.clone(),
@@ -371,7 +371,7 @@ async fn parts(
         sessions,
         resumables: Arc::new(Resumables::new(resumption_ids)),
         presence,
-        catch_up: Arc::new(OwedMessages::new(storage.clone(), delivery, facts.clone())),
+        catch_up: Arc::new(OwedMessages::new(storage.clone(), delivery, cache.clone())),
         stanza_ids,
         saver: Saver::start(storage.clone()),
         storage,
@@ -383,7 +383,7 @@ async fn parts(
         resends,
     });
     let dispatcher =
-        build_dispatcher(ground, parts, (facts, rosters), remote_domains, &extensions).await?;
+        build_dispatcher(ground, parts, (cache, rosters), remote_domains, &extensions).await?;
     Ok((dispatcher, extensions, task))
 }
 
@@ -391,7 +391,7 @@ async fn parts(
 async fn build_dispatcher(
     ground: &Ground,
     parts: Arc<SessionParts>,
-    (facts, rosters): (Arc<AccountCache>, Arc<Rosters>),
+    (cache, rosters): (Arc<AccountCache>, Arc<Rosters>),
     remote_domains: &Arc<RemoteDomains>,
     extensions: &Extensions,
 ) -> Result<Dispatcher, eider_storage::Error> {
@@ -410,7 +410,7 @@ async fn build_dispatcher(
     Ok(Dispatcher {
         servers: Arc::new(servers.await?),
         parts,
-        facts,
+        cache,
         rosters,
         remote_domains: remote_domains.clone(),
         pep: extensions.pep.clone(),
@@ -436,7 +436,7 @@ async fn rooms_over(
         config: parts.config.clone(),
         storage: parts.storage.clone(),
         sessions: parts.sessions.clone(),
-        facts: parts.facts.clone(),
+        cache: parts.cache.clone(),
         rosters: parts.rosters.clone(),
         delivery: delivery.clone(),
         writer: writer.clone(),
@@ -462,7 +462,7 @@ async fn extend(
         config: parts.config.clone(),
         pep: extensions.pep.clone(),
         sessions: parts.sessions.clone(),
-        facts: parts.facts.clone(),
+        cache: parts.cache.clone(),
         rosters: parts.rosters.clone(),
         delivery: delivery.clone(),
         writer: writer.clone(),
@@ -473,7 +473,7 @@ async fn extend(
     routes.extend(eider_xep::roster::routes(&parts.rosters, presence));
     let blocking = Arc::new(Blocking {
         storage: parts.storage,
-        facts: parts.facts,
+        cache: parts.cache,
         presence: presence.clone(),
         sessions: parts.sessions,
         reported: Default::default(),

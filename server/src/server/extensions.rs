@@ -52,8 +52,8 @@ pub struct ExtensionParts {
     pub calls: Arc<Calls>,
     /// Bound sessions.
     pub sessions: Arc<Sessions>,
-    /// Account facts.
-    pub facts: Arc<AccountCache>,
+    /// The account cache.
+    pub cache: Arc<AccountCache>,
     /// Rosters.
     pub rosters: Arc<Rosters>,
     /// Ids of archived messages.
@@ -105,7 +105,7 @@ impl Extensions {
         let limits = parts.config.borrow().limits.clone();
         let config = parts.config.clone();
         let accounts = Arc::new(Accounts {
-            facts: parts.facts.clone(),
+            cache: parts.cache.clone(),
             rosters: parts.rosters.clone(),
             sessions: parts.sessions.clone(),
             remote_domains: parts.remote_domains.clone(),
@@ -116,7 +116,7 @@ impl Extensions {
                 pep::limits(&config.borrow().limits)
             }),
             capabilities: Arc::new(Capabilities::new(limits.caps_cache_entries as usize)),
-            facts: parts.facts.clone(),
+            cache: parts.cache.clone(),
             rosters: parts.rosters.clone(),
             sessions: parts.sessions.clone(),
             remote_domains: parts.remote_domains.clone(),
@@ -230,7 +230,7 @@ fn account_routes(
 ) -> Vec<Route> {
     let vcards = Arc::new(VCards {
         storage: parts.storage.clone(),
-        facts: parts.facts.clone(),
+        cache: parts.cache.clone(),
         avatars: avatars.clone(),
     });
     let last = Arc::new(LastActivities {
@@ -241,7 +241,7 @@ fn account_routes(
     });
     let archives = Arc::new(Archives::new(
         parts.storage.clone(),
-        parts.facts.clone(),
+        parts.cache.clone(),
         parts.ids.clone(),
     ));
     let mut routes = vcards.routes();
@@ -267,7 +267,7 @@ fn discovery_routes(
     commands.extend(eider_xep::commands::invitations::commands(invitations));
     let search = UserSearch {
         storage: parts.storage.clone(),
-        facts: parts.facts.clone(),
+        cache: parts.cache.clone(),
     };
     commands.push(Box::new(search.clone()));
     let custom = ad_hoc::custom_commands(&parts.answers, &parts.policy);

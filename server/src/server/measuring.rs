@@ -30,7 +30,7 @@ pub(super) fn start(begun: &Begun, core: &Core, tls: &Arc<TlsContext>) {
         let Some((dispatcher, extensions)) = dispatcher.upgrade().zip(extensions.upgrade()) else {
             return;
         };
-        dispatcher.facts.measure(metrics);
+        dispatcher.cache.measure(metrics);
         dispatcher.rosters.measure(metrics);
         dispatcher.remote_domains.measure(metrics);
         dispatcher.parts.presence.measure(metrics);

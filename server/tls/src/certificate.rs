@@ -25,7 +25,7 @@ pub struct HostCertificate {
     pub source: PathBuf,
     /// Where it is from.
     pub origin: Origin,
-    facts: CertificateInfo,
+    info: CertificateInfo,
     /// Whether its files are named as the option reference names them first.
     pub(crate) is_named: bool,
     /// The rustls configurations that show it.
@@ -45,7 +45,7 @@ impl Deref for HostCertificate {
     type Target = CertificateInfo;
 
     fn deref(&self) -> &CertificateInfo {
-        &self.facts
+        &self.info
     }
 }
 
@@ -60,7 +60,7 @@ impl HostCertificate {
         Ok(HostCertificate {
             source: found.source,
             origin,
-            facts: found.facts,
+            info: found.info,
             is_named: found.is_named,
             configs: factory.configs(Arc::new(key))?,
         })
@@ -68,7 +68,7 @@ impl HostCertificate {
 
     /// Of two for one name the greater is shown.
     pub(crate) fn worth(&self, now: SystemTime) -> Worth {
-        self.facts.worth(self.origin, self.is_named, now)
+        self.info.worth(self.origin, self.is_named, now)
     }
 }
 

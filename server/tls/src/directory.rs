@@ -57,7 +57,7 @@ pub struct Usable {
     pub chain: Vec<CertificateDer<'static>>,
     pub(crate) key: Arc<dyn SigningKey>,
     /// What is read from the leaf.
-    pub facts: CertificateInfo,
+    pub info: CertificateInfo,
     /// Whether its files are named as the option reference names them first.
     pub(crate) is_named: bool,
     /// The files with its key.
@@ -92,8 +92,8 @@ impl Directory {
         let mut choice = Choice::default();
         for (at, one) in usable.iter().enumerate() {
             choice.offer(
-                &one.facts.names,
-                one.facts.worth(Origin::File, one.is_named, now),
+                &one.info.names,
+                one.info.worth(Origin::File, one.is_named, now),
                 &at,
             );
         }
@@ -139,15 +139,15 @@ impl InUse<'_> {
     }
 
     /// Whether a host would be shown the certificate if its key were there.
-    fn is_missed(&self, facts: &CertificateInfo) -> bool {
-        let worth = facts.worth(Origin::File, false, self.now);
+    fn is_missed(&self, info: &CertificateInfo) -> bool {
+        let worth = info.worth(Origin::File, false, self.now);
         let is_better = |host: &String| {
             self.choice
                 .find(host)
                 .is_none_or(|(shown, _)| *shown < worth)
         };
         let mut hosts = self.hosts.iter();
-        hosts.any(|host| covers(&facts.names, host) && is_better(host))
+        hosts.any(|host| covers(&info.names, host) && is_better(host))
     }
 }
 
@@ -213,7 +213,7 @@ struct Certificate {
     /// The end of its validity, in seconds since 1970.
     not_after: i64,
     /// Of a host's certificate; why it is none.
-    facts: Result<CertificateInfo, String>,
+    info: Result<CertificateInfo, String>,
     /// Whose certificates it is in, by place.
     files: Vec<usize>,
 }
@@ -305,7 +305,7 @@ impl Pool {
             issuer: parsed.issuer().as_raw().to_vec(),
             public_key: parsed.public_key().raw.to_vec(),
             not_after: parsed.validity().not_after.timestamp(),
-            facts: CertificateInfo::read(&der),
+            info: CertificateInfo::read(&der),
             der: der.clone(),
             files: Vec::new(),
         });
@@ -321,7 +321,7 @@ impl Pool {
         }
         let mut found = Vec::new();
         for (at, one) in self.certificates.iter().enumerate() {
-            let (Some(key), Ok(facts)) = (self.keys.get(&one.public_key), &one.facts) else {
+            let (Some(key), Ok(info)) = (self.keys.get(&one.public_key), &one.info) else {
                 continue;
             };
             let source = one.files.iter().map(|&file| {
@@ -337,19 +337,19 @@ impl Pool {
             else {
                 continue;
             };
-            let worth = facts.worth(Origin::File, is_named, now);
-            found.push((worth, at, file, key, facts));
+            let worth = info.worth(Origin::File, is_named, now);
+            found.push((worth, at, file, key, info));
         }
         found.sort_by(|a, b| (b.0.cmp(&a.0)).then_with(|| a.2.path.cmp(&b.2.path)));
         let (mut choice, mut used) = (Choice::default(), HashSet::new());
-        for (worth, at, _, _, facts) in &found {
-            choice.offer(&facts.names, *worth, at);
+        for (worth, at, _, _, info) in &found {
+            choice.offer(&info.names, *worth, at);
         }
-        found.retain(|(_, at, _, _, facts)| {
+        found.retain(|(_, at, _, _, info)| {
             let shown = |name: &String| choice.find(name).is_some_and(|(_, shown)| shown == at);
-            facts.names.iter().any(shown)
+            info.names.iter().any(shown)
         });
-        let usable = found.into_iter().map(|(worth, at, file, key, facts)| {
+        let usable = found.into_iter().map(|(worth, at, file, key, info)| {
             let chain = self.chain(at, file, &by_subject);
             used.extend(&chain);
             Usable {
@@ -359,7 +359,7 @@ impl Pool {
                     .map(|&at| self.certificates[at].der.clone())
                     .collect(),
                 key: key.key.clone(),
-                facts: facts.clone(),
+                info: info.clone(),
                 is_named: worth.is_named,
                 key_files: key.files.clone(),
             }
@@ -460,8 +460,8 @@ impl Pool {
         let certificates = file.certificates.iter().map(|&at| &self.certificates[at]);
         let mut alone = certificates.filter(|one| !self.keys.contains_key(&one.public_key));
         alone.find_map(|one| {
-            let facts = one.facts.as_ref().ok()?;
-            shown.is_missed(facts).then(|| without_key(facts))
+            let info = one.info.as_ref().ok()?;
+            shown.is_missed(info).then(|| without_key(info))
         })
     }
 
@@ -474,14 +474,14 @@ impl Pool {
         };
         let one = &self.certificates[at];
         let has_key = self.keys.contains_key(&one.public_key);
-        match &one.facts {
-            Ok(facts) if has_key => {
-                let better = shown.choice.find(&facts.names[0]);
+        match &one.info {
+            Ok(info) if has_key => {
+                let better = shown.choice.find(&info.names[0]);
                 let better = better.map(|(_, at)| shown.usable[*at].source.display().to_string());
-                let (better, names) = (better.unwrap_or_default(), facts.names.join(", "));
+                let (better, names) = (better.unwrap_or_default(), info.names.join(", "));
                 (format!("{better} is used for {names}"), false)
             }
-            Ok(facts) => (without_key(facts), false),
+            Ok(info) => (without_key(info), false),
             Err(reason) if has_key => (reason.clone(), is_one_unserved),
             Err(_) => (
                 "it signed none of the certificates in use".to_owned(),
@@ -491,8 +491,8 @@ impl Pool {
     }
 }
 
-fn without_key(facts: &CertificateInfo) -> String {
-    let names = facts.names.join(", ");
+fn without_key(info: &CertificateInfo) -> String {
+    let names = info.names.join(", ");
     format!("no private key matches its certificate for {names}; add the key to the directory")
 }
 

@@ -58,7 +58,7 @@ pub enum TlsKind<'a> {
 
 /// The properties of a completed handshake that authentication and later steps need.
 #[derive(Clone, Debug)]
-pub struct TlsFacts {
+pub struct TlsInfo {
     /// Negotiated version.
     pub version: ProtocolVersion,
     /// The name of the negotiated cipher suite, for example `TLS13_AES_256_GCM_SHA384`.
@@ -73,10 +73,10 @@ pub struct TlsFacts {
     pub by_starttls: bool,
 }
 
-impl TlsFacts {
+impl TlsInfo {
     /// The values known to a member that does not have the socket.
-    pub fn of_handed_on(version: ProtocolVersion, suite: &'static str) -> TlsFacts {
-        TlsFacts {
+    pub fn of_handed_on(version: ProtocolVersion, suite: &'static str) -> TlsInfo {
+        TlsInfo {
             version,
             suite,
             server_name: None,
@@ -88,7 +88,7 @@ impl TlsFacts {
 
     /// The values for a connection whose TLS is terminated by a proxy.
     pub fn unknown() -> Self {
-        TlsFacts {
+        TlsInfo {
             version: ProtocolVersion::Unknown(0),
             suite: "unknown",
             server_name: None,
@@ -109,7 +109,7 @@ pub async fn accept(
     context: &TlsContext,
     socket: TcpStream,
     kind: TlsKind<'_>,
-) -> Result<(Box<TlsStream<ClientSocket>>, TlsFacts, ChannelBindings), HandshakeError> {
+) -> Result<(Box<TlsStream<ClientSocket>>, TlsInfo, ChannelBindings), HandshakeError> {
     let certificates = context.current();
     let start = LazyConfigAcceptor::new(Acceptor::default(), ClientSocket::from(socket)).await?;
     let hello = start.client_hello();
@@ -156,8 +156,8 @@ pub async fn accept(
     let mut stream = Box::new(accept.await?);
     stream.get_mut().0.forbid_renegotiation();
     let bindings = bindings(&stream, certificate.end_point.clone());
-    let facts = facts(context, &stream, name);
-    Ok((stream, facts, bindings))
+    let info = info(context, &stream, name);
+    Ok((stream, info, bindings))
 }
 
 /// Aborts a handshake with the alert `unrecognized_name`.
@@ -183,17 +183,17 @@ fn asks_client(certificates: &CertificateSet, name: Option<&str>, kind: TlsKind<
     }
 }
 
-fn facts(
+fn info(
     context: &TlsContext,
     stream: &TlsStream<ClientSocket>,
     server_name: Option<String>,
-) -> TlsFacts {
+) -> TlsInfo {
     let connection = stream.get_ref().1;
     let (certificate, error) = match client_certificate(context, connection) {
         Ok(certificate) => (certificate, None),
         Err(error) => (None, Some(error)),
     };
-    TlsFacts {
+    TlsInfo {
         version: connection
             .protocol_version()
             .unwrap_or(ProtocolVersion::Unknown(0)),

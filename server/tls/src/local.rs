@@ -162,13 +162,13 @@ fn is_current(file: &Path, host: &str, authority: &str, now: SystemTime) -> bool
     let Ok(leaf) = CertificateDer::from_pem_slice(pem.as_bytes()) else {
         return false;
     };
-    let Ok(facts) = CertificateInfo::read(&leaf) else {
+    let Ok(info) = CertificateInfo::read(&leaf) else {
         return false;
     };
     pem.contains(authority.trim())
-        && facts.names.iter().any(|name| name == host)
-        && facts.not_before <= now
-        && now + DAY * RENEW_DAYS < facts.not_after
+        && info.names.iter().any(|name| name == host)
+        && info.not_before <= now
+        && now + DAY * RENEW_DAYS < info.not_after
 }
 
 /// Writes beside the file and renames, so that nobody reads half of it.

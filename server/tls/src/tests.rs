@@ -347,7 +347,7 @@ async fn handshake(
     kind: TlsKind<'_>,
 ) -> (
     Result<Option<Vec<u8>>, String>,
-    Result<TlsFacts, HandshakeError>,
+    Result<TlsInfo, HandshakeError>,
 ) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let address = listener.local_addr().expect("bound");
@@ -362,11 +362,11 @@ async fn handshake(
     let (socket, _) = listener.accept().await.expect("accepts");
     let server = accept(context, socket, kind)
         .await
-        .map(|(_, facts, bindings)| {
-            let new = facts.version == rustls::ProtocolVersion::TLSv1_3;
+        .map(|(_, info, bindings)| {
+            let new = info.version == rustls::ProtocolVersion::TLSv1_3;
             assert_eq!(bindings.tls_exporter.is_some(), new);
             assert_eq!(bindings.tls_server_end_point.is_some(), new);
-            facts
+            info
         });
     (client.await.expect("no panic"), server)
 }
@@ -380,9 +380,9 @@ async fn names_choose_certificates() {
 
     let (client, server) = handshake(&context, connect(true), "one.example", TlsKind::Direct).await;
     assert_eq!(client, Ok(None));
-    let facts = server.expect("accepted");
-    assert_eq!(facts.server_name.as_deref(), Some("one.example"));
-    assert_eq!(facts.version, rustls::ProtocolVersion::TLSv1_3);
+    let info = server.expect("accepted");
+    assert_eq!(info.server_name.as_deref(), Some("one.example"));
+    assert_eq!(info.version, rustls::ProtocolVersion::TLSv1_3);
 
     let (client, server) = handshake(&context, connect(true), "x.example", TlsKind::Direct).await;
     assert!(client.expect_err("refused").contains("UnrecognisedName"));
@@ -432,12 +432,12 @@ async fn versions_and_suites() {
     let old = |directory| connector_of(directory, true, &[], &[&rustls::version::TLS12]);
     let (client, server) = handshake(&context, old(&directory), "localhost", TlsKind::Direct).await;
     assert_eq!(client, Ok(None));
-    let facts = server.expect("accepted");
-    assert_eq!(facts.version, rustls::ProtocolVersion::TLSv1_2);
+    let info = server.expect("accepted");
+    assert_eq!(info.version, rustls::ProtocolVersion::TLSv1_2);
     assert!(
-        facts.suite.starts_with("TLS_ECDHE_ECDSA_WITH_"),
+        info.suite.starts_with("TLS_ECDHE_ECDSA_WITH_"),
         "{}",
-        facts.suite
+        info.suite
     );
 
     config.tls.min_version = eider_config::TlsVersion::V1_3;

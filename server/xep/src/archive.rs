@@ -104,7 +104,7 @@ pub enum Senders {
 /// Queries, preferences and metadata of archives.
 pub struct Archives {
     storage: Arc<dyn Storage>,
-    facts: Arc<AccountCache>,
+    cache: Arc<AccountCache>,
     ids: Arc<StanzaIds>,
     gates: Mutex<HashMap<AccountId, Weak<Semaphore>>>,
 }
@@ -127,12 +127,12 @@ impl Archives {
     /// Archives in this database, their ids made by `ids`.
     pub fn new(
         storage: Arc<dyn Storage>,
-        facts: Arc<AccountCache>,
+        cache: Arc<AccountCache>,
         ids: Arc<StanzaIds>,
     ) -> Archives {
         Archives {
             storage,
-            facts,
+            cache,
             ids,
             gates: Mutex::new(HashMap::new()),
         }
@@ -399,12 +399,12 @@ impl Archives {
     }
 
     async fn preferences(&self, request: &Request) -> Answer {
-        let facts = self
-            .facts
+        let cache = self
+            .cache
             .load(&request.to)
             .await
             .map_err(|error| storage_error(&error))?;
-        let chosen = facts.and_then(|facts| facts.archive_preferences.clone());
+        let chosen = cache.and_then(|cache| cache.archive_preferences.clone());
         Ok(Some(effective(request.host(), chosen).to_element()))
     }
 
@@ -432,7 +432,7 @@ impl Archives {
             never: wanted.never.clone(),
         };
         let written = self.storage.archive_preferences_set(account, &stored).await;
-        self.facts.forget(request.to.as_str());
+        self.cache.forget(request.to.as_str());
         written.map_err(|error| storage_error(&error))?;
         Ok(Some(wanted.to_element()))
     }

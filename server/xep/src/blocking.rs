@@ -53,7 +53,7 @@ pub struct Blocking {
     /// The lists.
     pub storage: Arc<dyn Storage>,
     /// The cached lists, against which every stanza is checked.
-    pub facts: Arc<AccountCache>,
+    pub cache: Arc<AccountCache>,
     /// Updates presence after a change.
     pub presence: Arc<Presence>,
     /// The sessions that are notified of changes.
@@ -167,7 +167,7 @@ impl Blocking {
 
     /// Drops the copies of a block list that may have changed.
     pub(crate) fn invalidate(&self, account: &BareJid) {
-        self.facts.forget(account.as_str());
+        self.cache.forget(account.as_str());
         for session in self.sessions.of(account.as_str()) {
             session.set_may_block(true);
         }

@@ -88,15 +88,15 @@ impl LastActivities {
         {
             return here;
         }
-        let facts = self.accounts.facts.load(&request.to).await;
-        let facts = facts.map_err(|error| storage_error(&error))?;
+        let cache = self.accounts.cache.load(&request.to).await;
+        let cache = cache.map_err(|error| storage_error(&error))?;
         let denies =
-            |facts: &CachedAccount| facts.denies(None, &request.from, Traffic::PresenceOut);
-        if facts.as_deref().is_some_and(denies) {
+            |cache: &CachedAccount| cache.denies(None, &request.from, Traffic::PresenceOut);
+        if cache.as_deref().is_some_and(denies) {
             return Err(StanzaError::new(StanzaCondition::Forbidden));
         }
-        let last = match (facts, self.presence.upgrade()) {
-            (Some(facts), Some(presence)) => presence.last_activity(facts.id).await,
+        let last = match (cache, self.presence.upgrade()) {
+            (Some(cache), Some(presence)) => presence.last_activity(cache.id).await,
             _ => Ok(None),
         };
         // An account that has sent unavailable presence appears offline, even if it is still connected.

@@ -133,7 +133,7 @@ pub struct PepParts {
     /// The notifications that each client wants.
     pub capabilities: Arc<Capabilities>,
     /// Block lists.
-    pub facts: Arc<AccountCache>,
+    pub cache: Arc<AccountCache>,
     /// Rosters.
     pub rosters: Arc<Rosters>,
     /// Bound sessions.
@@ -232,7 +232,7 @@ impl Pep {
     fn note_change(&self, account: &BareJid, pubsub: &Element) {
         let mut parts = pubsub.children();
         if parts.any(|part| part.attr("node") == Some(ns::BOOKMARKS)) {
-            self.parts.facts.forget_bookmarks(account.as_str());
+            self.parts.cache.forget_bookmarks(account.as_str());
         }
     }
 
@@ -242,12 +242,12 @@ impl Pep {
         let account = &request.to;
         let failed = |error| eider_base::errors::storage_error(&error);
         let unavailable = || StanzaError::new(StanzaCondition::ServiceUnavailable);
-        let known = self.parts.facts.load(account).await.map_err(failed)?;
-        let facts = known.ok_or_else(unavailable)?;
+        let known = self.parts.cache.load(account).await.map_err(failed)?;
+        let cache = known.ok_or_else(unavailable)?;
         if request.is_own() {
             return Ok(());
         }
-        let contacts = self.parts.rosters.contacts(facts.id).await;
+        let contacts = self.parts.rosters.contacts(cache.id).await;
         if contacts
             .map_err(failed)?
             .state(request.from.bare_str())

@@ -45,7 +45,7 @@ pub struct UserSearch {
     /// The index.
     pub storage: Arc<dyn Storage>,
     /// Block lists.
-    pub facts: Arc<AccountCache>,
+    pub cache: Arc<AccountCache>,
 }
 
 /// The requester's account, if it is one of the host that is asked.
@@ -128,8 +128,8 @@ impl UserSearch {
             let Ok(jid) = BareJid::new(Some(&name), request.to.domain()) else {
                 continue;
             };
-            let facts = self.facts.load(&jid).await?;
-            if facts.is_some_and(|facts| !facts.blocks(&request.from)) {
+            let cache = self.cache.load(&jid).await?;
+            if cache.is_some_and(|cache| !cache.blocks(&request.from)) {
                 found.push((jid, card));
             }
         }

@@ -30,7 +30,7 @@ pub struct VCards {
     /// The database with the vCards.
     pub storage: Arc<dyn Storage>,
     /// The account cache.
-    pub facts: Arc<AccountCache>,
+    pub cache: Arc<AccountCache>,
     /// Keeps PEP avatars in step with vCard photos.
     pub avatars: Arc<Avatars>,
 }
@@ -61,17 +61,17 @@ impl VCards {
         } else {
             StanzaCondition::ServiceUnavailable
         };
-        let facts = self
-            .facts
+        let cache = self
+            .cache
             .load(&request.to)
             .await
             .map_err(|error| storage_error(&error))?;
-        let facts = facts.ok_or_else(|| StanzaError::new(StanzaCondition::ServiceUnavailable))?;
+        let cache = cache.ok_or_else(|| StanzaError::new(StanzaCondition::ServiceUnavailable))?;
         if request.set {
-            self.set(request, facts.id).await?;
+            self.set(request, cache.id).await?;
             return Ok(None);
         }
-        let found = self.storage.vcard_get(facts.id).await;
+        let found = self.storage.vcard_get(cache.id).await;
         let found = found.map_err(|error| storage_error(&error))?;
         let read = found.and_then(|found| Element::parse_stored(found.xml).ok());
         read.map(Some).ok_or_else(|| StanzaError::new(absent))

@@ -222,42 +222,42 @@ fn judge_hosts(config: &Config, found: &Directory, now: i64, ordered: &[String])
 }
 
 fn judge(config: &Config, shown: &Usable, host: &str, now: i64) -> Vec<Finding> {
-    let Some(facts) = facts(shown) else {
+    let Some(info) = info(shown) else {
         return Vec::new();
     };
     let file = shown.source.display();
-    let days = (facts.not_after - now).abs() / 86_400;
-    let issuer = facts.missing_issuer.as_deref().unwrap_or_default();
+    let days = (info.not_after - now).abs() / 86_400;
+    let issuer = info.missing_issuer.as_deref().unwrap_or_default();
     let directory = config.certificate_directory();
     let values: [(&str, &dyn std::fmt::Display); 6] = [
         ("directory", &directory.display()),
         ("file", &file),
         ("host", &host),
         ("days", &days),
-        ("key", &facts.key),
+        ("key", &info.key),
         ("issuer", &issuer),
     ];
     let mut kinds = Vec::new();
-    if facts.not_after < now {
+    if info.not_after < now {
         kinds.push(&EXPIRED);
-    } else if (facts.not_after - now) * RENEWED_PART < facts.not_after - facts.not_before {
+    } else if (info.not_after - now) * RENEWED_PART < info.not_after - info.not_before {
         kinds.push(&ENDS_SOON);
     }
-    if facts.not_before > now {
+    if info.not_before > now {
         kinds.push(&NOT_YET);
     }
-    if facts.missing_issuer.is_some() {
+    if info.missing_issuer.is_some() {
         kinds.push(&CHAIN);
     }
-    if facts.is_rsa && facts.key_bits < 2_048 || facts.key_bits < 224 {
+    if info.is_rsa && info.key_bits < 2_048 || info.key_bits < 224 {
         kinds.push(&KEY_WEAK);
-    } else if facts.is_rsa {
+    } else if info.is_rsa {
         kinds.push(&KEY_SLOW);
     }
     kinds.into_iter().map(|kind| kind.found(&values)).collect()
 }
 
-fn facts(shown: &Usable) -> Option<Inspected> {
+fn info(shown: &Usable) -> Option<Inspected> {
     let parsed = shown.chain.iter().map(|der| X509Certificate::from_der(der));
     let parsed = parsed.map(|read| read.map(|(_, certificate)| certificate));
     let chain: Vec<X509Certificate<'_>> = parsed.collect::<Result<_, _>>().ok()?;

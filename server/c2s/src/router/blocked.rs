@@ -71,7 +71,7 @@ impl Router {
         }
         // Of people elsewhere nothing is stored.
         let known = |bare: &str, domain: &str| match config.host(domain) {
-            Some(_) => self.facts.cached(bare),
+            Some(_) => self.cache.cached(bare),
             None => Some(None),
         };
         let (Some(sender), Some(recipient)) = (
@@ -84,8 +84,8 @@ impl Router {
         let has_blocking = config
             .host(to.domain())
             .is_none_or(|host| host.has(Feature::Blocking));
-        let is_refused = |facts: &CachedAccount| {
-            facts.excludes(&from.full) || facts.refuses(&self.sessions, to, &from.full, Traffic::Iq)
+        let is_refused = |cache: &CachedAccount| {
+            cache.excludes(&from.full) || cache.refuses(&self.sessions, to, &from.full, Traffic::Iq)
         };
         let error = if has_blocking && blocks(sender, to) {
             blocked_error()
@@ -101,6 +101,6 @@ impl Router {
     }
 }
 
-fn blocks(facts: Option<&CachedAccount>, jid: &Jid) -> bool {
-    facts.is_some_and(|facts| facts.blocks(jid))
+fn blocks(cache: Option<&CachedAccount>, jid: &Jid) -> bool {
+    cache.is_some_and(|cache| cache.blocks(jid))
 }

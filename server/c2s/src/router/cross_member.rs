@@ -72,7 +72,7 @@ impl Router {
         if message.outward.and_then(Outward::kept).is_none() {
             return message.rows.first().map(|row| row.owner);
         }
-        let sender = self.facts.load(&message.from.bare()).await.ok()??;
+        let sender = self.cache.load(&message.from.bare()).await.ok()??;
         message.resend_key =
             arrival_key(sender.id, &message.stanza, eider_base::clock::timestamp());
         Some(sender.id)

@@ -289,15 +289,15 @@ impl Router {
             return Ok(());
         }
         let account = to.bare();
-        let facts = match self.facts.cached(account.as_str()) {
+        let cache = match self.cache.cached(account.as_str()) {
             Some(known) => known,
-            None => Box::pin(self.facts.load(&account))
+            None => Box::pin(self.cache.load(&account))
                 .await
                 .unwrap_or_default(),
         };
         let has_rosters = (config.host(to.domain())).is_some_and(|host| host.has(Feature::Roster));
-        let cached = (facts.as_ref().filter(|_| has_rosters))
-            .and_then(|facts| self.post.rosters.cached_contacts(facts.id));
+        let cached = (cache.as_ref().filter(|_| has_rosters))
+            .and_then(|cache| self.post.rosters.cached_contacts(cache.id));
         let contacts = match cached {
             Some(contacts) => Ok(contacts),
             None => Box::pin(self.presence.contacts(&account)).await,
@@ -308,7 +308,7 @@ impl Router {
         }
         // A room that it is in is no stranger; who is blocked uses up nothing that others need.
         if self.presence.may_see(&account, &from.bare()) == Some(true)
-            || facts.is_some_and(|facts| facts.blocks(from))
+            || cache.is_some_and(|cache| cache.blocks(from))
         {
             return Ok(());
         }
@@ -383,11 +383,11 @@ impl Router {
         let (Some(from), Some(to)) = (reply.from(), reply.to()) else {
             return Some(false);
         };
-        let Some(facts) = self.facts.load(&to.bare()).await.ok()? else {
+        let Some(cache) = self.cache.load(&to.bare()).await.ok()? else {
             return Some(false);
         };
         let row = Row {
-            owner: facts.id,
+            owner: cache.id,
             outgoing: false,
             archived: false,
             debt: true,

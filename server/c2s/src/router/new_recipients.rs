@@ -37,7 +37,7 @@ impl Router {
         stanza: &Stanza,
     ) -> Option<Step> {
         let to = recipient(config, stanza)?;
-        match self.facts.cached(to.bare_str()) {
+        match self.cache.cached(to.bare_str()) {
             Some(Some(_)) => return None,
             Some(None) => {}
             None => return Some(self.load(from, stanza, vec![to.bare()])),
@@ -63,14 +63,14 @@ impl Router {
     /// The recipient of a stanza from a remote server or a component, if it may have to be created.
     pub(super) fn arrives_for_new(&self, config: &Config, stanza: &Stanza) -> Option<BareJid> {
         let to = recipient(config, stanza)?;
-        let exists = matches!(self.facts.cached(to.bare_str()), Some(Some(_)));
+        let exists = matches!(self.cache.cached(to.bare_str()), Some(Some(_)));
         let is_separated = |from: &Jid| self.policy.barriers.separates(from, to);
         (!exists && !stanza.from().is_some_and(is_separated)).then(|| to.bare())
     }
 
     /// Creates that recipient if its source knows it. Returns false if the sender has been answered with an error.
     pub(super) async fn create_for_arrival(&self, stanza: &Stanza, account: BareJid) -> bool {
-        let done = match self.facts.load(&account).await {
+        let done = match self.cache.load(&account).await {
             Ok(Some(_)) => Ok(()),
             Ok(None) => match self.sourced.source_to_ask(&account) {
                 Some(source) => {

@@ -150,9 +150,9 @@ impl Router {
         let account = match who.localpart() {
             None => None,
             Some(_) => {
-                let facts = self.facts.load(who).await;
-                let facts = facts.map_err(|error| storage_error(&error))?;
-                Some(facts.ok_or_else(forbidden)?.id)
+                let cache = self.cache.load(who).await;
+                let cache = cache.map_err(|error| storage_error(&error))?;
+                Some(cache.ok_or_else(forbidden)?.id)
             }
         };
         let acting = SessionHandle::acting(who, account, heard.clone());

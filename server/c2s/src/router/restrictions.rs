@@ -36,7 +36,7 @@ fn is_contact(contacts: &Contacts, jid: &str) -> bool {
 
 /// The addressees of a stanza who are strangers, as far as memory knows.
 fn strangers(
-    (config, facts): (&Config, &AccountCache),
+    (config, cache): (&Config, &AccountCache),
     (account, contacts): (&CachedAccount, &Contacts),
     from: &SessionHandle,
     (stanza, to): (&Stanza, &Jid),
@@ -44,7 +44,7 @@ fn strangers(
     let mut all = addressees(from, stanza, (to, Destination::of(config, to)));
     all.retain(|one| {
         let jid = one.jid.as_str();
-        !is_contact(contacts, jid) && !facts.correspondents.contains(account.id, jid)
+        !is_contact(contacts, jid) && !cache.correspondents.contains(account.id, jid)
     });
     all
 }
@@ -62,11 +62,11 @@ impl Router {
         if to.as_str() == from.bare.domain() || self.is_surely_allowed(from, stanza, to) {
             return None;
         }
-        let (config, facts) = (self.config.borrow().clone(), self.facts.clone());
+        let (config, cache) = (self.config.borrow().clone(), self.cache.clone());
         let (rosters, metrics) = (self.post.rosters.clone(), self.metrics.clone());
         let (from, stanza, to) = (from.clone(), stanza.clone(), to.clone());
         Some(Box::pin(async move {
-            let account = match facts.load(&from.bare).await {
+            let account = match cache.load(&from.bare).await {
                 Ok(Some(account)) => account,
                 // Routing needs the account too, and knows which stanzas must wait for the database.
                 Ok(None) | Err(_) => return Ok(()),
@@ -80,14 +80,14 @@ impl Router {
             let contacts = rosters.contacts(account.id).await;
             let contacts = contacts.map_err(|error| storage_error(&error))?;
             let all = strangers(
-                (&config, &facts),
+                (&config, &cache),
                 (&account, &contacts),
                 &from,
                 (&stanza, &to),
             );
             for one in &all {
-                let parts = (facts.storage(), &*metrics);
-                let known = &facts.correspondents;
+                let parts = (cache.storage(), &*metrics);
+                let known = &cache.correspondents;
                 known.approach(parts, &config.spam, &account, one).await?;
             }
             Ok(())
@@ -97,7 +97,7 @@ impl Router {
     fn is_surely_allowed(&self, from: &SessionHandle, stanza: &Stanza, to: &Jid) -> bool {
         // Cleared before the lookup, so that a concurrent change of the account sets it again.
         from.set_may_be_restricted(false);
-        let known = from.account.map(|_| self.facts.cached(from.bare.as_str()));
+        let known = from.account.map(|_| self.cache.cached(from.bare.as_str()));
         let account = match known {
             None | Some(Some(None)) => return true,
             Some(Some(Some(account))) if !account.is_restricted() => return true,
@@ -122,7 +122,7 @@ impl Router {
         }
         let config = self.config.borrow();
         strangers(
-            (&config, &self.facts),
+            (&config, &self.cache),
             (&account, &contacts),
             from,
             (stanza, to),

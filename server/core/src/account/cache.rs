@@ -95,7 +95,7 @@ impl Owed {
 /// exceed the limit. If this is dropped before the commit, the message no longer counts.
 #[derive(Debug)]
 pub struct Counted {
-    facts: Arc<CachedAccount>,
+    cache: Arc<CachedAccount>,
     archived: bool,
     bytes: u64,
     stored: AtomicBool,
@@ -103,14 +103,14 @@ pub struct Counted {
 
 impl Counted {
     /// Starts counting a message of this size.
-    pub fn new(facts: Arc<CachedAccount>, archived: bool, bytes: u64) -> Counted {
-        let mut count = facts.owed.count.lock();
+    pub fn new(cache: Arc<CachedAccount>, archived: bool, bytes: u64) -> Counted {
+        let mut count = cache.owed.count.lock();
         let submitted = count.submitted.of_mut(archived);
         submitted.rows += 1;
         submitted.bytes += bytes;
         drop(count);
         Counted {
-            facts,
+            cache,
             archived,
             bytes,
             stored: AtomicBool::new(false),
@@ -122,7 +122,7 @@ impl Counted {
         if self.stored.swap(true, Ordering::Relaxed) {
             return;
         }
-        let mut count = self.facts.owed.count.lock();
+        let mut count = self.cache.owed.count.lock();
         self.take_back(&mut count);
         if let Some((total, _)) = &mut count.total {
             let total = total.of_mut(self.archived);
@@ -141,7 +141,7 @@ impl Counted {
 impl Drop for Counted {
     fn drop(&mut self) {
         if !*self.stored.get_mut() {
-            self.take_back(&mut self.facts.owed.count.lock());
+            self.take_back(&mut self.cache.owed.count.lock());
         }
     }
 }
@@ -362,9 +362,9 @@ impl AccountCache {
     /// # Errors
     /// Fails if a query fails.
     pub async fn load_owed(&self, account: &BareJid) -> Result<(), eider_storage::Error> {
-        if let Some(facts) = self.load(account).await? {
-            let _turn = facts.owed.reading.lock().await;
-            if facts.owed.is_fresh(Instant::now()) {
+        if let Some(cache) = self.load(account).await? {
+            let _turn = cache.owed.reading.lock().await;
+            if cache.owed.is_fresh(Instant::now()) {
                 return Ok(());
             }
             let rows_max = {
@@ -374,8 +374,8 @@ impl AccountCache {
                     .saturating_add(limits.offline_archived_messages);
                 both.saturating_add(1)
             };
-            let total = self.storage.archive_debt_total(facts.id, rows_max).await?;
-            facts.owed.was_read(total, Instant::now());
+            let total = self.storage.archive_debt_total(cache.id, rows_max).await?;
+            cache.owed.was_read(total, Instant::now());
         }
         Ok(())
     }
@@ -429,7 +429,7 @@ impl std::fmt::Debug for AccountCache {
 mod tests {
     use super::*;
 
-    fn facts(blocked: &[&str]) -> Arc<CachedAccount> {
+    fn cache(blocked: &[&str]) -> Arc<CachedAccount> {
         let bare = BareJid::parse("anna@localhost").unwrap();
         Arc::new(CachedAccount {
             id: AccountId(1),
@@ -448,8 +448,8 @@ mod tests {
 
     #[test]
     fn who_blocks_the_own_domain_does_not_block_itself() {
-        let facts = facts(&["localhost"]);
-        let blocks = |jid: &str| facts.blocks(&Jid::parse(jid).unwrap());
+        let cache = cache(&["localhost"]);
+        let blocks = |jid: &str| cache.blocks(&Jid::parse(jid).unwrap());
         assert!(blocks("bert@localhost/x") && blocks("localhost"));
         assert!(!blocks("anna@localhost") && !blocks("anna@localhost/other"));
     }
@@ -464,36 +464,36 @@ mod tests {
 
     #[test]
     fn what_was_not_stored_is_not_owed_and_nothing_is_read_for_it() {
-        let facts = facts(&[]);
+        let cache = cache(&[]);
         let now = Instant::now();
-        let has_room = || facts.owed.has_room(0, &bound(true, 1), now);
-        facts.owed.settle(now);
-        let under_way = Counted::new(facts.clone(), true, 10);
+        let has_room = || cache.owed.has_room(0, &bound(true, 1), now);
+        cache.owed.settle(now);
+        let under_way = Counted::new(cache.clone(), true, 10);
         assert_eq!(has_room(), Some(false));
         drop(under_way);
         assert_eq!(has_room(), Some(true));
-        let stored = Counted::new(facts.clone(), true, 10);
+        let stored = Counted::new(cache.clone(), true, 10);
         stored.stored();
-        assert_eq!(facts.owed.has_room(0, &bound(true, 2), now), Some(true));
+        assert_eq!(cache.owed.has_room(0, &bound(true, 2), now), Some(true));
         drop(stored);
         assert_eq!(has_room(), Some(false));
-        let other = facts.owed.has_room(0, &bound(false, 1), now);
+        let other = cache.owed.has_room(0, &bound(false, 1), now);
         assert_eq!(other, Some(true), "each kind has its own bound");
     }
 
     #[test]
     fn a_full_total_is_read_again_after_a_while_and_not_before() {
-        let facts = facts(&[]);
+        let cache = cache(&[]);
         let now = Instant::now();
         let mut total = DebtTotals::default();
         total.archived.rows = 9;
-        facts.owed.was_read(total, now);
-        let has_room = |rows_max, now| facts.owed.has_room(0, &bound(true, rows_max), now);
+        cache.owed.was_read(total, now);
+        let has_room = |rows_max, now| cache.owed.has_room(0, &bound(true, rows_max), now);
         assert_eq!(has_room(9, now), Some(false));
-        assert!(facts.owed.is_fresh(now));
+        assert!(cache.owed.is_fresh(now));
         let later = now + FULL_TOTAL_TTL;
         assert_eq!(has_room(9, later), None);
-        assert!(!facts.owed.is_fresh(later));
+        assert!(!cache.owed.is_fresh(later));
         assert_eq!(has_room(10, later), Some(true));
     }
 }

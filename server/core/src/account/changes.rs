@@ -193,7 +193,7 @@ pub struct AccountChanges {
     /// Who is bound.
     pub sessions: Arc<Sessions>,
     /// What is remembered of accounts.
-    pub(super) facts: Arc<AccountCache>,
+    pub(super) cache: Arc<AccountCache>,
     /// Tells contacts of accounts that are removed.
     pub(super) presence: Arc<Presence>,
     /// Where accounts are.
@@ -204,13 +204,13 @@ impl AccountChanges {
     /// Changes accounts of `storage`, as these parts are to hear of it.
     pub fn new(
         sessions: &Arc<Sessions>,
-        facts: &Arc<AccountCache>,
+        cache: &Arc<AccountCache>,
         presence: &Arc<Presence>,
         storage: &Arc<dyn Storage>,
     ) -> AccountChanges {
         AccountChanges {
             sessions: sessions.clone(),
-            facts: facts.clone(),
+            cache: cache.clone(),
             presence: presence.clone(),
             storage: storage.clone(),
         }
@@ -221,7 +221,7 @@ impl AccountChanges {
         let accounts_max = config.limits.facts_cache_entries as usize;
         let (_, config) = watch::channel(config);
         let sessions = Arc::new(Sessions::default());
-        let facts = Arc::new(AccountCache::new(
+        let cache = Arc::new(AccountCache::new(
             storage.clone(),
             config.clone(),
             Peers::default(),
@@ -231,18 +231,18 @@ impl AccountChanges {
         let presence = Presence::new(
             config,
             sessions.clone(),
-            facts.clone(),
+            cache.clone(),
             Arc::new(rosters),
             storage.clone(),
             Arc::new(Metrics::new()),
             remote_domains,
         );
-        AccountChanges::new(&sessions, &facts, &Arc::new(presence), &storage)
+        AccountChanges::new(&sessions, &cache, &Arc::new(presence), &storage)
     }
 
     /// Makes all members read an account and its roster again, after they were changed in storage.
     pub fn invalidate(&self, account: &BareJid, id: AccountId) {
-        self.facts.forget(account.as_str());
+        self.cache.forget(account.as_str());
         self.presence.rosters.forget(id);
     }
 
@@ -398,7 +398,7 @@ impl AccountChanges {
             None => change_stored(storage, config, account, change, &events).await,
         };
         // Also where the outcome is not known: storage has the word.
-        self.facts.forget(&jid);
+        self.cache.forget(&jid);
         if change.ends().is_some() {
             self.sessions.revocations.note();
         }

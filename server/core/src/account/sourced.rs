@@ -34,7 +34,7 @@ pub struct SourcedAccounts {
     pub grants: OnceLock<eider_sources::oidc::Grants>,
     config: ConfigWatch,
     changes: AccountChanges,
-    facts: Arc<AccountCache>,
+    cache: Arc<AccountCache>,
 }
 
 fn stored_kind(kind: SourceKind) -> AccountSource {
@@ -70,7 +70,7 @@ impl SourcedAccounts {
             sources,
             grants: OnceLock::new(),
             config,
-            facts: changes.facts.clone(),
+            cache: changes.cache.clone(),
             changes,
         }
     }
@@ -80,7 +80,7 @@ impl SourcedAccounts {
     /// # Errors
     /// If the source or the database gives no answer.
     pub async fn ensure(&self, account: &BareJid) -> Result<bool, Fault> {
-        let known = self.facts.load(account).await.map_err(Fault::new)?;
+        let known = self.cache.load(account).await.map_err(Fault::new)?;
         match self.source_to_ask(account).filter(|_| known.is_none()) {
             Some(source) => Ok(self.discover(&source, account).await? == Some(true)),
             None => Ok(known.is_some()),
@@ -167,7 +167,7 @@ impl SourcedAccounts {
         };
         let created = self.change(account, Change::Create(new)).await;
         // The notice from the account's home may arrive after its reply.
-        self.facts.forget_locally(account.as_str());
+        self.cache.forget_locally(account.as_str());
         match created {
             Err(Error::Exists(_)) => Ok(()),
             other => other,

@@ -66,7 +66,7 @@ pub enum Next {
 /// Applies the sender's and the recipient's rules to messages.
 pub struct Pipeline {
     sessions: Arc<Sessions>,
-    facts: Arc<AccountCache>,
+    cache: Arc<AccountCache>,
     rosters: Arc<Rosters>,
     remote_domains: Arc<RemoteDomains>,
 }
@@ -75,13 +75,13 @@ impl Pipeline {
     /// Creates a pipeline that reads these in-memory sources.
     pub fn new(
         sessions: Arc<Sessions>,
-        facts: Arc<AccountCache>,
+        cache: Arc<AccountCache>,
         rosters: Arc<Rosters>,
         remote_domains: Arc<RemoteDomains>,
     ) -> Pipeline {
         Pipeline {
             sessions,
-            facts,
+            cache,
             rosters,
             remote_domains,
         }
@@ -172,7 +172,7 @@ impl Pipeline {
             resend_key: out
                 .sender
                 .filter(|_| is_kept && rows.is_empty())
-                .and_then(|facts| resend_key(facts.id, &stanza, eider_base::clock::timestamp())),
+                .and_then(|cache| resend_key(cache.id, &stanza, eider_base::clock::timestamp())),
             rows,
             ..Message::new(stanza, out.from.clone(), out.to.clone())
         }
@@ -242,7 +242,7 @@ impl Pipeline {
         sides: Sides,
     ) -> Result<(Known, Known), SmallVec<[BareJid; 2]>> {
         let mut missing = SmallVec::new();
-        let mut look = |bare: &str, load: &dyn Fn() -> BareJid| match self.facts.cached(bare) {
+        let mut look = |bare: &str, load: &dyn Fn() -> BareJid| match self.cache.cached(bare) {
             Some(known) => known,
             None => {
                 missing.push(load());
@@ -275,11 +275,11 @@ impl Pipeline {
         }
         let known = recipient;
         let recipient = known.as_deref();
-        if let Some(facts) = recipient {
-            if self.refuses(host, out, facts, &stanza) {
+        if let Some(cache) = recipient {
+            if self.refuses(host, out, cache, &stanza) {
                 return refuse(&stanza, StanzaCondition::ServiceUnavailable);
             }
-            self.facts.correspondents.note(facts, out.from, &stanza);
+            self.cache.correspondents.note(cache, out.from, &stanza);
         }
         let kept = recipient.is_some() && host.offline_messages && offline::storable(&stanza, kind);
         let (verdict, reachable) = self.verdict(out.to, kind, kept);
@@ -306,8 +306,8 @@ impl Pipeline {
         let waits = rows.iter().find(|row| row.debt).filter(|_| !taken);
         let waiting = waits.and_then(|row| Some((known?, row.archived)));
         let mut over_bound = false;
-        if let Some((facts, archived)) = &waiting {
-            match within_offline_bounds(out.config, facts, *archived, &stanza) {
+        if let Some((cache, archived)) = &waiting {
+            match within_offline_bounds(out.config, cache, *archived, &stanza) {
                 Some(within) => over_bound = !within,
                 None => return Next::LoadOwed(out.to.bare()),
             }
@@ -320,8 +320,8 @@ impl Pipeline {
             rows,
             text,
             resend_key,
-            owed: waiting.filter(|_| !over_bound).map(|(facts, archived)| {
-                Counted::new(facts, archived, stanza.as_bytes().len() as u64)
+            owed: waiting.filter(|_| !over_bound).map(|(cache, archived)| {
+                Counted::new(cache, archived, stanza.as_bytes().len() as u64)
             }),
             over_bound,
             wakes: Vec::from_iter(wake),
@@ -359,11 +359,11 @@ impl Pipeline {
                 debt: false,
             });
         }
-        if let Some(facts) = recipient {
-            let archived = worthy && self.archives(host, facts, out.from)?;
+        if let Some(cache) = recipient {
+            let archived = worthy && self.archives(host, cache, out.from)?;
             if archived || kept {
                 rows.push(Row {
-                    owner: facts.id,
+                    owner: cache.id,
                     outgoing: false,
                     archived,
                     debt: kept,
@@ -374,14 +374,14 @@ impl Pipeline {
     }
 
     /// Whether an account archives its messages with `peer`. The error names the account if its contacts must be loaded first.
-    fn archives(&self, host: &Host, facts: &CachedAccount, peer: &Jid) -> Result<bool, BareJid> {
-        match archiving(host, facts, peer) {
+    fn archives(&self, host: &Host, cache: &CachedAccount, peer: &Jid) -> Result<bool, BareJid> {
+        match archiving(host, cache, peer) {
             Archiving::All => Ok(true),
             Archiving::Nothing => Ok(false),
             Archiving::Contacts if !host.has(Feature::Roster) => Ok(false),
-            Archiving::Contacts => match self.rosters.cached_contacts(facts.id) {
+            Archiving::Contacts => match self.rosters.cached_contacts(cache.id) {
                 Some(contacts) => Ok(contacts.find(peer.bare_str()).is_some()),
-                None => Err(facts.bare().clone()),
+                None => Err(cache.bare().clone()),
             },
         }
     }
@@ -420,7 +420,7 @@ fn copies(host: &Host, out: &Outgoing<'_>, stanza: &Stanza) -> Copies {
 /// Undelivered messages are never deleted, so nothing else limits the archive of a user who never returns.
 fn within_offline_bounds(
     config: &Config,
-    facts: &CachedAccount,
+    cache: &CachedAccount,
     archived: bool,
     stanza: &Stanza,
 ) -> Option<bool> {
@@ -439,7 +439,7 @@ fn within_offline_bounds(
         rows_max: rows_max.into(),
         bytes_max,
     };
-    facts.owed.has_room(bytes, &bound, Instant::now())
+    cache.owed.has_room(bytes, &bound, Instant::now())
 }
 
 /// Refuses a message. A headline is always dropped silently, as it is if its addressee is offline (RFC 6121 §8.5.2.2.1).
@@ -496,14 +496,14 @@ enum Archiving {
 }
 
 /// Applies the account's archive preferences (XEP-0441), unless the host overrides them.
-fn archiving(host: &Host, facts: &CachedAccount, peer: &Jid) -> Archiving {
+fn archiving(host: &Host, cache: &CachedAccount, peer: &Jid) -> Archiving {
     if !host.archives() {
         return Archiving::Nothing;
     }
     if host.archive_force == ArchiveForce::On {
         return Archiving::All;
     }
-    match facts.archive_choice(peer) {
+    match cache.archive_choice(peer) {
         Some(Preference::Always) => Archiving::All,
         Some(Preference::Never) => Archiving::Nothing,
         Some(Preference::Roster) => Archiving::Contacts,

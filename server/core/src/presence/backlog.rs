@@ -88,7 +88,7 @@ impl Backlog {
         &self,
         account: &str,
         entry: Option<&Entry>,
-        facts: Option<&CachedAccount>,
+        cache: Option<&CachedAccount>,
     ) {
         if self.incoming_bytes.load(Ordering::Relaxed) == 0 {
             return;
@@ -98,7 +98,7 @@ impl Backlog {
             let bytes = delivery.cost_bytes();
             self.incoming_bytes.fetch_sub(bytes, Ordering::Relaxed);
             if let Some(entry) = entry {
-                enqueue(entry, facts, &delivery);
+                enqueue(entry, cache, &delivery);
             }
         }
     }
@@ -150,10 +150,10 @@ impl Presence {
         let accounts: Vec<BareJid> = self.backlog.incoming.lock().keys().cloned().collect();
         for account in accounts {
             let name = account.as_str();
-            match self.facts.load(&account).await {
-                Ok(facts) => self.sessions.with(name, |entry| {
+            match self.cache.load(&account).await {
+                Ok(cache) => self.sessions.with(name, |entry| {
                     self.backlog
-                        .release(name, entry.as_deref(), facts.as_deref());
+                        .release(name, entry.as_deref(), cache.as_deref());
                 }),
                 Err(error) if error.is_transient() => return Err(error),
                 Err(error) => {
@@ -203,7 +203,7 @@ impl Presence {
                 None => return Ok(()),
             };
             // The account may have been removed, and its name registered again.
-            if own.facts.as_ref().is_none_or(|facts| facts.id != account) {
+            if own.cache.as_ref().is_none_or(|cache| cache.id != account) {
                 return Ok(());
             }
             let stanza = presence.clone().unwrap_or_else(|| unavailable_of(jid));

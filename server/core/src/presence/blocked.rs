@@ -63,7 +63,7 @@ impl Presence {
                 continue;
             }
             let theirs = self.own(&contact.jid).await?;
-            if refuses(theirs.facts.as_deref(), &account.to_jid()) {
+            if refuses(theirs.cache.as_deref(), &account.to_jid()) {
                 continue;
             }
             if contact.state.from() {

@@ -139,7 +139,7 @@ impl Presence {
         stanza: &Stanza,
         while_current: Option<&SessionHandle>,
     ) {
-        if self.facts.load(to).await.is_ok() && self.tell(to, from, stanza, while_current) {
+        if self.cache.load(to).await.is_ok() && self.tell(to, from, stanza, while_current) {
             return;
         }
         if while_current.is_none_or(|session| session.presence().as_ref() == Some(stanza)) {
@@ -160,7 +160,7 @@ impl Presence {
         let is_current = |session: &SessionHandle| session.presence().as_ref() == Some(stanza);
         let told = self.sessions.with(to.as_str(), |entry| {
             let entry = entry?;
-            let Some(known) = self.facts.cached(to.as_str()) else {
+            let Some(known) = self.cache.cached(to.as_str()) else {
                 return Some(false);
             };
             self.backlog
@@ -355,13 +355,13 @@ impl Presence {
                 show_gone(&contact.to_jid(), viewer);
             }
             let Some(entry) = entry else { return true };
-            let Some(known) = self.facts.cached(contact.as_str()) else {
+            let Some(known) = self.cache.cached(contact.as_str()) else {
                 return false;
             };
-            let Some(facts) = known.filter(|facts| !facts.blocks(&viewer_jid)) else {
+            let Some(cache) = known.filter(|cache| !cache.blocks(&viewer_jid)) else {
                 return true;
             };
-            let Some(contacts) = self.rosters.cached_contacts(facts.id) else {
+            let Some(contacts) = self.rosters.cached_contacts(cache.id) else {
                 return false;
             };
             if !contacts.state(viewer.bare.as_str()).from() {
@@ -406,17 +406,17 @@ impl Presence {
     }
 
     /// RFC 6121 §3.1.3: the requests that wait for an answer, to a resource that came online.
-    pub(super) async fn show_requests(&self, to: &SessionHandle, facts: Option<&CachedAccount>) {
-        let Some(facts) = facts.filter(|facts| facts.pending_requests > 0) else {
+    pub(super) async fn show_requests(&self, to: &SessionHandle, cache: Option<&CachedAccount>) {
+        let Some(cache) = cache.filter(|cache| cache.pending_requests > 0) else {
             return;
         };
-        match self.rosters.requests(facts.id).await {
+        match self.rosters.requests(cache.id).await {
             Ok(requests) => {
                 let kept = requests.into_iter().map(|request| request.stanza);
                 let kept = kept.filter_map(|bytes| Stanza::parse_stored(bytes).ok());
                 for stanza in kept {
                     // The request may be older than the block or the contact policy.
-                    if stanza.from().is_some_and(|from| facts.blocks(from)) {
+                    if stanza.from().is_some_and(|from| cache.blocks(from)) {
                         continue;
                     }
                     show(to, stanza);
@@ -458,7 +458,7 @@ impl Presence {
 
     /// Whether `contact` is subscribed to the presence of `account`. `None` if the roster cannot be read.
     async fn is_subscriber(&self, account: &BareJid, contact: &BareJid) -> Option<bool> {
-        let id = self.facts.load(account).await.ok()??.id;
+        let id = self.cache.load(account).await.ok()??.id;
         let entry = self.rosters.entry(id, contact).await.ok()?;
         Some(entry.state.from())
     }

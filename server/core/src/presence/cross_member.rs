@@ -26,7 +26,7 @@ impl Presence {
     /// Of somebody elsewhere only the block list matters here.
     async fn of_remote_session(&self, session: &SessionHandle) -> Own {
         Own {
-            facts: self.facts.load(&session.bare).await.unwrap_or_default(),
+            cache: self.cache.load(&session.bare).await.unwrap_or_default(),
             ..Own::default()
         }
     }

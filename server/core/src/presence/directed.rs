@@ -42,7 +42,7 @@ impl Presence {
         };
         self.check_lists(from, &own, kind, to)?;
         let is_remote = matches!(destination, Destination::Remote);
-        self.push.note_directed(&own.facts, from, to, stanza).await;
+        self.push.note_directed(&own.cache, from, to, stanza).await;
         match kind {
             PresenceType::Probe if matches!(destination, Destination::Component(..)) => {
                 return Ok(());
@@ -129,7 +129,7 @@ impl Presence {
             return;
         }
         let delivery = Delivery::direct(stanza.rewrite().to(to.clone()).build());
-        let Ok(known) = self.facts.load(&to.bare()).await else {
+        let Ok(known) = self.cache.load(&to.bare()).await else {
             return self.backlog.hold(to.bare(), delivery);
         };
         self.sessions.with(to.bare_str(), |entry| {
@@ -156,18 +156,18 @@ impl Presence {
         if to.localpart().is_none() || theirs.blocks(&prober) {
             return Ok(());
         }
-        let state = match &theirs.facts {
-            Some(facts) => {
-                let entry = self.rosters.entry(facts.id, &from.bare).await;
+        let state = match &theirs.cache {
+            Some(cache) => {
+                let entry = self.rosters.entry(cache.id, &from.bare).await;
                 Some(entry.map_err(|e| e.to_error())?.state)
             }
             None => None,
         };
         // A request that waits for its answer is not answered by asking.
         let waits = state.is_some_and(State::pending_in);
-        let facts = theirs.facts.as_deref();
+        let cache = theirs.cache.as_deref();
         let is_denied =
-            facts.is_some_and(|facts| facts.denies(None, &prober, Traffic::PresenceOut));
+            cache.is_some_and(|cache| cache.denies(None, &prober, Traffic::PresenceOut));
         match self.probe_answer(from, to, state) {
             ProbeAnswer::Unsubscribed | ProbeAnswer::Offline if is_denied => {}
             ProbeAnswer::Unsubscribed if waits => {}
@@ -243,8 +243,8 @@ impl Presence {
             Some("unavailable"),
             probe.id().as_deref(),
         );
-        if let Some(facts) = &theirs.facts
-            && let Ok(Some(last)) = self.last_activity(facts.id).await
+        if let Some(cache) = &theirs.cache
+            && let Ok(Some(last)) = self.last_activity(cache.id).await
         {
             gone.push(
                 Element::new("delay", ns::DELAY)
@@ -256,9 +256,9 @@ impl Presence {
 }
 
 /// Puts a presence into the mailboxes of the sessions that it is addressed to, unless their account blocks the sender.
-pub(super) fn enqueue(entry: &Entry, facts: Option<&CachedAccount>, delivery: &Delivery) {
+pub(super) fn enqueue(entry: &Entry, cache: Option<&CachedAccount>, delivery: &Delivery) {
     let (stanza, kind) = (&delivery.stanza, delivery.stanza.presence_type());
-    let Some(from) = stanza.from().filter(|from| !refuses(facts, from)) else {
+    let Some(from) = stanza.from().filter(|from| !refuses(cache, from)) else {
         return;
     };
     for handle in &entry.sessions {
@@ -269,8 +269,8 @@ pub(super) fn enqueue(entry: &Entry, facts: Option<&CachedAccount>, delivery: &D
         // The session checks its list itself, but has it only from its first presence on.
         let is_denied = || {
             !handle.privacy.is_loaded()
-                && facts
-                    .is_some_and(|facts| facts.denies(Some(&**handle), from, Traffic::PresenceIn))
+                && cache
+                    .is_some_and(|cache| cache.denies(Some(&**handle), from, Traffic::PresenceIn))
         };
         if gets && !is_denied() {
             if delivery.origin == Origin::Direct

@@ -119,7 +119,7 @@ impl Presence {
         let config = self.config.borrow().clone();
         let own = self.own(account).await.ok()?;
         let is_allowed = self.has_rosters(account) && !own.blocks(&contact.to_jid());
-        let Some(facts) = own.facts.as_ref().filter(|_| is_allowed) else {
+        let Some(cache) = own.cache.as_ref().filter(|_| is_allowed) else {
             return Some(false);
         };
         let is_listed = own.contacts.find(contact.as_str()).is_some();
@@ -135,9 +135,9 @@ impl Presence {
             return Some(false);
         }
         let pair = (account, contact);
-        let is_new = self.grant(&config, facts.id, pair, is_mutual).await.ok()?;
+        let is_new = self.grant(&config, cache.id, pair, is_mutual).await.ok()?;
         if !is_mutual {
-            self.approve_and_ask(&config, facts.id, pair, is_new)
+            self.approve_and_ask(&config, cache.id, pair, is_new)
                 .await?;
         }
         Some(true)
@@ -163,7 +163,7 @@ impl Presence {
             false => Subscription::From,
         };
         self.storage.pending_remove(id, contact.as_str()).await?;
-        self.facts.forget(account.as_str());
+        self.cache.forget(account.as_str());
         let item = self.storage.roster_item(id, contact.as_str()).await?;
         let (item, jid) = (item.unwrap_or_default(), contact.to_jid());
         let (labels, limits) = ((item.name.as_deref(), &*item.groups), roster_limits(config));

@@ -60,18 +60,18 @@ impl Presence {
                     .await;
             }
         }
-        let Some(facts) = own
-            .facts
+        let Some(cache) = own
+            .cache
             .as_ref()
-            .filter(|facts| facts.pending_requests > 0)
+            .filter(|cache| cache.pending_requests > 0)
         else {
             return Ok(());
         };
-        let _lock = self.rosters.lock(facts.id).await;
-        for request in self.rosters.requests(facts.id).await? {
+        let _lock = self.rosters.lock(cache.id).await;
+        for request in self.rosters.requests(cache.id).await? {
             if (taken_at.minus_seconds(UNDELIVERED_SECONDS)..=taken_at).contains(&request.at)
                 && let Ok(stanza) = Stanza::parse_stored(request.stanza)
-                && stanza.from().is_some_and(|from| !facts.blocks(from))
+                && stanza.from().is_some_and(|from| !cache.blocks(from))
             {
                 for session in self.sessions.of(account.as_str()) {
                     if session.priority().is_some() {

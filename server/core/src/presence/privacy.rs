@@ -29,8 +29,8 @@ impl Presence {
     /// # Errors
     /// The lists cannot be read.
     pub async fn load_privacy(&self, session: &SessionHandle) -> Result<(), Error> {
-        let facts = self.facts.load(&session.bare).await?;
-        if facts.is_some_and(|facts| facts.privacy.is_some()) {
+        let cache = self.cache.load(&session.bare).await?;
+        if cache.is_some_and(|cache| cache.privacy.is_some()) {
             self.apply_lists(&session.bare, None).await?;
         }
         session.privacy.set_loaded();
@@ -47,13 +47,13 @@ impl Presence {
         account: &BareJid,
         active: Option<(u64, Option<String>)>,
     ) -> Result<(), Error> {
-        let Some(id) = self.facts.load(account).await?.map(|facts| facts.id) else {
+        let Some(id) = self.cache.load(account).await?.map(|cache| cache.id) else {
             return Ok(());
         };
         // The lock keeps an older copy of the lists or the roster from replacing a newer one.
         let lock = self.rosters.lock(id).await;
         let own = self.own(account).await?;
-        let lists = own.facts.as_ref().and_then(|all| all.privacy.as_deref());
+        let lists = own.cache.as_ref().and_then(|all| all.privacy.as_deref());
         let mut changed: Vec<(Arc<SessionHandle>, Transition)> = Vec::new();
         for session in self.sessions.of(account.as_str()) {
             let transition = session.change_privacy(|state| {
@@ -96,13 +96,13 @@ impl Presence {
 
     /// XEP-0016 §2.2, rule 9: applies a roster push to the lists that refer to the roster. Called under the roster's lock.
     pub(super) fn apply_roster_push(self: &Arc<Self>, account: &BareJid, query: &Element) {
-        let is_stale = self.facts.cached(account.as_str()).is_none_or(|known| {
-            known.is_some_and(|facts| facts.privacy.as_ref().is_some_and(|all| all.has_roster()))
+        let is_stale = self.cache.cached(account.as_str()).is_none_or(|known| {
+            known.is_some_and(|cache| cache.privacy.as_ref().is_some_and(|all| all.has_roster()))
         });
         if !is_stale {
             return;
         }
-        self.facts.forget(account.as_str());
+        self.cache.forget(account.as_str());
         let Some((contact, relation)) = query.first_child().and_then(pushed_relation) else {
             return;
         };

@@ -293,9 +293,9 @@ impl Presence {
             };
             // Who has the name anew has other contacts.
             let is_its = own
-                .facts
+                .cache
                 .as_ref()
-                .is_some_and(|facts| facts.id == record.account);
+                .is_some_and(|cache| cache.id == record.account);
             let contacts = own.contacts.iter().filter(|one| is_its && one.state.from());
             let contacts = contacts.map(|one| (one.jid.to_jid(), true));
             let privacy = privacy_of(&record);

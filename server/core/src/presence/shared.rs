@@ -82,11 +82,11 @@ impl Presence {
         for request in self.storage.pending_list(id).await? {
             if plan.gained.contains(&request.from) {
                 self.storage.pending_remove(id, &request.from).await?;
-                self.facts.forget(account.as_str());
+                self.cache.forget(account.as_str());
             }
         }
         // While the account is not cached, each push invalidates it on all members, in case it has privacy lists.
-        self.facts.load(account).await?;
+        self.cache.load(account).await?;
         let written = self
             .storage
             .roster_write(id, stored.version, &plan.put, &plan.remove)

@@ -360,28 +360,28 @@ impl Presence {
         if !self.has_rosters(to) {
             return Ok(None);
         }
-        let Some(facts) = self.facts.load(to).await? else {
+        let Some(cache) = self.cache.load(to).await? else {
             return Ok(None);
         };
         let sender = from.to_jid();
-        if refuses(Some(&facts), &sender)
-            || facts.refuses(&self.sessions, &to.to_jid(), &sender, Traffic::Other)
+        if refuses(Some(&cache), &sender)
+            || cache.refuses(&self.sessions, &to.to_jid(), &sender, Traffic::Other)
         {
             return Ok(None);
         }
         if request == Request::Subscribe
-            && self.use_token(config, (from, to), facts.id, stanza).await?
+            && self.use_token(config, (from, to), cache.id, stanza).await?
         {
             return Ok(None);
         }
         let limits = roster_limits(config);
         let kept = kept_bytes(stanza, limits.pending_bytes);
         let now = clock::timestamp();
-        let _lock = self.rosters.lock(facts.id).await;
-        let waking = self.push.begin_request(&facts, stanza, now).await;
+        let _lock = self.rosters.lock(cache.id).await;
+        let waking = self.push.begin_request(&cache, stanza, now).await;
         let done = self
             .rosters
-            .inbound(facts.id, from, request, kept, now, limits);
+            .inbound(cache.id, from, request, kept, now, limits);
         let done = done.await;
         let is_new =
             matches!(&done, Ok((decision, _)) if matches!(decision.deliver, Deliver::Available));
@@ -428,7 +428,7 @@ impl Presence {
             true => self.own(account).await?,
             false => self.stored(account).await?,
         };
-        let Some(facts) = &own.facts else {
+        let Some(cache) = &own.cache else {
             return Ok(());
         };
         // A host that is being erased can no longer send to other servers.
@@ -445,19 +445,19 @@ impl Presence {
                 effects.tell(account, &contact.jid, request);
             }
         }
-        for request in self.rosters.requests(facts.id).await? {
+        for request in self.rosters.requests(cache.id).await? {
             if let Some(from) = BareJid::parse(&request.from).ok().filter(can_tell) {
                 effects.tell(account, &from, Request::Unsubscribed);
             }
         }
         self.carry_out(&config, effects).await;
-        self.rosters.forget(facts.id);
+        self.rosters.forget(cache.id);
         Ok(())
     }
 
     fn requests_changed(&self, account: &BareJid, kept: PendingChange) {
         if kept != PendingChange::Unchanged {
-            self.facts.forget(account.as_str());
+            self.cache.forget(account.as_str());
         }
     }
 

@@ -62,7 +62,7 @@ fn a_full_client_hears_in_its_place_that_it_is_outside() {
 fn rooms_over(config: Config, storage: &Arc<dyn Storage>, sessions: &Arc<Sessions>) -> Rooms {
     let config = watch::channel(Arc::new(config)).1;
     let ids = Arc::new(StanzaIds::new(SealedIds::new(&[1; KEY_LEN_BYTES])));
-    let (facts, metrics) = (
+    let (cache, metrics) = (
         AccountCache::new(storage.clone(), config.clone(), Default::default()),
         Arc::new(Metrics::new()),
     );
@@ -74,7 +74,7 @@ fn rooms_over(config: Config, storage: &Arc<dyn Storage>, sessions: &Arc<Session
         config,
         storage: storage.clone(),
         sessions: sessions.clone(),
-        facts: Arc::new(facts),
+        cache: Arc::new(cache),
         rosters: Arc::new(Rosters::new(storage.clone(), 9, Default::default())),
         delivery,
         writer,

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use eider_config::Config;
 use eider_storage::{LoginRecord, Storage};
-use eider_tls::TlsFacts;
+use eider_tls::TlsInfo;
 use eider_xmpp::framing::Framer;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
@@ -222,12 +222,12 @@ impl HandedOn {
         }
     }
 
-    fn tls(&self) -> TlsFacts {
+    fn tls(&self) -> TlsInfo {
         let mut suites = ALL_CIPHER_SUITES
             .iter()
             .filter_map(|suite| suite.suite().as_str());
         let suite = suites.find(|name| *name == self.tls_suite);
-        TlsFacts::of_handed_on(self.tls_version.into(), suite.unwrap_or("unknown"))
+        TlsInfo::of_handed_on(self.tls_version.into(), suite.unwrap_or("unknown"))
     }
 }
 

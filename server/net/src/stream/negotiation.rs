@@ -10,7 +10,7 @@ use bytes::BytesMut;
 use eider_base::metrics::Counted;
 use eider_base::random;
 use eider_config::{Config, Host, TlsMode};
-use eider_tls::{ClientSocket, HandshakeError, TlsFacts, TlsKind};
+use eider_tls::{ClientSocket, HandshakeError, TlsInfo, TlsKind};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StreamCondition, StreamError};
 use eider_xmpp::framing::{Frame, Framer};
@@ -80,7 +80,7 @@ pub async fn handshake(
     socket: TcpStream,
     peer: SocketAddr,
     kind: TlsKind<'_>,
-) -> Option<(Box<TlsStream<ClientSocket>>, TlsFacts, ChannelBindings)> {
+) -> Option<(Box<TlsStream<ClientSocket>>, TlsInfo, ChannelBindings)> {
     let error = match eider_tls::accept(&parts.tls, socket, kind).await {
         Ok(done) => {
             parts.metrics.tls_handshakes.inc();
@@ -116,7 +116,7 @@ pub(super) struct Negotiation<'a> {
     pub connection: Connection,
     pub peer: SocketAddr,
     pub bindings: ChannelBindings,
-    pub tls: Option<TlsFacts>,
+    pub tls: Option<TlsInfo>,
     /// The context from the current stream header.
     pub context: StreamContext,
     /// The mechanisms that were tried on this connection.
@@ -277,12 +277,12 @@ impl<'a> Negotiation<'a> {
         };
         let by_starttls = matches!(kind, TlsKind::Starttls { .. });
         let done = handshake(self.parts, socket, self.peer, kind).await;
-        let (stream, facts, bindings) = done.ok_or(NegotiationEnd::Gone)?;
+        let (stream, info, bindings) = done.ok_or(NegotiationEnd::Gone)?;
         self.connection.socket = Socket::Secured(Secured::Tls(stream));
         self.bindings = bindings;
-        self.tls = Some(TlsFacts {
+        self.tls = Some(TlsInfo {
             by_starttls,
-            ..facts
+            ..info
         });
         Ok(())
     }

@@ -7,7 +7,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use bytes::BytesMut;
-use eider_tls::TlsFacts;
+use eider_tls::TlsInfo;
 use eider_xmpp::error::StreamError;
 use eider_xmpp::framing::{Frame, Framer};
 use eider_xmpp::limits::Limits;
@@ -140,7 +140,7 @@ impl Wire {
             peer: self.peer,
             deadline: deadline.into_std(),
             stream_id: String::new(),
-            tls: TlsFacts::of_handed_on(version, suite),
+            tls: TlsInfo::of_handed_on(version, suite),
             meter: *self.meter,
             goes_on: Some(Box::new(goes_on)),
             inline: None,

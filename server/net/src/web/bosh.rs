@@ -15,7 +15,7 @@ use axum::{Extension, Router};
 use bytes::Bytes;
 use eider_base::{random, tasks};
 use eider_config::Listener;
-use eider_tls::TlsFacts;
+use eider_tls::TlsInfo;
 use eider_xmpp::limits::Limits;
 use eider_xmpp::payload::bosh::{Created, Request, Termination, answer};
 use eider_xmpp::sasl::ChannelBindings;
@@ -154,7 +154,7 @@ impl Bosh {
         let stream = Secured::Carried(Box::new(Stream(session.clone())));
         (self.begin)(Accepted {
             // Its requests come by many connections: there is none that a login could bind to.
-            start: Start::Secured(stream, TlsFacts::unknown(), ChannelBindings::default()),
+            start: Start::Secured(stream, TlsInfo::unknown(), ChannelBindings::default()),
             peer: client.address,
             at: now,
             connection: permit,

@@ -13,7 +13,7 @@ use axum::body::Body;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode, header};
 use axum::response::IntoResponse as _;
 use eider_config::{Config, Listener};
-use eider_tls::TlsFacts;
+use eider_tls::TlsInfo;
 use eider_xmpp::sasl::ChannelBindings;
 use futures_util::FutureExt as _;
 use hyper::body::Incoming;
@@ -54,7 +54,7 @@ impl Http {
         self,
         socket: impl Bytes + 'static,
         mut permit: ConnectionPermit,
-        (tls, bindings): (TlsFacts, ChannelBindings),
+        (tls, bindings): (TlsInfo, ChannelBindings),
     ) -> Option<Accepted> {
         let stop = self.parts.stop.clone();
         let http = Arc::new(self);
@@ -85,7 +85,7 @@ impl Http {
         let (tls, bindings) = match http.via_proxy {
             true => {
                 http.count(&mut permit, client, now)?;
-                (TlsFacts::unknown(), ChannelBindings::default())
+                (TlsInfo::unknown(), ChannelBindings::default())
             }
             false => (tls, bindings),
         };

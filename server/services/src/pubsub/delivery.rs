@@ -72,7 +72,7 @@ impl<'a> Batch<'a> {
         if expired_rule(self.message, eider_base::clock::timestamp().0).is_some() {
             return Vec::new();
         }
-        let (barriers, service) = (&self.shared.facts.barriers, self.message.from());
+        let (barriers, service) = (&self.shared.cache.barriers, self.message.from());
         let mut indices: Vec<usize> = (0..self.to.len()).collect();
         indices.retain(|index| {
             !service.is_some_and(|service| barriers.separates(service, &self.to[*index].jid))
@@ -142,7 +142,7 @@ impl<'a> Batch<'a> {
             };
             shared.sessions.with(to.bare_str(), |entry| {
                 let Some(entry) = entry else { return false };
-                let Some(account) = shared.facts.cached(to.bare_str()) else {
+                let Some(account) = shared.cache.cached(to.bare_str()) else {
                     return true;
                 };
                 let ends = account.as_deref().zip(self.message.from());
@@ -238,7 +238,7 @@ impl Shared {
         {
             return;
         }
-        let known = self.facts.load(&to.bare()).await;
+        let known = self.cache.load(&to.bare()).await;
         if !known.is_ok_and(|account| account.is_some_and(|account| account.blocks(service))) {
             self.sessions.with(to.bare_str(), |entry| {
                 if let Some(entry) = entry {

@@ -50,7 +50,7 @@ pub struct PubsubParts {
     /// Bound sessions.
     pub sessions: Arc<Sessions>,
     /// The account cache.
-    pub facts: Arc<AccountCache>,
+    pub cache: Arc<AccountCache>,
     /// Rosters.
     pub rosters: Arc<Rosters>,
     /// Delivery to local accounts.
@@ -68,7 +68,7 @@ pub struct Shared {
     pub(super) config: ConfigWatch,
     pub(super) pep: Arc<Pep>,
     pub(super) sessions: Arc<Sessions>,
-    pub(super) facts: Arc<AccountCache>,
+    pub(super) cache: Arc<AccountCache>,
     pub(super) remote_domains: Arc<RemoteDomains>,
     pub(super) post: Post,
     pub(super) ban_lists: Arc<BanLists>,
@@ -102,7 +102,7 @@ impl PubsubServices {
             config,
             pep,
             sessions,
-            facts,
+            cache,
             rosters,
             delivery,
             writer,
@@ -111,14 +111,14 @@ impl PubsubServices {
         } = parts;
         let pipeline = Pipeline::new(
             sessions.clone(),
-            facts.clone(),
+            cache.clone(),
             rosters.clone(),
             remote_domains.clone(),
         );
         let post = Post {
             config: config.clone(),
             pipeline,
-            facts: facts.clone(),
+            cache: cache.clone(),
             rosters,
             delivery,
             writer,
@@ -132,7 +132,7 @@ impl PubsubServices {
             config,
             pep,
             sessions,
-            facts,
+            cache,
             post,
             ban_lists,
             news: Notify::new(),

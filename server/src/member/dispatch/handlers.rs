@@ -310,7 +310,7 @@ impl Handle<Dispatcher> for messages::NotTold {
 
 impl Handle<Dispatcher> for messages::FactsChanged {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        home.facts.forget_locally(self.account.as_str());
+        home.cache.forget_locally(self.account.as_str());
         home.parts.sessions.remote_sessions.may_block(&self.account);
         receipt.done();
     }

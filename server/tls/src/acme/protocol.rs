@@ -56,10 +56,10 @@ pub fn issued(chain: String, key: String, now: u64) -> Result<Issued, Refusal> {
     let leaf = CertificateDer::from_pem_slice(chain.as_bytes());
     let leaf = leaf
         .map_err(|error| Refusal::away(format!("the CA sent an invalid certificate: {error}")))?;
-    let facts = CertificateInfo::read(&leaf).map_err(Refusal::away)?;
-    let (begins, ends) = (seconds(facts.not_before), seconds(facts.not_after));
+    let info = CertificateInfo::read(&leaf).map_err(Refusal::away)?;
+    let (begins, ends) = (seconds(info.not_before), seconds(info.not_after));
     Ok(Issued {
-        names: facts.names,
+        names: info.names,
         chain,
         key,
         ends,

@@ -18,7 +18,7 @@ use futures_util::future::BoxFuture;
 /// Contacts and sessions of this host's accounts.
 pub struct Accounts {
     /// Block lists.
-    pub facts: Arc<AccountCache>,
+    pub cache: Arc<AccountCache>,
     /// Rosters.
     pub rosters: Arc<Rosters>,
     /// Bound sessions.
@@ -35,11 +35,11 @@ impl Accounts {
         shown.map(|one| one.full.clone()).collect()
     }
 
-    async fn facts(
+    async fn cache(
         &self,
         account: &BareJid,
     ) -> Result<Option<Arc<CachedAccount>>, eider_storage::Error> {
-        self.facts.load(account).await
+        self.cache.load(account).await
     }
 
     async fn roster(&self, account: AccountId) -> Result<Contacts, eider_storage::Error> {
@@ -66,17 +66,17 @@ pub fn local_resources(
 }
 
 /// Whether the account blocks `other`, or its default privacy list denies all stanzas to it.
-fn is_blocked(facts: &CachedAccount, other: &BareJid) -> bool {
+fn is_blocked(cache: &CachedAccount, other: &BareJid) -> bool {
     let other = other.to_jid();
-    facts.blocks(&other) || facts.denies(None, &other, Traffic::Other)
+    cache.blocks(&other) || cache.denies(None, &other, Traffic::Other)
 }
 
-fn contact(found: &contacts::Contact, facts: &CachedAccount) -> Contact {
+fn contact(found: &contacts::Contact, cache: &CachedAccount) -> Contact {
     Contact {
         jid: found.jid.clone(),
         sees_presence: found.state.from(),
         groups: found.groups.iter().map(|group| group.to_string()).collect(),
-        blocked: is_blocked(facts, &found.jid),
+        blocked: is_blocked(cache, &found.jid),
     }
 }
 
@@ -93,18 +93,18 @@ impl Audience for Accounts {
                 groups: Vec::new(),
                 blocked: false,
             };
-            let Some(facts) = self.facts(account).await? else {
+            let Some(cache) = self.cache(account).await? else {
                 return Ok(stranger);
             };
-            let blocked = is_blocked(&facts, other);
-            let roster = self.roster(facts.id).await?;
+            let blocked = is_blocked(&cache, other);
+            let roster = self.roster(cache.id).await?;
             let found = roster.find(other.as_str());
             Ok(found.map_or(
                 Contact {
                     blocked,
                     ..stranger
                 },
-                |found| contact(found, &facts),
+                |found| contact(found, &cache),
             ))
         })
     }
@@ -114,13 +114,13 @@ impl Audience for Accounts {
         account: &'a BareJid,
     ) -> BoxFuture<'a, Result<Vec<Contact>, eider_storage::Error>> {
         Box::pin(async move {
-            let Some(facts) = self.facts(account).await? else {
+            let Some(cache) = self.cache(account).await? else {
                 return Ok(Vec::new());
             };
-            let roster = self.roster(facts.id).await?;
+            let roster = self.roster(cache.id).await?;
             let seeing = roster.iter().filter(|contact| contact.state.from());
             Ok(seeing
-                .map(|found| contact(found, &facts))
+                .map(|found| contact(found, &cache))
                 .filter(|c| !c.blocked)
                 .collect())
         })
@@ -131,10 +131,10 @@ impl Audience for Accounts {
         account: &'a BareJid,
     ) -> BoxFuture<'a, Result<BTreeSet<String>, eider_storage::Error>> {
         Box::pin(async move {
-            let Some(facts) = self.facts(account).await? else {
+            let Some(cache) = self.cache(account).await? else {
                 return Ok(BTreeSet::new());
             };
-            let roster = self.roster(facts.id).await?;
+            let roster = self.roster(cache.id).await?;
             let groups = roster.iter().flat_map(|contact| contact.groups.iter());
             Ok(groups.map(|group| group.to_string()).collect())
         })

@@ -54,10 +54,10 @@ impl Pep {
         if self.parts.remote_domains.has(&account.to_jid()) {
             return false;
         }
-        let known = self.parts.facts.load(account).await;
+        let known = self.parts.cache.load(account).await;
         let is_free =
-            |facts: &CachedAccount| account == service || !facts.blocks(&service.to_jid());
-        !known.is_ok_and(|facts| facts.is_some_and(|facts| is_free(&facts)))
+            |cache: &CachedAccount| account == service || !cache.blocks(&service.to_jid());
+        !known.is_ok_and(|cache| cache.is_some_and(|cache| is_free(&cache)))
     }
 
     /// Delivers a notification at the recipient's home, unless the recipient blocks the publisher.

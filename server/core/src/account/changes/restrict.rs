@@ -15,7 +15,7 @@ impl AccountChanges {
     ) -> Result<Known, eider_storage::Error> {
         match (change, BareJid::parse(account)) {
             (Change::Update(StatusUpdate::ContactPolicy(_)), Ok(bare)) => {
-                self.facts.load(&bare).await
+                self.cache.load(&bare).await
             }
             _ => Ok(None),
         }
@@ -38,7 +38,7 @@ impl AccountChanges {
     /// those that it no longer excludes.
     async fn follow_policy(&self, before: &CachedAccount) -> Result<(), eider_storage::Error> {
         let account: &BareJid = before.bare();
-        let Some(now) = self.facts.load(account).await? else {
+        let Some(now) = self.cache.load(account).await? else {
             return Ok(());
         };
         let contacts = self.presence.contacts(account).await?;

@@ -38,7 +38,7 @@ impl Outgoing<'_> {
             return Err(StanzaError::new(StanzaCondition::JidMalformed).kind(ErrorType::Modify));
         }
         let to_self = self.to.bare_str() == self.from.bare_str();
-        if !to_self && self.sender.is_some_and(|facts| facts.blocks(self.to)) {
+        if !to_self && self.sender.is_some_and(|cache| cache.blocks(self.to)) {
             return Err(blocked_error());
         }
         Ok(self.stamped(stanza))
@@ -61,7 +61,7 @@ impl Outgoing<'_> {
     pub(super) fn resend_key(&self, rows: &[Row], stanza: &Stanza) -> Option<ResendKey> {
         let (first, now) = (rows.first()?, eider_base::clock::timestamp);
         match self.sender {
-            Some(facts) if !first.outgoing => resend_key(facts.id, stanza, now()),
+            Some(cache) if !first.outgoing => resend_key(cache.id, stanza, now()),
             None if !first.archived
                 && (self.sides == Sides::Recipient || self.is_from_remote_domain()) =>
             {

@@ -40,7 +40,7 @@ impl Pipeline {
             return Ok(());
         };
         for invitee in behind_room(account, stanza, "to") {
-            if account.excludes(&invitee) || self.facts.barriers.separates(out.from, &invitee) {
+            if account.excludes(&invitee) || self.cache.barriers.separates(out.from, &invitee) {
                 return Err(separated());
             } else if account.blocks(&invitee) {
                 return Err(blocked_error());
