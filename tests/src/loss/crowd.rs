@@ -317,6 +317,7 @@ fn send(options: &Options, doors: &Doors, record: &Record, stop: &Arc<AtomicBool
         managed: account != UNMANAGED,
         origin_ids: account < WITH_ORIGIN_IDS,
         interval: Duration::from_secs(1) * SENDERS / options.rate.max(1),
+        window: options.window,
         record: record.clone(),
         stop: stop.clone(),
     });

@@ -39,6 +39,8 @@ pub struct Occupant {
     pub origin_ids: bool,
     /// Between two messages.
     pub interval: Duration,
+    /// The maximum number of unanswered messages.
+    pub window: Option<usize>,
     /// Where it notes what became of its messages.
     pub record: Record,
     /// Set when nothing new is to be said.
@@ -419,8 +421,8 @@ impl Occupant {
         if !state.is_inside() {
             return;
         }
-        let is_answered = state.outbox.is_empty() && state.again.is_empty();
-        if !self.stop.load(Ordering::Relaxed) && (is_answered || !self.record.is_throttled()) {
+        let has_room = state.again.is_empty() && state.outbox.has_room(self.window);
+        if !self.stop.load(Ordering::Relaxed) && has_room {
             let room = state.places[state.turn % state.places.len()].room;
             state.turn += 1;
             let number = state.numbers.entry(room).or_insert(0);

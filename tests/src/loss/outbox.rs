@@ -25,6 +25,12 @@ impl Outbox {
         self.unanswered.is_empty()
     }
 
+    /// Whether a new message may be sent, if at most `window` may be unanswered.
+    pub fn has_room(&self, window: Option<usize>) -> bool {
+        let is_full = window.is_some_and(|window| self.unanswered.len() >= window);
+        self.is_empty() || !(is_full || self.record.is_throttled())
+    }
+
     /// Sends a message and asks for its acknowledgement, where the stream has those.
     pub fn send(&mut self, connection: &mut Connection, message: Message, stanza: &str) {
         connection.push(stanza);

@@ -86,6 +86,7 @@ impl Rooms {
                 // What is sent again by who has not tried to resume is known by them alone.
                 origin_ids: flaps || account < first + WITH_ORIGIN_IDS,
                 interval,
+                window: options.window,
                 record: Record::clone(&record),
                 stop: Arc::clone(&stop),
                 leave: Arc::clone(&leave),

@@ -124,6 +124,9 @@ pub struct Options {
     /// Messages a second, all senders together.
     #[arg(long, default_value_t = 200)]
     pub rate: u32,
+    /// A client sends nothing new while this many of its messages are unanswered. For machines that are too slow for the rate.
+    #[arg(long, value_name = "MESSAGES")]
+    pub window: Option<usize>,
     /// So many clients more, each with an account of its own, that mostly wait, under stream management.
     #[arg(long, default_value_t = 0)]
     pub waiting: u32,

@@ -32,6 +32,8 @@ pub struct Sender {
     pub origin_ids: bool,
     /// Between two messages.
     pub interval: Duration,
+    /// The maximum number of unanswered messages.
+    pub window: Option<usize>,
     /// Where it notes what happened.
     pub record: Record,
     /// Set when nothing new is to be sent.
@@ -116,8 +118,8 @@ impl Sender {
     async fn talk(&self, state: &mut State, channel: &mut Channel) {
         loop {
             let is_stopped = self.stop.load(Ordering::Relaxed);
-            let is_answered = self.managed && state.outbox.is_empty();
-            if !is_stopped && (is_answered || !self.record.is_throttled()) {
+            let is_paused = !self.managed && self.record.is_throttled();
+            if !is_stopped && !is_paused && state.outbox.has_room(self.window) {
                 let message = self.next(state);
                 self.record.sent(message);
                 self.send(state, &mut channel.connection, message);
