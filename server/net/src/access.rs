@@ -49,7 +49,7 @@ impl Policy {
         }
     }
 
-    /// Replaces what holds from now on.
+    /// Replaces the rules and traffic classes.
     pub fn reload(&self, config: &Config) {
         *self.current.write() = Arc::new(Compiled::new(config));
         self.barriers.reload(config);

@@ -33,24 +33,24 @@ use self::connection::Http;
 use crate::listener::Admitted;
 use crate::stream::{self, Accepted, Authenticated, Secured, Start, StreamParts};
 
-/// Who asks, among the extensions of each request.
+/// The sender of a request. Every request has this extension.
 #[derive(Debug, Clone, Copy)]
 pub struct Client {
-    /// Its address, behind proxies the client's own.
+    /// The client's address, also behind proxies.
     pub address: SocketAddr,
-    /// Whether it speaks TLS, with the server or with the proxy in front.
+    /// Whether the client uses TLS, to the server or to its proxy.
     pub has_tls: bool,
-    /// The listener that it has come by: its place in the configuration.
+    /// The listener's index in the configuration.
     pub listener: usize,
 }
 
-/// The domain that a request is for, whosever that is: as it stands in addresses, in lower case.
+/// The domain in the `Host` header, in lower case. It need not be a local host.
 fn asked_domain(headers: &HeaderMap) -> Option<String> {
     let authority: Authority = headers.get(header::HOST)?.to_str().ok()?.parse().ok()?;
     Some(authority.host().to_ascii_lowercase())
 }
 
-/// The host with this domain, as that stands in addresses.
+/// The host whose name in ASCII form is `domain`.
 fn host_at<'a>(config: &'a Config, domain: &str) -> Option<&'a Host> {
     let mut hosts = config.hosts.iter();
     hosts.find(|host| eider_tls::ascii(&host.name) == domain)
@@ -64,7 +64,7 @@ fn host_for<'a>(config: &'a Config, headers: &HeaderMap) -> Option<&'a Host> {
     host.or(config.hosts.first())
 }
 
-/// Lets a handler have its connection, which speaks something else behind the answer.
+/// Lets a handler upgrade its connection to WebSocket after the response.
 #[derive(Debug, Clone)]
 struct Switch {
     client: Client,
@@ -73,19 +73,19 @@ struct Switch {
 
 impl Switch {
     fn ask(&self) {
-        // Nothing follows the request that asks.
+        // No request follows an upgrade, so this is set only once.
         let _ = self.asked.set(self.client);
     }
 }
 
-/// What every server has for browsers, to be merged with more.
+/// The routes that every server has: host-meta, WebSocket and BOSH.
 pub fn routes(config: ConfigWatch, bosh: Arc<Bosh>) -> Router {
     host_meta::routes(config.clone())
         .merge(websocket::routes(config))
         .merge(bosh::routes(bosh))
 }
 
-/// Serves a connection for as long as it speaks HTTP. Where it speaks XMPP, or comes to that, it is taken to its login.
+/// Serves HTTP on a connection. If it carries XMPP, directly or after a WebSocket upgrade, runs the login.
 pub async fn begin(
     parts: Arc<StreamParts>,
     connection: Admitted,
@@ -123,7 +123,7 @@ pub async fn begin(
     stream::negotiate(&parts, accepted?).await
 }
 
-/// Does the TLS handshake and finds out what follows: whether it is HTTP.
+/// Performs the TLS handshake, and detects whether HTTP follows.
 async fn open(
     parts: &StreamParts,
     socket: TcpStream,

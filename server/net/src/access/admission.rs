@@ -74,8 +74,8 @@ struct ListenerState {
 }
 
 impl ListenerState {
-    /// Forgets addresses without a connection whose second is over. At most once a second: however
-    /// many are known, who connects does not pay for all of them.
+    /// Forgets addresses without connections whose rate window has expired. It runs at most once a second, so that not every new
+    /// connection scans all addresses.
     fn sweep(&mut self, now: Instant) -> bool {
         let is_over = |since: Instant| now.saturating_duration_since(since) >= SECOND;
         let due = self.addresses.len() >= SWEEP_ENTRIES && self.swept.is_none_or(is_over);
@@ -95,7 +95,7 @@ struct ListenerAddress {
     in_second: u32,
 }
 
-/// One connection's place at its listener; free again when dropped.
+/// Counts one connection against its listener's limits until it is dropped.
 #[derive(Debug)]
 pub struct ConnectionPermit {
     listener: Arc<ListenerLimits>,
@@ -104,7 +104,7 @@ pub struct ConnectionPermit {
 }
 
 impl ListenerLimits {
-    /// A place for a connection just accepted, whoever it is from.
+    /// Admits a new connection before its address is known.
     ///
     /// # Errors
     /// The limit that is reached; the connection is closed.
@@ -219,7 +219,7 @@ pub struct PreLoginPermit {
     bytes: u64,
 }
 
-/// A session's place; free again when dropped.
+/// Counts one session until it is dropped.
 #[derive(Debug)]
 pub struct SessionPermit {
     admission: Arc<Admission>,
@@ -227,7 +227,7 @@ pub struct SessionPermit {
 }
 
 impl Admission {
-    /// A place for a connection that has still to log in.
+    /// Admits a connection that has not logged in yet.
     ///
     /// # Errors
     /// The limit that is reached.
@@ -261,7 +261,7 @@ impl Admission {
         })
     }
 
-    /// A place for a session that has just logged in.
+    /// Admits a session that has just logged in.
     ///
     /// # Errors
     /// [`Refusal::SessionsPerAddress`].

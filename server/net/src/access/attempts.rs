@@ -27,24 +27,24 @@ use self::windows::{MAX_ENTRIES, median};
 use super::counted_address;
 
 const MINUTE: Duration = Duration::from_secs(60);
-/// Tries under way, for one account, where not more sessions are allowed to it, and from one address (IPv6: one
-/// /64): all clients of a network that comes back must find room at once.
+/// The maximum concurrent attempts for one account (or its session limit, if higher) and from one address (IPv6: one /64). All
+/// clients of a network must be able to reconnect at once after an outage.
 const ACCOUNT_AT_ONCE: u32 = 1_000;
 const ADDRESS_AT_ONCE: u32 = 4_000;
-/// Who finds too many tries under way, or has to wait for its turn, comes again after this.
+/// The retry delay if too many attempts are in progress, or if an attempt must wait for its turn.
 const SOON: Duration = Duration::from_millis(500);
-/// How long an address is known as one of an account's.
+/// How long an address from which an account has logged in is remembered.
 const KNOWN_TIME: Duration = Duration::from_secs(30 * 24 * 3_600);
-/// The longest that "wrong" is held back: some clients wait five seconds for an answer.
+/// The maximum delay of a failure response. Some clients time out after five seconds.
 const HELD_BACK: Duration = Duration::from_secs(4);
-/// So many wrong tries for one account from one address within this time are a device with an old password, or
-/// somebody who guesses: the operator is told once.
+/// This many failures for one account from one address within this time suggest an outdated password or guessing. They are logged
+/// once.
 const STUBBORN_TRIES: u32 = 10;
 const STUBBORN_TIME: Duration = Duration::from_secs(3_600);
-/// More than this are no forgotten devices; the worst are named.
+/// Only the worst cases are listed. More than this many are not just forgotten devices.
 const STUBBORN_NAMED: usize = 10;
 
-/// The limits that hold now; 0 means none.
+/// The current limits. 0 means no limit.
 #[derive(Clone, Copy, Debug)]
 pub struct AttemptLimits {
     /// Failed tries for one account in a window.
@@ -55,7 +55,7 @@ pub struct AttemptLimits {
     pub window: Duration,
     /// Successful logins of one account in a minute.
     pub logins_per_minute: u32,
-    /// Tries under way for one account, where `per_account` is a limit at all.
+    /// Concurrent attempts for one account. It applies only if `per_account` is not 0.
     pub account_at_once: u32,
 }
 
@@ -83,15 +83,15 @@ impl AttemptLimits {
 #[derive(Debug, Default)]
 pub struct Attempts {
     state: Mutex<State>,
-    /// Tells tries apart whose passwords are not known, also from those at other members.
+    /// Distinguishes attempts with unknown passwords, also between members.
     tries: RandomState,
 }
 
-/// An account; where it has logged in lately from the address at hand, with that: what is tried there is counted
-/// apart, so that strangers who guess do not keep its owner out.
+/// An account, with the client's address if the account has recently logged in from it. Such attempts are counted separately, so
+/// that guessing from other addresses cannot lock the owner out.
 type AccountKey = (String, Option<IpAddr>);
-/// An address, and whether it is about accounts that have logged in from it lately: these are past the limit that
-/// strangers use up there, and have one of their own.
+/// An address, and whether the account has recently logged in from it. Such accounts have a separate limit, which strangers at
+/// the same address cannot exhaust.
 type AddressKey = (IpAddr, bool);
 
 #[derive(Debug, Default)]
@@ -103,7 +103,7 @@ struct State {
     known: Windows<(String, IpAddr)>,
     /// Wrong tries by account and address.
     stubborn: Windows<(String, IpAddr)>,
-    /// What other members have to be told; `None` where there are none.
+    /// Results to send to the other members; `None` on a single server.
     news: Option<Vec<News>>,
 }
 
@@ -118,25 +118,25 @@ pub struct Stubborn {
     pub tries: u32,
 }
 
-/// One client's try to log in to one account, with one mechanism after another if need be. What became of it is told
-/// only where the limit leaves room when it is told, right or wrong: many at once tell no more than one after another.
+/// One client's attempt to log in to one account, possibly with several mechanisms. Success or failure is revealed only if the
+/// limit allows it at that moment, so concurrent attempts learn no more than sequential ones.
 #[derive(Debug)]
 pub struct Attempt {
     attempts: Arc<Attempts>,
     account: AccountKey,
     address: AddressKey,
     limits: AttemptLimits,
-    /// Where it waits for its turn.
+    /// Set while it waits for its turn.
     ticket: Option<Ticket>,
     has_turn: bool,
     /// Until when it is expected back, should it go now.
     expected_until: Option<Instant>,
-    /// Whether it was counted among the stubborn: a walk is one try.
+    /// Whether it was counted in `State::stubborn`. One round of mechanisms counts once.
     is_noticed: bool,
 }
 
 impl Attempts {
-    /// A client names an account.
+    /// Starts an attempt when a client names an account.
     ///
     /// # Errors
     /// How long to wait before the next try.
@@ -206,7 +206,7 @@ impl State {
         let limits = &attempt.limits;
         let account = self.accounts.lanes.get_mut(&attempt.account)?;
         let of_account = account.wait(limits.rate(limits.per_account), now);
-        // Who is known there and was not wrong is let in whatever others do.
+        // An account that is known at this address and has no failures is exempt from the address's limit.
         let is_past = attempt.address.1 && account.is_clean();
         let address = self.addresses.lanes.get_mut(&attempt.address)?;
         let of_address = address.wait(limits.rate(limits.per_address), now);
@@ -236,7 +236,7 @@ impl Attempt {
         &self.account.0
     }
 
-    /// Asked before a password is looked at, again and again until it may be.
+    /// Checks whether the password may be verified now. Call it until it succeeds.
     ///
     /// # Errors
     /// When to ask again; its turn may come earlier.
@@ -261,7 +261,7 @@ impl Attempt {
         if self.has_turn { Ok(()) } else { Err(SOON) }
     }
 
-    /// Asked before anything is told that depends on the password's being right.
+    /// Checks the limits. Call it before any response that depends on whether the password is right.
     ///
     /// # Errors
     /// How long to wait before the next try, which is all that may be told.
@@ -272,8 +272,8 @@ impl Attempt {
         state.wait(self, now).max(of_logins).map_or(Ok(()), Err)
     }
 
-    /// The password was wrong: how long to hold that back. It counts from now on, told or not: that "right" did not
-    /// come at once tells as much.
+    /// Counts a wrong password, and returns how long to delay the response. It counts immediately, because the delay itself
+    /// reveals the failure.
     ///
     /// # Errors
     /// How long to wait before the next try, which is all that may be told.
@@ -301,7 +301,7 @@ impl Attempt {
         let Wrong { mark, again, .. } = wrong;
         state.tell(self, now, What::Wrong { mark, again });
         drop(state);
-        // One pause is enough for a walk through the mechanisms.
+        // Delay only once per round of mechanisms.
         let is_first = self.expected_until.is_none();
         if !expected.is_zero() {
             let from = self.expected_until.unwrap_or(now).max(now);
@@ -314,8 +314,8 @@ impl Attempt {
         })
     }
 
-    /// Whether this password was found wrong lately, which then takes no place and need not wait: for how long to
-    /// hold the answer back.
+    /// If this password has failed recently, returns how long to delay the response. A repetition does not count against the
+    /// limit, and need not wait for its turn.
     pub fn again(&mut self, password: Mark, now: Instant) -> Option<Duration> {
         let attempts = self.attempts.clone();
         let mut state = attempts.state.lock();
@@ -326,11 +326,11 @@ impl Attempt {
         state.tell(self, now, What::Wrong { mark, again });
         drop(state);
         self.expected_until = None;
-        // Once more by hand is not worth a pause.
+        // The first repetition may be manual, and is not delayed.
         Some(Duration::from_secs(u64::from(times) - 1).min(HELD_BACK))
     }
 
-    /// A wrong try of that time was made with a password that has been counted: takes it back.
+    /// Removes the failure at this time, because its password has already been counted.
     pub fn give_back(&self, at: Instant) {
         let mark = self.attempts.mark_of_try(at);
         let mut state = self.attempts.state.lock();
@@ -376,7 +376,7 @@ impl Drop for Attempt {
     }
 }
 
-/// Lanes by what they are for.
+/// The lanes of all accounts, or of all addresses.
 #[derive(Debug)]
 struct Lanes<K> {
     lanes: HashMap<K, Lane>,
@@ -395,7 +395,7 @@ impl<K: Eq + Hash + Clone> Lanes<K> {
         self.lanes.get(key).map_or(0, |lane| lane.under_way)
     }
 
-    /// One more try under way; its lane is there until it ends.
+    /// Counts an attempt in progress. Its lane is kept until it ends.
     fn begin(&mut self, key: &K, window: Duration, now: Instant) {
         if self.lanes.len() >= MAX_ENTRIES && !self.lanes.contains_key(key) {
             self.forget(window, now);
@@ -403,7 +403,7 @@ impl<K: Eq + Hash + Clone> Lanes<K> {
         self.lanes.entry(key.clone()).or_default().under_way += 1;
     }
 
-    /// Changes one without a try.
+    /// Changes a lane outside an attempt.
     fn change(&mut self, key: &K, window: Duration, now: Instant, change: impl FnOnce(&mut Lane)) {
         self.begin(key, window, now);
         self.lanes.get_mut(key).map(change);
@@ -419,7 +419,7 @@ impl<K: Eq + Hash + Clone> Lanes<K> {
         }
     }
 
-    /// Drops what is over, and where that is little, the older half; never where a try is under way.
+    /// Drops expired lanes, and the older half if that frees too few. Lanes with attempts in progress stay.
     fn forget(&mut self, window: Duration, now: Instant) {
         let is_open = |at: Instant| now.saturating_duration_since(at) < window;
         self.lanes

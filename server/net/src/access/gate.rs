@@ -8,9 +8,8 @@ use eider_base::metrics::Metrics;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-/// A bounded number of places. While all are taken, who waits is served by
-/// weight, the heaviest first, then in order of arrival; when too many wait, the
-/// lightest that came last is turned away.
+/// A semaphore whose waiters are served by descending weight, then in order of arrival. If too many wait, the newest of those
+/// with the lowest weight is refused.
 #[derive(Debug)]
 pub struct WeightedGate {
     state: Mutex<State>,
@@ -76,8 +75,7 @@ impl WeightedGate {
                 state.waiting.pop_last();
             }
         }
-        // Who gives a place away and finds its taker gone gives it to the next,
-        // so a future dropped while waiting loses nothing.
+        // A permit whose waiter is gone passes to the next one, so cancellation loses no permit.
         let mut waiter = Waiting {
             gate: self,
             receiver: waiter,
@@ -111,7 +109,7 @@ impl Drop for Pass {
     }
 }
 
-/// A place in the queue; gives back what arrived but was not taken.
+/// An entry in the queue. Dropping it releases a permit that was granted but not taken.
 struct Waiting<'a> {
     gate: &'a WeightedGate,
     receiver: oneshot::Receiver<()>,

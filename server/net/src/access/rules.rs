@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use eider_config::{AccessRule, Action, Config};
 use ipnet::IpNet;
 
-/// Who wants something, as far as it is known.
+/// What is known about the client that requests an action.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Subject<'a> {
     /// The bare JID, once it is proven.
@@ -17,8 +17,7 @@ pub struct Subject<'a> {
     pub address: Option<IpAddr>,
 }
 
-/// Who is meant: every kind of selector that is given must fit, within one kind
-/// any. Without selectors it is everyone.
+/// Selects subjects. For each kind of selector that is given, at least one must match. Without selectors, everyone matches.
 #[derive(Debug, Default)]
 pub(super) struct Selector {
     accounts: HashSet<String>,
@@ -48,8 +47,7 @@ impl Selector {
     }
 }
 
-/// Whether an address is in one of the networks; an IPv4 address in IPv6 form
-/// counts as what it is.
+/// Whether an address is in one of the networks. An IPv4-mapped address counts as IPv4.
 pub fn within(networks: &[IpNet], address: IpAddr) -> bool {
     let address = address.to_canonical();
     networks.iter().any(|network| network.contains(&address))

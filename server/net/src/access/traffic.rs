@@ -20,7 +20,7 @@ pub struct Class {
     pub name: String,
     /// Share under saturation; heavier is served first.
     pub weight: u32,
-    /// What happens to who sends more.
+    /// What happens to a client that exceeds the rate.
     pub over: OverRate,
     window: Duration,
     bytes_per_window: u64,
@@ -44,7 +44,7 @@ impl From<&TrafficClass> for Class {
     }
 }
 
-/// All classes and who is in which.
+/// All classes and their assignments.
 #[derive(Debug)]
 pub struct Classes {
     classes: HashMap<String, Arc<Class>>,
@@ -74,7 +74,7 @@ impl Classes {
         }
     }
 
-    /// The class of this name; one without limits where a reload has just taken it away.
+    /// The class with this name, or an unlimited one if a reload has just removed it.
     pub fn named(&self, name: &str) -> Arc<Class> {
         let named = self.classes.get(name).cloned();
         named.unwrap_or_else(|| Arc::new(Class::from(&TrafficClass::default())))
@@ -182,7 +182,7 @@ impl Meter {
         self.class = class;
     }
 
-    /// Goes on for a session that has sent before, over another stream.
+    /// Continues the count from the session's previous stream.
     pub fn go_on_from(&mut self, earlier: &Meter) {
         self.bytes = earlier.bytes.clone().less(self.total_bytes);
         self.stanzas = earlier.stanzas.clone().less(self.total_stanzas);

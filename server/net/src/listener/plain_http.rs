@@ -16,15 +16,14 @@ use super::proxy_protocol;
 
 /// Connections at once; further ones wait.
 const CONNECTIONS: usize = 500;
-/// How long one lasts at most: nobody stays here.
+/// The maximum lifetime of a connection.
 const LASTS: Duration = Duration::from_secs(20);
-/// Of a request; the least that hyper takes.
+/// The request buffer's size, which is hyper's minimum.
 const HEADER_BYTES: usize = 8 * 1024;
-/// After the system had no socket left.
+/// The pause after running out of sockets.
 const RETRY: Duration = Duration::from_millis(100);
 
-/// Answers one request a connection, for ever. Those of balancers may begin with a PROXY protocol header, which tells
-/// nothing that matters here.
+/// Serves one request per connection, forever. A load balancer's PROXY protocol header is skipped.
 pub async fn serve(listener: TcpListener, router: &Router) {
     let places = Arc::new(Semaphore::new(CONNECTIONS));
     loop {

@@ -18,7 +18,7 @@ const V1_BEGINS: &[u8] = b"PROXY ";
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Starts a header of version 2.
 const V2_SIGNATURE: [u8; 12] = *b"\r\n\r\n\0\r\nQUIT\n";
-/// Bytes of version 2 before the part whose length they tell.
+/// The length of the fixed part of a version 2 header.
 const V2_FIXED_BYTES: usize = 16;
 /// The longest addresses of version 2 that are looked at, those of IPv6. What stands behind them is skipped: paths of
 /// unix sockets, and extensions, among them whole certificates of clients.
@@ -54,7 +54,7 @@ pub async fn read(
     }
 }
 
-/// Takes a header off, where there is one. No request of HTTP begins as one does.
+/// Skips a header if there is one. No HTTP request starts with the same bytes.
 ///
 /// # Errors
 /// [`Error`]; the connection is to be closed.

@@ -6,19 +6,19 @@ use std::time::Instant;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::sasl::{ChannelBindings, ClientFirst, Mechanism, Password, ScramHash, ScramKeys};
 
-/// The tries on one stream. A mechanism that is tried again begins a new walk.
+/// The attempts on one stream. Repeating a mechanism starts a new round.
 #[derive(Debug, Default)]
 pub struct StreamAttempts {
-    /// Failures by mechanism; all that are not offered are one.
+    /// Failures by mechanism. `None` stands for all that are not offered.
     failures: Vec<(Option<Mechanism>, u32)>,
-    /// Tried since the walk began.
+    /// The mechanisms tried in this round.
     tried: Vec<Mechanism>,
     /// Wrong proofs since then.
     proofs: Vec<WrongProof>,
 }
 
 impl StreamAttempts {
-    /// A mechanism is tried; whether that begins a new walk.
+    /// Records a mechanism, and returns whether it starts a new round.
     pub fn begins_with(&mut self, mechanism: Mechanism) -> bool {
         let is_new = self.tried.is_empty() || self.tried.contains(&mechanism);
         if is_new {
@@ -45,7 +45,7 @@ impl StreamAttempts {
         self.proofs.push(proof);
     }
 
-    /// The wrong proofs of this walk for an account. It forgets all: one password for many accounts is many tries.
+    /// Takes this round's wrong proofs for an account, and drops the rest: a password counts once for each account.
     pub fn take_proofs(&mut self, account: &BareJid) -> Vec<WrongProof> {
         let mut proofs = std::mem::take(&mut self.proofs);
         proofs.retain(|proof| proof.account == *account);
@@ -94,7 +94,7 @@ impl WrongProof {
     }
 }
 
-/// When the proofs were counted that were made with a password. Costs milliseconds for each hash among them.
+/// The times of the proofs that were made with this password. Takes milliseconds for each hash.
 pub fn made_with(proofs: &[WrongProof], password: &Password) -> Vec<Instant> {
     let mut found = Vec::new();
     for form in password.forms() {

@@ -28,7 +28,7 @@ use crate::access::{Meter, Policy};
 /// Some clients end their stream's header with a new line; more than so many blanks are left to the framer.
 const BLANK_BYTES: usize = 16;
 
-/// What a member says of a client that has logged in to it.
+/// The state of an authenticated stream, as one member sends it to another.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub struct HandedOn {
     account: String,
@@ -41,7 +41,7 @@ pub struct HandedOn {
     #[serde(default)]
     credentials: Vec<u8>,
     peer: SocketAddr,
-    /// Until the client has to have bound or resumed.
+    /// The time left to bind or resume.
     left_ms: u64,
     stream_id: String,
     tls_version: u16,
@@ -59,12 +59,12 @@ pub struct HandedOn {
     device_password: Option<i64>,
 }
 
-/// How a stream finds its session at the next home, and what of that its client knows.
+/// Identifies a stream's session at its next home, with the state that the client has negotiated.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GoesOn {
     /// The id that the session is saved under.
     pub session: String,
-    /// How many stanzas of its queue's count the stream has had.
+    /// The number of stanzas sent on the stream, as the session's queue counts them.
     pub sent: u32,
     /// Whether the client has enabled stream management.
     pub is_managed: bool,
@@ -82,12 +82,12 @@ pub struct Home<'a> {
     pub storage: &'a dyn Storage,
     /// Traffic classes.
     pub policy: &'a Policy,
-    /// What ended sessions.
+    /// The account changes that close sessions.
     pub revocations: &'a Revocations,
 }
 
 impl Authenticated {
-    /// Done once its client has sent something, or is gone.
+    /// Waits until the client has sent something or disconnected.
     pub async fn has_spoken(&mut self) {
         while self.buffered.iter().all(u8::is_ascii_whitespace) && self.buffered.len() < BLANK_BYTES
         {
@@ -98,7 +98,7 @@ impl Authenticated {
         }
     }
 
-    /// What is to be said of it, with the bytes that its client has sent meanwhile; and its connection.
+    /// Returns the serialised state followed by the buffered input, and the connection.
     pub fn hand_on(self) -> (Bytes, Transport) {
         let left = self.deadline.saturating_duration_since(Instant::now());
         let prefixes = self.context.prefixes.iter();
@@ -132,8 +132,8 @@ impl Authenticated {
         (bytes.freeze(), self.transport)
     }
 
-    /// The stream where its session is to be. The account is read anew. `None` where the login does not hold any more, or
-    /// nobody knows: the client logs in again.
+    /// Rebuilds the stream at its home, and rereads the account. Returns `None` if the login is no longer valid or cannot be
+    /// checked. The client then logs in again.
     pub async fn handed_on(
         mut bytes: Bytes,
         transport: Transport,
@@ -176,13 +176,13 @@ impl Authenticated {
 }
 
 impl HandedOn {
-    /// The account as it is now; `None` where the login does not hold.
+    /// Rereads the account. Returns `None` if the login is no longer valid.
     async fn login(
         &self,
         identity: &Identity,
         storage: &dyn Storage,
     ) -> Option<Option<LoginRecord>> {
-        // A session that has moved is ended where it is, like any other.
+        // A moved session needs no check, because a revocation closes it like any bound session.
         if self.anonymous || self.goes_on.is_some() {
             return Some(None);
         }

@@ -28,7 +28,7 @@ pub enum Kick {
 pub struct Revocations(AtomicU64);
 
 impl Revocations {
-    /// One is in storage. To be said before the account's sessions are looked for: who binds later looks here.
+    /// Counts a stored change. Call it before listing the account's sessions, so that a stream that binds later notices it.
     pub fn note(&self) {
         self.0.fetch_add(1, Ordering::SeqCst);
     }
@@ -41,7 +41,7 @@ impl Revocations {
 /// The account state that a login relied on.
 #[derive(Debug, Default)]
 pub struct LoginBasis {
-    /// Changes before its account was read.
+    /// The revocation count before the account was read.
     revocations: u64,
     /// The account and the fingerprint of its password; `None` for anonymous users.
     account: Option<(AccountId, i64)>,
@@ -52,7 +52,7 @@ pub struct LoginBasis {
 }
 
 impl LoginBasis {
-    /// Before the account is read.
+    /// Records the revocation count. Call it before reading the account.
     pub fn before(revocations: &Revocations) -> LoginBasis {
         LoginBasis {
             revocations: revocations.count(),
@@ -62,7 +62,7 @@ impl LoginBasis {
         }
     }
 
-    /// On what was read then.
+    /// Adds the account and the client record that were read.
     pub fn on(mut self, login: Option<&LoginRecord>, client: Option<KnownClient>) -> LoginBasis {
         self.client = client;
         self.account = login.map(|login| (login.id, password_fingerprint(&login.credentials)));

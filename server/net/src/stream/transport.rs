@@ -19,8 +19,8 @@ use crate::access::{ConnectionPermit, SessionPermit};
 /// it has only while there is something to read.
 pub struct Transport(Box<Inner>);
 
-/// Asked before each write: a member of a cluster whose place others have taken says nothing more. `None` means that the
-/// member does not know yet, and the write waits.
+/// Checked before each write, because a member that has been replaced must not send anything. `None` means that the member does
+/// not know yet, and the write waits.
 pub type MaySpeak = Arc<dyn Fn() -> Option<bool> + Send + Sync>;
 
 /// How often a write that waits for [`MaySpeak`] asks again.
@@ -28,21 +28,21 @@ const RECHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// An upper estimate of the bytes that TLS, WebSocket or BOSH has accepted after a stanza that it has not sent yet.
 const BUFFERED_BYTES: usize = 128 * 1024;
 
-/// The socket of a client behind its TLS.
+/// A client's connection after the TLS handshake.
 #[derive(Debug)]
 pub enum Secured {
-    /// It speaks XMPP by itself.
+    /// XMPP directly over TLS.
     Tls(Box<TlsStream<ClientSocket>>),
-    /// It speaks what browsers do, with the XMPP stream within that.
+    /// XMPP over WebSocket or BOSH.
     Carried(Box<dyn Bytes>),
 }
 
-/// A pointer each, so that no kind has the size of another.
+/// Each variant is boxed, so that none pays for the size of another.
 #[derive(Debug)]
 enum Way {
     Tls(Box<TlsStream<ClientSocket>>),
     Carried(Box<dyn Bytes>),
-    /// And whether that member takes its client back.
+    /// The flag is true if that member can take the client back.
     OtherMember(Box<dyn Relayed>, bool),
 }
 
@@ -51,7 +51,7 @@ struct Inner {
     may_speak: Option<MaySpeak>,
     /// Only while a write waits for `may_speak`.
     recheck: Option<Pin<Box<Sleep>>>,
-    /// Of a client whose socket is here.
+    /// The permits, if the socket is on this member.
     _places: Option<(ConnectionPermit, SessionPermit)>,
 }
 
@@ -62,7 +62,7 @@ impl std::fmt::Debug for Transport {
 }
 
 impl Transport {
-    /// Whether its client speaks XMPP by itself to a socket here.
+    /// Whether this is XMPP directly over TLS, on a socket of this member.
     pub fn is_socket(&self) -> bool {
         matches!(self.0.way, Way::Tls(_))
     }
@@ -84,7 +84,7 @@ impl Transport {
         }))
     }
 
-    /// Of a client whose socket is at another member; one of an older version does not take it back.
+    /// Wraps a client whose socket is on another member. `goes_back` is false if that member is too old to take it back.
     pub fn relayed(bytes: impl Relayed + 'static, goes_back: bool) -> Transport {
         Transport(Box::new(Inner {
             way: Way::OtherMember(Box::new(bytes), goes_back),

@@ -28,13 +28,13 @@ use super::Client;
 use crate::access::ListenerLimits;
 use crate::stream::{Accepted, Secured, Start, StreamParts, limits_after_login};
 
-/// Where it is.
+/// The path of the BOSH endpoint.
 pub const PATH: &str = "/bosh";
-/// Randomness in a session's name.
+/// The number of random bytes in a session id.
 const NAME_BYTES: usize = 24;
-/// A request may be as long as so many of the biggest stanzas.
+/// How many stanzas of the maximum size fit in one request.
 const TOGETHER: usize = 2;
-/// What wraps stanzas in a request.
+/// The allowance for a request's `<body/>` wrapper.
 const WRAPPER_BYTES: usize = 4 * 1024;
 /// How long a request may take to arrive.
 const REQUEST_TIME: Duration = Duration::from_secs(30);
@@ -44,9 +44,9 @@ const WAIT_SECONDS: u64 = 50;
 /// Serves a stream from its beginning to its end.
 pub type Begin = Arc<dyn Fn(Accepted) + Send + Sync>;
 
-/// Where sessions are that are not here: at the other members of a cluster.
+/// Forwards requests for unknown sessions to the other members of a cluster.
 pub trait BoshForwarder: Send + Sync {
-    /// The answer to a request, which [`Bosh::ask`] gives there; `None` where nobody has its session.
+    /// Calls [`Bosh::ask`] on the other members. Returns `None` if none has the session.
     fn ask<'a>(&'a self, request: &'a Bytes) -> BoxFuture<'a, Option<Bytes>>;
 }
 
@@ -56,12 +56,12 @@ pub struct Bosh {
     begin: Begin,
     forwarder: Option<Arc<dyn BoshForwarder>>,
     sessions: Mutex<HashMap<String, Arc<Session>>>,
-    /// Of each listener for browsers.
+    /// The connection limits of each web listener.
     limits: Vec<Arc<ListenerLimits>>,
 }
 
 impl Bosh {
-    /// None yet.
+    /// Creates the service without sessions.
     pub fn new(
         parts: Arc<StreamParts>,
         begin: Begin,
@@ -85,8 +85,7 @@ impl Bosh {
         Some(session?.ask(request).await)
     }
 
-    /// Stanzas come together, with an element around them. Of each the stream's own limits say whether it is too big, so
-    /// that its client is told by a stream error.
+    /// The limits for a whole request. The stream checks each stanza itself, so that an oversized one gets a stream error.
     fn request_limits(&self) -> Limits {
         let limits = limits_after_login(&self.parts.config.borrow());
         Limits {
@@ -119,7 +118,7 @@ impl Bosh {
         answer.unwrap_or_else(|| failed(Termination::ItemNotFound))
     }
 
-    /// Begins a session and its stream; `None` where that is over a limit of the listener that its client has come by.
+    /// Starts a session and its stream. Returns `None` if that exceeds a limit of the client's listener.
     fn create(self: &Arc<Self>, client: Client, request: &Request) -> Option<Arc<Session>> {
         let now = Instant::now();
         let settings = self
@@ -153,7 +152,7 @@ impl Bosh {
         });
         let stream = Secured::Carried(Box::new(Stream(session.clone())));
         (self.begin)(Accepted {
-            // Its requests come by many connections: there is none that a login could bind to.
+            // The requests use many connections, so channel binding is impossible.
             start: Start::Secured(stream, TlsInfo::unknown(), ChannelBindings::default()),
             peer: client.address,
             at: now,
@@ -191,7 +190,7 @@ async fn asked(
         Ok(Err(_)) => return StatusCode::PAYLOAD_TOO_LARGE.into_response(),
         Err(_) => return StatusCode::REQUEST_TIMEOUT.into_response(),
     };
-    // Whatever type a client wishes: others than XML a browser might show as a page of ours.
+    // Ignore the requested content type: a browser might render any other as a page from our origin.
     let kind = [(header::CONTENT_TYPE, "text/xml; charset=utf-8")];
     (kind, bosh.answer(client, body).await).into_response()
 }

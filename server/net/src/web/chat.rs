@@ -29,7 +29,7 @@ const OMEMO_FILES: [&str; 2] = ["libomemo.esm.min.js", "curve25519_compiled.wasm
 const POLICY: &str = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; \
     img-src * data: blob:; media-src * blob:; connect-src *; frame-ancestors 'self'; base-uri 'none'; form-action 'self'";
 
-/// `/chat` and everything below; who names nothing means that.
+/// The routes for `/chat` and everything below it. `/` redirects there.
 pub fn routes(config: ConfigWatch) -> Router {
     Router::new()
         .route("/", get(|| async { Redirect::temporary("chat/") }))
@@ -41,7 +41,7 @@ pub fn routes(config: ConfigWatch) -> Router {
         .with_state(config)
 }
 
-/// What the page has to know of the server.
+/// The server settings that the web client needs.
 async fn server(State(config): State<ConfigWatch>, headers: HeaderMap) -> impl IntoResponse {
     let config = config.borrow().clone();
     let host = host_for(&config, &headers);
@@ -92,7 +92,7 @@ async fn page(State(config): State<ConfigWatch>, request: Request) -> Response {
     let headers = response.headers_mut();
     let mut set = |name, value| headers.insert(name, HeaderValue::from_static(value));
     set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
-    // After an upgrade browsers ask anew; mostly they hear that nothing has changed.
+    // Browsers must revalidate, so that they notice an upgrade.
     set(header::CACHE_CONTROL, "no-cache");
     response
 }

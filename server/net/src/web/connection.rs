@@ -31,7 +31,7 @@ use crate::stream::{Accepted, Bytes, Secured, Start, StreamParts};
 
 /// From one request to the end of the next one's header.
 pub const HEADER_TIME: Duration = Duration::from_secs(30);
-/// A header may be as long, and of a body as much is read at once.
+/// The maximum size of a header, and of one read of a body.
 const BUFFER_BYTES: usize = 64 * 1024;
 /// How long a client gets to take its last answer.
 const CLOSE_TIME: Duration = Duration::from_secs(5);
@@ -40,7 +40,7 @@ const CLOSE_TIME: Duration = Duration::from_secs(5);
 pub struct Http {
     pub parts: Arc<StreamParts>,
     pub router: Router,
-    /// The listener's place in the configuration.
+    /// The listener's index in the configuration.
     pub place: usize,
     pub peer: SocketAddr,
     pub via_proxy: bool,
@@ -48,8 +48,8 @@ pub struct Http {
 }
 
 impl Http {
-    /// Answers requests until the connection ends, or becomes a stream. What is known of its TLS counts only where that
-    /// is the client's own.
+    /// Answers requests until the connection closes or is upgraded to WebSocket. Behind a proxy, the TLS details are discarded,
+    /// because they are not the client's.
     pub async fn serve(
         self,
         socket: impl Bytes + 'static,
@@ -98,7 +98,7 @@ impl Http {
         })
     }
 
-    /// A proxy's connection counts for the client that has it for itself now.
+    /// Counts a proxy's upgraded connection against the limits for its client's address.
     fn count(&self, permit: &mut ConnectionPermit, client: &Client, now: Instant) -> Option<()> {
         let settings = self
             .parts
@@ -141,7 +141,7 @@ impl Http {
         response
     }
 
-    /// Who asks, and whether it may.
+    /// Identifies a request's client, and checks that it may connect.
     fn client(&self, config: &Config, headers: &HeaderMap) -> Result<Client, &'static str> {
         if !self.via_proxy {
             let client = Client {
@@ -178,7 +178,7 @@ fn loggable(path: &str) -> &str {
         .map_or(path, |at| &path[..at + INVITE.len()])
 }
 
-/// Ends a connection so that its last answer arrives: with bytes unread, the system would throw that away.
+/// Closes a connection and drains its input. With unread input, the kernel would discard the last response.
 pub async fn close(mut socket: impl Bytes) {
     let closing = async {
         socket.shutdown().await?;

@@ -4,13 +4,13 @@ use axum::http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use eider_config::Web;
 
-/// How long a browser need not ask again, in seconds.
+/// How long a browser may cache a preflight response, in seconds.
 const MAX_AGE: HeaderValue = HeaderValue::from_static("86400");
-/// What a page may send; each path still takes its own alone.
+/// The methods that CORS allows. Each route still accepts only its own.
 const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, POST, PUT, DELETE, OPTIONS");
 const ANY: HeaderValue = HeaderValue::from_static("*");
 
-/// Whether a page of this origin may use the server. Programs that are no browsers name none.
+/// Whether a page of this origin may use the server. Only browsers send an origin.
 pub fn allows(config: &Web, origin: Option<&HeaderValue>) -> bool {
     let allowed = &config.allowed_origins;
     let listed = |origin: &HeaderValue| {
@@ -21,13 +21,13 @@ pub fn allows(config: &Web, origin: Option<&HeaderValue>) -> bool {
     allowed.is_empty() || origin.is_none_or(listed)
 }
 
-/// Whether a browser asks before it lets a page send a request.
+/// Whether this is a preflight request.
 pub fn asks<B>(request: &Request<B>) -> bool {
     let about = header::ACCESS_CONTROL_REQUEST_METHOD;
     request.method() == Method::OPTIONS && request.headers().contains_key(about)
 }
 
-/// The answer to that, but for the origin.
+/// The preflight response, without the origin header.
 pub fn preflight<B>(request: &Request<B>) -> Response {
     let mut answer = StatusCode::NO_CONTENT.into_response();
     let said = answer.headers_mut();

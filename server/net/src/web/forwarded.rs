@@ -11,18 +11,18 @@ use crate::access::within;
 const X_FORWARDED_FOR: &str = "x-forwarded-for";
 const X_FORWARDED_PROTO: &str = "x-forwarded-proto";
 
-/// What a proxy says of the connection that it passes on.
+/// One proxy's entry in a forwarding header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Hop {
-    /// Who connected to it; `None` where it does not tell.
+    /// The proxy's client, if it is disclosed.
     pub client: Option<SocketAddr>,
     /// Whether that was without TLS.
     pub in_the_clear: bool,
 }
 
-/// Whose request it is that `proxy` passes on. Each proxy adds at the right who connected to it, so that all is true from
-/// there up to the first address that is none of our proxies'; what stands before it anybody may have made up. Where a proxy
-/// does not tell, its client counts as the proxy.
+/// The client's address, and whether it connected without TLS. Each proxy appends its own client, so entries are trusted from the
+/// right up to the first address outside `networks`; earlier ones may be forged. If a proxy discloses no client, the proxy's
+/// address is used.
 pub fn client(
     headers: &HeaderMap,
     trusted: Option<ProxyHeader>,

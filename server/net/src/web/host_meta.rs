@@ -10,18 +10,18 @@ use serde_json::json;
 
 use super::{asked_domain, bosh, host_at, websocket};
 
-/// Where the file lies that names the ways: as XML, and as JSON (RFC 6415).
+/// The path of the host-meta document in XML (RFC 6415).
 pub const XML: &str = "/.well-known/host-meta";
 /// The path of the same document as [`XML`], in JSON.
 pub const JSON: &str = "/.well-known/host-meta.json";
 
-/// The ways there are: what each is called, the scheme of its address, and its path.
+/// The link relation, URL scheme and path of each endpoint.
 const WAYS: [(&str, &str, &str); 2] = [
     ("urn:xmpp:alt-connections:websocket", "wss", websocket::PATH),
     ("urn:xmpp:alt-connections:xbosh", "https", bosh::PATH),
 ];
 
-/// The file in both forms.
+/// The routes for both formats.
 pub fn routes(config: ConfigWatch) -> Router {
     Router::new()
         .route(XML, get(serve))
@@ -47,7 +47,7 @@ async fn serve(State(config): State<ConfigWatch>, headers: HeaderMap, address: U
     ([(header::CONTENT_TYPE, kind)], text).into_response()
 }
 
-/// The ways to a host, which stands there in ASCII form: name and address of each.
+/// The link relation and URL of each endpoint, for a host in ASCII form.
 pub fn ways(config: &Config, host: &str) -> [(&'static str, String); 2] {
     let authority = config.web_authority(host);
     WAYS.map(|(rel, scheme, path)| (rel, format!("{scheme}://{authority}{path}")))

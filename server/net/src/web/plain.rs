@@ -18,7 +18,7 @@ use tokio::time::sleep;
 use super::asked_domain;
 use crate::listener::plain_http;
 
-/// Before another try at a port that somebody else has.
+/// The delay before binding is retried if the port is in use.
 const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The route for ACME challenges. Web listeners have it too, for when a proxy has port 80.
@@ -61,7 +61,7 @@ pub async fn serve(tls: Arc<TlsContext>, mut config: ConfigWatch) {
     }
 }
 
-/// Where it listens now; nowhere: there is none.
+/// The addresses to bind. Empty if the listener is disabled.
 fn addresses(config: &Config) -> Vec<SocketAddr> {
     let addresses = config.listeners.plain.socket_addresses();
     addresses
@@ -80,7 +80,7 @@ async fn challenge(State(tls): State<Arc<TlsContext>>, Path(token): Path<String>
     }
 }
 
-/// The same address with HTTPS, where that is ours: this port sends nobody to strangers.
+/// Redirects to the same URL with HTTPS, but only for this server's names, to avoid an open redirect.
 async fn to_https(State(config): State<ConfigWatch>, headers: HeaderMap, address: Uri) -> Response {
     let config = config.borrow().clone();
     let asked = asked_domain(&headers).unwrap_or_default();

@@ -27,9 +27,9 @@ use self::frames::{Event, Fault, Opcode, Reader};
 use super::{Switch, cors};
 use crate::stream::Bytes;
 
-/// Where it is.
+/// The path of the WebSocket endpoint.
 pub const PATH: &str = "/ws";
-/// What both sides have to name (RFC 7395 §3.1).
+/// The subprotocol that both sides must name (RFC 7395 §3.1).
 const PROTOCOL: &str = "xmpp";
 /// RFC 6455 §1.3.
 const GUID: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
@@ -38,7 +38,7 @@ const PIECE_BYTES: usize = 16 * 1024;
 /// Proxies cut connections that are silent for a minute.
 const SILENCE: Duration = Duration::from_secs(45);
 
-/// Codes of RFC 6455 §7.4.1: all is said; the server ends and the client may come back; what came was no XMPP.
+/// Close codes (RFC 6455 §7.4.1) for a closed stream, for a client that may reconnect, and for invalid XMPP.
 const NORMAL: u16 = 1000;
 const GOING_AWAY: u16 = 1001;
 const NOT_ACCEPTED: u16 = 1008;
@@ -46,9 +46,9 @@ const NOT_ACCEPTED: u16 = 1008;
 thread_local! {
     /// Reads land here, so that an idle connection has no buffer.
     static READ: RefCell<Box<[u8; PIECE_BYTES]>> = RefCell::new(Box::new([0; PIECE_BYTES]));
-    /// What was read, as a stream.
+    /// The input, converted to an XML stream.
     static STREAM: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
-    /// What is to be written, in frames.
+    /// The output, converted to frames.
     static FRAMES: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -131,25 +131,25 @@ async fn shake_hands(
     (StatusCode::SWITCHING_PROTOCOLS, said).into_response()
 }
 
-/// A client's stream within the messages of its WebSocket: XML as of RFC 6120, both ways.
+/// Presents a client's WebSocket as an RFC 6120 XML stream, in both directions.
 #[derive(Debug)]
 pub struct WebSocket<S> {
     socket: S,
     frames: Reader,
     incoming: Incoming,
-    /// Read from the client, and not asked for yet.
+    /// Converted input that has not been read yet.
     ready: Vec<u8>,
     outgoing: Outgoing,
     /// Not taken by the socket yet.
     pending: Vec<u8>,
     /// Whether the last frame written leaves its message open.
     continues: bool,
-    /// What went out last that began or ended a stream.
+    /// Whether the outgoing stream has been opened or closed.
     stream: Stream,
-    /// Whether the frame went out that ends the connection.
+    /// Whether the close frame has been queued.
     has_ended: bool,
     end: Option<CloseReason>,
-    /// Behind a proxy.
+    /// The keepalive timer, which is needed only behind a proxy.
     silence: Option<Silence>,
 }
 
@@ -163,20 +163,20 @@ enum Stream {
 /// Why nothing more is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum CloseReason {
-    /// The client has said that it ends.
+    /// The client sent a close frame.
     Left,
-    /// What it sent is no stream.
+    /// The client sent invalid input.
     Failed,
 }
 
-/// Since when a connection was not used, and when that is looked at.
+/// The time of the last activity, and the timer that checks it.
 #[derive(Debug)]
 struct Silence {
     since: Instant,
     timer: Pin<Box<Sleep>>,
 }
 
-/// Why a client's bytes are no stream.
+/// Why a client's input is invalid.
 enum InputError {
     Frame(Fault),
     Stream(StreamError),
@@ -189,7 +189,7 @@ impl From<Fault> for InputError {
 }
 
 impl<S: Bytes> WebSocket<S> {
-    /// Behind the handshake, with which `early` was read.
+    /// Wraps a socket after the handshake. `early` is input that was read together with the handshake.
     pub fn new(socket: S, early: &[u8], via_proxy: bool) -> Self {
         let silence = || Silence {
             since: Instant::now(),
@@ -214,7 +214,7 @@ impl<S: Bytes> WebSocket<S> {
         new
     }
 
-    /// Appends what the client's bytes come to.
+    /// Decodes the client's frames, and appends their XML to `stream`.
     fn receive(&mut self, bytes: &mut [u8], stream: &mut Vec<u8>) {
         let (incoming, pending) = (&mut self.incoming, &mut self.pending);
         let (has_ended, end) = (&mut self.has_ended, &mut self.end);
@@ -224,7 +224,7 @@ impl<S: Bytes> WebSocket<S> {
                     let taken = incoming.take(piece, last, stream);
                     return taken.map_err(InputError::Stream);
                 }
-                // Who does not read gets no more answers (RFC 6455 §5.5.3).
+                // A client that does not read gets no more pongs (RFC 6455 §5.5.3).
                 Event::Ping(said) if pending.len() < PIECE_BYTES => {
                     frames::frame(pending, Opcode::Pong, said);
                 }
@@ -236,7 +236,7 @@ impl<S: Bytes> WebSocket<S> {
                 }
                 Event::Ping(_) | Event::Pong => {}
             }
-            // A sign of life: in a stream that is a space.
+            // Pass a ping or pong on as a whitespace keepalive.
             if incoming.is_between() && *end != Some(CloseReason::Left) {
                 stream.push(b' ');
             }
@@ -255,7 +255,7 @@ impl<S: Bytes> WebSocket<S> {
         }
     }
 
-    /// Tells the client why it ends.
+    /// Queues the stream error, if there is one, and the close frame.
     fn fail(&mut self, error: Option<StreamError>, fault: Fault) {
         tracing::debug!(
             error = error.as_ref().map(tracing::field::display),
@@ -314,7 +314,7 @@ impl<S: Bytes> WebSocket<S> {
         });
     }
 
-    /// Writes what waits.
+    /// Writes the pending frames.
     fn poll_pending(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         if self.pending.is_empty() {
             return Poll::Ready(Ok(()));
@@ -342,7 +342,7 @@ impl<S: Bytes> WebSocket<S> {
         Ok(())
     }
 
-    /// Sends what answers the client by itself, and a sign of life where a proxy would miss one.
+    /// Sends pending control frames, and a ping if a proxy would otherwise close the idle connection.
     fn poll_aside(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         if let Some(silence) = &mut self.silence {
             while silence.timer.as_mut().poll(cx).is_ready() {
@@ -414,7 +414,7 @@ impl<S: Bytes> AsyncRead for WebSocket<S> {
     }
 }
 
-/// Gives as much as there is room for; what is left.
+/// Copies as much as fits into `buf`, and returns the rest.
 fn give(buf: &mut ReadBuf<'_>, stream: &[u8]) -> Vec<u8> {
     let (given, left) = stream.split_at(stream.len().min(buf.remaining()));
     buf.put_slice(given);
@@ -448,7 +448,7 @@ impl<S: Bytes> AsyncWrite for WebSocket<S> {
         Pin::new(&mut this.socket).poll_flush(cx)
     }
 
-    /// Without a closing tag before it, the client may come back to its session.
+    /// Unless the closing tag was written first, the client may resume its session.
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         if !std::mem::replace(&mut this.has_ended, true) {

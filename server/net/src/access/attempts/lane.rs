@@ -10,24 +10,24 @@ use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-/// A password that was wrong, to be recognised when it comes again; or one try whose password is not known.
+/// Identifies a wrong password, or a single attempt whose password is unknown.
 pub type Mark = u64;
 
-/// So many wrong tries within a window; 0 means no limit, and no pace.
+/// The failures allowed within a window. 0 turns off the limit and the pacing.
 #[derive(Clone, Copy, Debug)]
 pub struct Rate {
-    /// Wrong tries.
+    /// The maximum number of failures.
     pub limit: u32,
     /// The window.
     pub window: Duration,
 }
 
 impl Rate {
-    /// Tries without any pace, of whatever limit: people mistype.
+    /// Attempts that are never paced, because people mistype.
     const FREE_TRIES: u32 = 3;
 
-    /// For how long somebody is expected back who was wrong after `before` others: three quarters of a place's time
-    /// for each beyond the first three tenths. One device alone never uses up the limit then, and three rarely do.
+    /// How long a client that failed after `before` other failures is expected back: 3/4 of `window / limit` for each failure
+    /// beyond 30% of the limit. One device then never exhausts the limit, and three rarely do.
     fn expected_for(self, before: u32) -> Duration {
         let free = (self.limit / 10 * 3).max(Self::FREE_TRIES);
         let paced = before.min(self.limit).saturating_sub(free);
@@ -35,12 +35,12 @@ impl Rate {
     }
 }
 
-/// A wrong try.
+/// A failed attempt.
 #[derive(Clone, Copy, Debug)]
 pub struct Wrong {
     /// When it was made, or last came again.
     pub at: Instant,
-    /// What it is recognised by.
+    /// Identifies the password or the attempt.
     pub mark: Mark,
     /// How often the same password came again.
     pub again: u32,
@@ -53,23 +53,23 @@ pub struct Wrong {
 pub struct Lane {
     /// One for each password that was wrong, in the order of their times; never more than the limit.
     wrong: VecDeque<Wrong>,
-    /// Until when those are expected back who were wrong and have gone.
+    /// For each client that failed and left, the time until which it is expected back.
     expected: Vec<Instant>,
-    /// Tries under way.
+    /// Attempts in progress.
     pub under_way: u32,
-    /// Those among them that wait before their password is looked at.
+    /// How many of them wait for their password check.
     waiting: usize,
     arrivals: u64,
-    /// Whoever arrived up to this one need not wait.
+    /// Tickets up to this number need not wait.
     let_in: u64,
 }
 
-/// A place among those who wait.
+/// The arrival number of a waiting attempt.
 #[derive(Debug)]
 pub struct Ticket(u64);
 
 impl Lane {
-    /// How long until there is room for one more wrong try; `None` where there is.
+    /// The time until the limit allows another failure; `None` if it does now.
     pub fn wait(&mut self, rate: Rate, now: Instant) -> Option<Duration> {
         let is_over = |at: Instant| now.saturating_duration_since(at) >= rate.window;
         while self.wrong.front().is_some_and(|first| is_over(first.at)) {
@@ -83,7 +83,7 @@ impl Lane {
         )
     }
 
-    /// Whether nobody was wrong lately.
+    /// Whether there are no recent failures.
     pub fn is_clean(&self) -> bool {
         self.wrong.is_empty()
     }
@@ -98,8 +98,8 @@ impl Lane {
         self.wrong.back().map(|wrong| wrong.at)
     }
 
-    /// Somebody comes with a password: a ticket where it has to wait. Where as many wait already as are expected
-    /// back, somebody is new among them, and nobody knows who: all may go.
+    /// Registers an attempt, and returns a ticket if it must wait. If as many already wait as are expected back, an unknown one
+    /// of them is new, so all may proceed.
     pub fn arrive(&mut self, now: Instant) -> Option<Ticket> {
         self.expected.retain(|until| *until > now);
         self.arrivals += 1;
@@ -111,18 +111,18 @@ impl Lane {
         Some(Ticket(self.arrivals))
     }
 
-    /// Whether one that waits may go.
+    /// Whether a waiting attempt may proceed.
     pub fn may_go(&mut self, ticket: &Ticket, now: Instant) -> bool {
         self.expected.retain(|until| *until > now);
         ticket.0 <= self.let_in || self.expected.is_empty()
     }
 
-    /// One that waited has gone, to try or away.
+    /// Removes a waiting attempt that has proceeded or given up.
     pub fn leave(&mut self, _: Ticket) {
         self.waiting = self.waiting.saturating_sub(1);
     }
 
-    /// A wrong try; for how long whoever made it is expected back.
+    /// Counts a failure, and returns how long its client is expected back.
     pub fn count(&mut self, wrong: Wrong, rate: Rate) -> Duration {
         let before = u32::try_from(self.wrong.len()).unwrap_or(u32::MAX);
         if rate.limit == 0 {
@@ -132,7 +132,7 @@ impl Lane {
         rate.expected_for(before)
     }
 
-    /// A wrong try at another member, however often it is told.
+    /// Counts a failure on another member. Duplicate reports count once.
     pub fn learn(&mut self, wrong: Wrong, rate: Rate, now: Instant) {
         let same = |known: &Wrong| known.mark == wrong.mark;
         if let Some(place) = self.wrong.iter().position(same) {
@@ -162,8 +162,8 @@ impl Lane {
         }
     }
 
-    /// Whether a password was wrong within the window: how often it has come again, with this time. It is
-    /// remembered from now on.
+    /// If this password has already failed within the window, refreshes its entry and returns the number of repetitions,
+    /// including this one.
     pub fn again(&mut self, password: Mark, now: Instant) -> Option<u32> {
         let same = |wrong: &Wrong| wrong.mark == password;
         let mut wrong = self.wrong.remove(self.wrong.iter().position(same)?)?;
@@ -172,12 +172,12 @@ impl Lane {
         Some(wrong.again)
     }
 
-    /// Somebody who was wrong has gone and is expected back until then.
+    /// Records that a client which failed has left, and is expected back until this time.
     pub fn expect(&mut self, until: Instant) {
         self.expected.push(until);
     }
 
-    /// The right password came then: what was wrong before is forgotten.
+    /// Forgets the failures before a successful login at `then`.
     pub fn forgive(&mut self, then: Instant) {
         self.wrong.retain(|wrong| wrong.at > then);
         self.expected.clear();

@@ -11,7 +11,7 @@ use super::lane::{Lane, Mark, Wrong};
 use super::windows::MAX_ENTRIES;
 use super::{Attempt, AttemptLimits, Attempts, KNOWN_TIME, State};
 
-/// What has become of a try. Told, it follows the milliseconds since then: no two clocks are the same.
+/// The result of a login attempt. It is sent with its age in milliseconds, because members' clocks differ.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct News {
     #[serde(skip, default = "Instant::now")]
@@ -26,35 +26,35 @@ pub struct News {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum What {
-    /// The password was wrong, and so often it has come again.
+    /// The password was wrong, and has been repeated `again` times.
     Wrong { mark: Mark, again: u32 },
-    /// That was no try of its own.
+    /// The failure turned out to repeat another one, and no longer counts.
     GivenBack { mark: Mark },
     /// The password was right.
     LoggedIn,
 }
 
 impl Attempts {
-    /// What a wrong password is recognised by when it comes again for an account with the same salt, at whatever member.
-    /// It needs no secret: who makes another password with the same mark has that taken for wrong, and learns nothing.
+    /// A hash by which any member recognises a repeated wrong password for an account with this salt. It needs no secret: a
+    /// colliding password is just treated as wrong, which reveals nothing.
     pub fn mark(&self, salt: &[u8], password: &impl Hash) -> Mark {
         let mut hasher = DefaultHasher::new();
         (salt, password).hash(&mut hasher);
         hasher.finish()
     }
 
-    /// What a wrong try of that time is recognised by whose password is not known.
+    /// The mark of a failed attempt whose password is unknown, derived from its time.
     pub(super) fn mark_of_try(&self, at: Instant) -> Mark {
         self.tries.hash_one(at)
     }
 
-    /// What is new here since this was last asked; what others have told is not.
+    /// This member's own results since the last call.
     pub fn news(&self, now: Instant) -> String {
         let news = self.state.lock().news.replace(Vec::new());
         lines(&news.unwrap_or_default(), now)
     }
 
-    /// All that counts here, for a member that is new.
+    /// All results that this member remembers, for a new member.
     pub fn all(&self, now: Instant) -> String {
         let state = self.state.lock();
         let logins = state.known.starts().map(|((account, address), at)| News {
@@ -82,7 +82,7 @@ impl Attempts {
         lines(&all, now)
     }
 
-    /// Counts what another member has told in a line. One that only a newer version knows is left out.
+    /// Applies one line from another member. Lines that only a newer version understands are ignored.
     pub fn learn(&self, line: &str, limits: &AttemptLimits, now: Instant) {
         let Ok((ago, news)) = serde_json::from_str::<(u64, News)>(line) else {
             return;
@@ -111,7 +111,7 @@ impl Attempts {
         state.accounts.change(&account, window, now, of_account);
         match what {
             What::LoggedIn => state.known.restart((account.0, address), KNOWN_TIME, at),
-            // An address does not pay again for a password that comes again.
+            // A repeated password does not count against the address again.
             What::Wrong { again: 1.., .. } => {}
             _ => {
                 let of_address = |lane: &mut Lane| change(lane, limits.per_address);
@@ -124,7 +124,7 @@ impl Attempts {
 }
 
 impl State {
-    /// Keeps what has become of a try for the other members, where there are any.
+    /// Queues an attempt's result for the other members, if there are any.
     pub(super) fn tell(&mut self, attempt: &Attempt, at: Instant, what: What) {
         if let Some(news) = &mut self.news
             && news.len() < MAX_ENTRIES

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::hash::Hash;
 use std::time::{Duration, Instant};
 
-/// Accounts and addresses remembered each; beyond, who was counted longest ago is forgotten.
+/// The maximum number of accounts, and of addresses. Beyond it, the oldest entries are dropped.
 pub const MAX_ENTRIES: usize = 100_000;
 
 /// Counters that start at their first event and end with their window.
@@ -54,12 +54,12 @@ impl<K: Eq + Hash> Windows<K> {
         self.count(key, window, last);
     }
 
-    /// Whoever is remembered, and since when.
+    /// Each key, with the start of its window.
     pub fn starts(&self) -> impl Iterator<Item = (&K, Instant)> {
         self.entries.iter().map(|(key, (start, _))| (key, *start))
     }
 
-    /// Whoever has at least so many events in a window that is not over.
+    /// The keys with at least this many events in an unexpired window.
     pub fn at_least(
         &self,
         count: u32,
@@ -73,7 +73,7 @@ impl<K: Eq + Hash> Windows<K> {
         })
     }
 
-    /// Drops what is over, and where that is little, the older half.
+    /// Drops expired entries, and the older half if that frees too few.
     fn forget(&mut self, window: Duration, now: Instant) {
         self.entries
             .retain(|_, (start, _)| now.saturating_duration_since(*start) < window);
@@ -84,7 +84,6 @@ impl<K: Eq + Hash> Windows<K> {
     }
 }
 
-/// The middle one of some times.
 pub fn median(mut times: Vec<Instant>) -> Instant {
     let middle = times.len() / 2;
     *times.select_nth_unstable(middle).1

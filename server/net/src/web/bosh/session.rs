@@ -15,16 +15,16 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::oneshot;
 
-/// Requests that a client may have under way: one that waits, and one with something new.
+/// The maximum concurrent requests of a client: one that is held, and one with new data.
 pub const REQUESTS: usize = 2;
 /// Answers that are kept for clients which have missed them.
 const ANSWERS: usize = REQUESTS + 1;
-/// More than this is not taken from the server before the client has got it, nor from the client before it is read.
+/// The limits for output that the client has not fetched, and for input that the server has not read.
 const WAITING_BYTES: usize = 64 * 1024;
 const UNREAD_BYTES: usize = 1024 * 1024;
 /// How long a client may have no request under way.
 pub const INACTIVITY: Duration = Duration::from_secs(60);
-/// The same where it has asked for a pause.
+/// The maximum inactivity if the client has requested a pause.
 pub const PAUSE: Duration = Duration::from_secs(120);
 
 /// The state of one BOSH session, shared by its HTTP requests and its byte stream.
@@ -34,18 +34,18 @@ pub struct Session(Mutex<State>);
 #[derive(Debug)]
 struct State {
     created: Created,
-    /// Whether the first answer is out, which tells of the session.
+    /// Whether the session creation response has been sent.
     is_told: bool,
 
-    /// Of the client's stream, not read yet.
+    /// Input that the server has not read yet.
     incoming: VecDeque<u8>,
     reader: Option<Waker>,
-    /// The client is away, or did what it may not: it gets nothing more.
+    /// The client timed out or violated the protocol, and gets no more output.
     is_left: bool,
 
     outgoing: Outgoing,
     header: StreamHeader,
-    /// Elements for the client, of which so many bytes are whole ones.
+    /// Output for the client. The first `whole` bytes are complete elements.
     elements: Vec<u8>,
     whole: usize,
     /// The bytes taken since the write that completed the oldest of these elements, including that write.
@@ -92,7 +92,7 @@ impl Session {
         })))
     }
 
-    /// The answer to a request, once there is one. Whoever stops waiting may ask the same again.
+    /// Waits for the response to a request. A client that stops waiting may repeat the request.
     pub async fn ask(&self, request: Request) -> Bytes {
         let number = request.number;
         let (waiting, wait) = {
@@ -130,7 +130,7 @@ impl Session {
     }
 }
 
-/// For a request that has been sent again: its answer goes there.
+/// The response to a request that was superseded by its repetition, which gets the real response.
 fn repeated() -> Bytes {
     bosh::answer(None, Some(Termination::Repeated), b"").into()
 }
@@ -178,14 +178,14 @@ impl State {
         let mut answers = self.answers.iter();
         let kept = answers.find(|(kept, _)| *kept == number);
         let kept = kept.map(|(_, kept)| kept.clone());
-        // Whoever asked may be gone.
+        // The client may have disconnected.
         let _ =
             answer.send(kept.unwrap_or_else(|| {
                 bosh::answer(None, Some(Termination::ItemNotFound), b"").into()
             }));
     }
 
-    /// Ends the session for what the client did, or did not.
+    /// Ends the session after a client's error or timeout.
     fn finish(&mut self, end: Termination) {
         self.end.get_or_insert(end);
         self.is_left = true;
@@ -203,7 +203,7 @@ impl State {
         }
     }
 
-    /// Answers what can be: with what there is for the client, or where more requests wait than it wanted.
+    /// Answers held requests if there is output, if the stream has ended, or if more are held than the client's `hold`.
     fn settle(&mut self) {
         while !self.held.is_empty() {
             let is_read = self.incoming.is_empty();
@@ -220,7 +220,7 @@ impl State {
         let Some((number, waiting)) = self.held.pop_front() else {
             return;
         };
-        // The answer to who asks for a pause has nothing in it (XEP-0124 §10).
+        // The response to a pause request is empty (XEP-0124 §10).
         let given = match self.is_paused && self.held.is_empty() {
             true => 0,
             false => std::mem::take(&mut self.whole),
@@ -234,7 +234,7 @@ impl State {
             self.answers.pop_front();
         }
         self.used = Instant::now();
-        // Where the client is gone, it asks again.
+        // A client that has disconnected repeats the request.
         let _ = waiting.send(answer);
         self.wake();
     }
@@ -315,7 +315,7 @@ impl AsyncWrite for Stream {
                     *whole = elements.len();
                 }
             }
-            // Answers are signs of life enough.
+            // Responses already serve as keepalives.
             Written::Space => {}
             Written::Close => {
                 end.get_or_insert(Termination::Closed);

@@ -5,7 +5,7 @@ const CONTROL_BYTES: usize = 125;
 /// Longest header from a client: two bytes, a length of eight, a mask of four.
 const HEADER_BYTES: usize = 14;
 
-/// What a frame is.
+/// The type of a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Opcode {
@@ -46,15 +46,15 @@ pub enum Event<'a> {
     Close(&'a [u8]),
 }
 
-/// Reads what a client sends, however it comes in pieces. An idle one has no buffer.
+/// An incremental parser for a client's frames. It has no buffer while idle.
 #[derive(Debug, Default)]
 pub struct Reader {
     header: [u8; HEADER_BYTES],
-    /// Bytes of it that are there.
+    /// The number of header bytes received.
     read: u8,
     /// The frame whose payload is being read.
     frame: Option<Frame>,
-    /// A control frame's payload, as far as it is there.
+    /// The part of a control frame's payload received so far.
     control: Vec<u8>,
     /// Whether a message has begun and not ended.
     within: bool,
@@ -124,7 +124,7 @@ impl Reader {
         }
     }
 
-    /// The frame whose header is whole.
+    /// Parses a complete frame header.
     fn begun(&self) -> Result<Option<Frame>, Fault> {
         let header = &self.header[..self.read.into()];
         let [first, second, rest @ ..] = header else {
