@@ -8,7 +8,6 @@ use hickory_resolver::config::{ConnectionConfig, NameServerConfig, ResolveHosts,
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::{RData, RecordType};
 
-/// How long one question may take.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// CNAME records followed for one SRV name.
 const MAX_ALIASES: usize = 8;
@@ -21,10 +20,10 @@ pub struct Dns {
 }
 
 impl Dns {
-    /// That of the system, or this server alone.
+    /// Uses only `server`, or the system's resolver if that is `None`.
     ///
     /// # Errors
-    /// Why there is none.
+    /// If the resolver cannot be configured.
     pub fn new(server: Option<SocketAddr>) -> Result<Self, String> {
         let builder = match server {
             None => TokioResolver::builder_tokio().map_err(|error| error.to_string())?,
@@ -47,7 +46,7 @@ impl Dns {
         Ok(Dns { resolver, is_named })
     }
 
-    /// Whether it can know a domain: the public DNS has no private ones, a server that was named may.
+    /// Whether the resolver may know a domain. Only a configured server can know private ones.
     pub fn can_know(&self, domain: &str) -> bool {
         match self.is_named {
             true => domain.contains('.') && domain.parse::<IpAddr>().is_err(),
@@ -58,7 +57,7 @@ impl Dns {
     /// The records of a name, which ends with a dot.
     ///
     /// # Errors
-    /// Why there is no answer; that there are none is one.
+    /// If the query fails or times out. A name without records is not an error.
     pub async fn lookup(&self, name: &str, kind: RecordType) -> Result<Vec<RData>, String> {
         let mut name = name.to_owned();
         for _ in 0..MAX_ALIASES {

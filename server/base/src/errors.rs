@@ -2,7 +2,7 @@
 
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 
-/// What a client is told beside `resource-constraint` where a change may have been made all the same.
+/// The text for `resource-constraint` if the change may have been stored despite the error.
 pub const UNKNOWN: &str =
     "it is not known whether the request took effect: check before repeating it";
 
@@ -44,7 +44,7 @@ pub fn storage_error(error: &eider_storage::Error) -> StanzaError {
     }
 }
 
-/// An error with all that led to it: the last one names what happened.
+/// Formats an error with its chain of causes, the root cause last.
 pub fn causes(error: &(dyn std::error::Error + 'static)) -> String {
     let mut text = error.to_string();
     let mut next = error.source();

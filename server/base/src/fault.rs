@@ -13,7 +13,7 @@ pub enum Point {
     Written,
     /// A recipient's acknowledgement was read.
     AcknowledgementRead,
-    /// Its debt is paid.
+    /// Its delivery debt is cleared.
     DebtCleared,
     /// The sender was told.
     AcknowledgementSent,
@@ -27,7 +27,7 @@ pub enum Point {
     OutboxHandedOver,
     /// It was written to that server.
     OutboxWritten,
-    /// That has said that it has it.
+    /// That server has confirmed it.
     OutboxConfirmed,
     /// Its row is deleted.
     OutboxCleared,
@@ -39,11 +39,11 @@ pub enum Point {
     OrderKept,
     /// The authority has made the order.
     OrderMade,
-    /// Its address is kept.
+    /// The order's URL is stored.
     OrderNoted,
-    /// What the authority is answered is kept.
+    /// The challenge responses are stored.
     AnswersKept,
-    /// The authority was told to look.
+    /// The CA was asked to validate the challenges.
     ChallengesTold,
     /// It was sent the request for the certificate.
     Finalised,

@@ -54,10 +54,10 @@ where
     B::Data: Send,
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
-    /// `within`: how long an answer may take, its body included. `plain`: whether an address may begin with `http:`.
+    /// Creates a client. `within` is the timeout for a whole response, and `plain` allows `http:` URLs.
     ///
     /// # Errors
-    /// Why there is no TLS.
+    /// If TLS cannot be configured.
     pub fn new(
         trusted: RootCertStore,
         within: Duration,
@@ -79,7 +79,7 @@ where
     /// Like [`Https::new`], but `tcp` opens the connections.
     ///
     /// # Errors
-    /// Why there is no TLS.
+    /// If TLS cannot be configured.
     pub fn over(
         tcp: C,
         trusted: RootCertStore,
@@ -116,7 +116,7 @@ where
     /// Sends a request and reads the answer to its end.
     ///
     /// # Errors
-    /// Why there is none, in words.
+    /// If no complete response arrives.
     pub async fn ask(&self, request: Request<B>) -> Result<Response<Bytes>, String> {
         let place = request.uri().host().unwrap_or_default().to_owned();
         let answer = async {

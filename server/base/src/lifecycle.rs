@@ -32,9 +32,9 @@ pub enum Readiness {
     Starting,
     /// All listeners accept.
     Ready,
-    /// Accepting, but something is missing, as the database: the text says what.
+    /// Accepting connections, but a dependency such as the database is missing. The text names it.
     Degraded(String),
-    /// Without a way to those who serve: listeners are closed until there is one. The text says what is missing.
+    /// The listeners are closed until the serving members can be reached. The text gives the reason.
     Closed(String),
     /// No new streams; the present ones are being ended.
     Draining,
@@ -83,7 +83,7 @@ impl Default for Lifecycle {
 }
 
 impl Lifecycle {
-    /// A server that starts.
+    /// Creates the handle in the `Starting` state.
     pub fn new() -> Self {
         Self {
             soft: CancellationToken::new(),
@@ -101,12 +101,12 @@ impl Lifecycle {
         *self.phase.lock() = phase;
     }
 
-    /// What the start is at.
+    /// The current startup step.
     pub fn phase(&self) -> String {
         self.phase.lock().clone()
     }
 
-    /// Cancelled when the drain begins: accept nothing new, end what there is in order.
+    /// Cancelled when the drain begins: accept nothing new, and finish existing work.
     pub fn soft_stop(&self) -> &CancellationToken {
         &self.soft
     }
@@ -141,7 +141,7 @@ impl Lifecycle {
         self.hard.cancel();
     }
 
-    /// Says what keeps the server from being ready while everything else is well, or that nothing does.
+    /// Sets or clears a reason for which an otherwise ready server is degraded.
     pub fn obstruct(&self, obstacle: Option<String>) {
         let before = std::mem::replace(&mut *self.obstacle.lock(), obstacle);
         let now = self.readiness.borrow().clone();
@@ -150,7 +150,7 @@ impl Lifecycle {
         }
     }
 
-    /// Says how ready the server is; once draining it stays so.
+    /// Sets the readiness. `Draining` is final.
     pub fn set_readiness(&self, readiness: Readiness) {
         let obstacle = self.obstacle.lock().clone();
         let readiness = match (readiness, obstacle) {
@@ -185,9 +185,9 @@ impl Lifecycle {
     }
 }
 
-/// Watches signals as long as the runtime lives: SIGHUP calls `reload`, SIGTERM and SIGINT begin the drain, a second
-/// of them ends it, and a third ends the process where even that hangs. To be called before anything that may wait:
-/// without a handler SIGHUP ends a process, and one that is the first of its container does not hear SIGTERM.
+/// Handles signals while the runtime lives. SIGHUP calls `reload`. The first SIGTERM or SIGINT starts the drain, the second
+/// aborts it, and the third exits the process. Call this before anything that may wait: without handlers, SIGHUP kills the
+/// process, and PID 1 of a container ignores SIGTERM.
 ///
 /// # Errors
 /// Where the system refuses a handler.
@@ -248,8 +248,7 @@ fn reload_with_systemd(lifecycle: &Lifecycle, reload: impl Fn()) {
     systemd::tell("READY=1");
 }
 
-/// Has a command that is the first process of a container end on SIGTERM and SIGINT, as it does anywhere else: the
-/// system has no default for that one.
+/// Makes a command exit on SIGTERM and SIGINT if it is PID 1 of a container, which has no default signal actions.
 ///
 /// # Errors
 /// Where the system refuses a handler.
@@ -264,20 +263,19 @@ pub fn end_on_signals() -> std::io::Result<()> {
             _ = terminate.recv() => SignalKind::terminate(),
             _ = interrupt.recv() => SignalKind::interrupt(),
         };
-        // As a shell tells of who was ended by a signal.
+        // The exit code that shells report for a process killed by a signal.
         std::process::exit(128 + ended_by.as_raw_value());
     });
     Ok(())
 }
 
-/// How long after a look that found the server standing still it is looked at again.
+/// The delay before a server that seems stuck is checked again.
 const RECHECK_DELAY: Duration = Duration::from_secs(1);
 
-/// How a process ends that was not let finish.
+/// The exit code after an aborted shutdown.
 const EXIT_UNFINISHED: i32 = 1;
 
-/// Tells systemd that the server is ready and, until the hard stop, keeps its watchdog content as long as the
-/// server `beats`.
+/// Reports readiness to systemd. Until the hard stop, notifies its watchdog whenever `beats` returns true.
 pub fn tell_systemd_ready(
     lifecycle: &Lifecycle,
     status: &str,
@@ -321,7 +319,7 @@ pub async fn with_watchdog<T>(work: impl Future<Output = T>) -> T {
     }
 }
 
-/// Whether it beats, now or in a moment: where the whole process was paused, whoever looks first sees it stand still.
+/// Checks `beats`, and once more after `moment`, because a process that was suspended looks stuck at first.
 async fn beats_soon(beats: &impl Fn() -> bool, moment: Duration) -> bool {
     if beats() {
         return true;
@@ -330,7 +328,7 @@ async fn beats_soon(beats: &impl Fn() -> bool, moment: Duration) -> bool {
     beats()
 }
 
-/// Has all files made from now on readable by this user alone: databases, backups and keys hold secrets.
+/// Sets the umask so that only this user can read new files: databases, backups and keys contain secrets.
 pub fn keep_files_private() {
     rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o077));
 }
@@ -342,10 +340,10 @@ pub struct DataDirectory {
 }
 
 impl DataDirectory {
-    /// Makes the data directory, which nobody but the server's own user can look into, and takes it.
+    /// Creates the data directory with mode 0700, and locks it.
     ///
     /// # Errors
-    /// `WouldBlock` where another process has it; where it can be neither made nor written to.
+    /// `WouldBlock` if another process has the lock, or the error from creating or writing the directory.
     pub fn take(path: &std::path::Path) -> std::io::Result<DataDirectory> {
         prepare_data_directory(path)?;
         // The file stays: a lock on one that is deleted would keep nobody out.

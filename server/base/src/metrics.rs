@@ -36,12 +36,12 @@ pub type Level = Gauge<i64, AtomicI64>;
 type OneLabel = [(&'static str, &'static str); 1];
 type TwoLabels = [(&'static str, &'static str); 2];
 
-/// One more on a level, until dropped: also where a panic ends what is counted.
+/// Increments a gauge until it is dropped, which includes a panic.
 #[derive(Debug)]
 pub struct Counted(Level);
 
 impl Counted {
-    /// One more from now on.
+    /// Increments the gauge.
     pub fn new(level: &Level) -> Self {
         level.inc();
         Counted(level.clone())
@@ -54,7 +54,7 @@ impl Drop for Counted {
     }
 }
 
-/// A level that only members of a cluster show.
+/// A gauge that only cluster members export.
 pub type MemberLevel = Family<[(&'static str, &'static str); 0], Level>;
 
 /// One metric for each kind of stanza.
@@ -400,7 +400,7 @@ impl Metrics {
         }
     }
 
-    /// The level of streams with other servers that are opened and proven so.
+    /// The gauge of federation streams with this direction and authentication.
     pub fn server_streams(&self, direction: &'static str, proof: &'static str) -> Level {
         let labels = [("direction", direction), ("proof", proof)];
         self.server_streams.get_or_create_owned(&labels)

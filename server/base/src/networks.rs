@@ -22,7 +22,7 @@ static PRIVATE: LazyLock<Vec<IpNet>> = LazyLock::new(|| {
         "198.51.100.0/24",
         "203.0.113.0/24",
         "224.0.0.0/3",
-        // Tunnels, whose addresses have IPv4 ones within, and what is for documentation.
+        // Tunnels that embed IPv4 addresses, and documentation ranges.
         "2001::/23",
         "2001:db8::/32",
         "2002::/16",
@@ -40,13 +40,13 @@ pub fn is_allowed(ip: IpAddr, networks: &[IpNet]) -> bool {
     let is_private = |ip: IpAddr| PRIVATE.iter().any(|net| net.contains(&ip));
     match ip {
         IpAddr::V4(_) => !is_private(ip),
-        // RFC 6052: where there is IPv6 alone, the DNS writes IPv4 addresses so.
+        // RFC 6052: on IPv6-only networks, DNS64 embeds IPv4 addresses in this prefix.
         IpAddr::V6(six) => match six.segments() {
             [0x64, 0xff9b, 0, 0, 0, 0, high, low] => {
                 let four = Ipv4Addr::from(u32::from(high) << 16 | u32::from(low));
                 is_allowed(four.into(), networks)
             }
-            // All that is given out so far.
+            // The only range allocated so far.
             [0x2000..=0x3fff, ..] => !is_private(ip),
             _ => false,
         },

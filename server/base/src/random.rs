@@ -30,7 +30,7 @@ pub fn bytes<const N: usize>() -> [u8; N] {
     bytes
 }
 
-/// Any share from 0 up to 1, so that not all do the same at once.
+/// A random fraction from 0 up to 1, for jitter.
 pub fn chance() -> f64 {
     f64::from(u32::from_ne_bytes(bytes())) / (f64::from(u32::MAX) + 1.0)
 }

@@ -56,7 +56,7 @@ impl SealedIds {
         URL_SAFE_NO_PAD.encode(block)
     }
 
-    /// The two numbers of an id; of an id made by others two numbers that mean nothing, or `None`.
+    /// Decodes an id. A foreign id yields meaningless numbers or `None`.
     pub fn open(&self, id: &str) -> Option<(u64, u64)> {
         let mut block: [u8; 16] = URL_SAFE_NO_PAD.decode(id).ok()?.try_into().ok()?;
         self.decrypting

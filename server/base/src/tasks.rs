@@ -8,7 +8,7 @@ use tokio::task::{AbortHandle, JoinHandle};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-/// Between two looks whether work has ended.
+/// How often [`until`] checks its condition.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Like `tokio::spawn`, but boxes the future, so that Tokio's task code is compiled once per result type and not per future.
@@ -17,12 +17,12 @@ pub fn spawn<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) 
     tokio::spawn(work)
 }
 
-/// The place of one kind of work beside a session's inbox: one piece at a time, no longer than the session.
+/// Runs at most one background task at a time for a session, and cancels it when the session ends.
 #[derive(Debug, Default)]
 pub struct BackgroundTask(Mutex<Option<AbortHandle>>);
 
 impl BackgroundTask {
-    /// Starts `work`, which takes the place of what was not done yet. `ended`: the session's end.
+    /// Starts `work`, and aborts the previous task. `ended` is cancelled when the session ends.
     pub fn start(
         &self,
         ended: &CancellationToken,
@@ -42,15 +42,15 @@ impl BackgroundTask {
         }
     }
 
-    /// Whether something is being done.
+    /// Whether a task is running.
     pub fn is_under_way(&self) -> bool {
         let task = self.0.lock();
         task.as_ref().is_some_and(|task| !task.is_finished())
     }
 }
 
-/// Runs work to its end, also where whoever waits for it is dropped meanwhile: a session that
-/// ends drops what it was doing, and a change must not be left half done.
+/// Runs work to completion even if the returned future is dropped. An ending session drops its futures, and a change must not be
+/// left half done.
 pub fn to_its_end<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> impl Future<Output = T> + Send {
@@ -60,14 +60,14 @@ pub fn to_its_end<T: Send + 'static>(
             Ok(done) => done,
             Err(error) => match error.try_into_panic() {
                 Ok(panic) => std::panic::resume_unwind(panic),
-                // The runtime stops, and whoever waits with it.
+                // The runtime is shutting down, and will drop the caller too.
                 Err(_) => std::future::pending().await,
             },
         }
     }
 }
 
-/// Waits until something holds of work that nobody tells the end of; false where it does not in time.
+/// Polls until the condition holds. Returns false on timeout.
 pub async fn until(time_limit: Duration, holds: impl Fn() -> bool) -> bool {
     let waiting = async {
         while !holds() {

@@ -4,10 +4,10 @@
 /// U+FEFF in UTF-8: what Windows puts before a text.
 const MARK: &str = "\u{feff}";
 
-/// The text of a file: byte-order marks go, at its start and at that of lines, where another file was joined on.
+/// Decodes a file. Removes byte-order marks at the start of any line, because files may have been concatenated.
 ///
 /// # Errors
-/// Why it is no text, and what to type.
+/// If it is not UTF-8. The message says how to convert it.
 pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
     if is_utf16(&bytes) {
         return Err(
@@ -28,7 +28,7 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
     Ok(lines.map(|line| line.trim_start_matches(MARK)).collect())
 }
 
-/// With its mark, or by the zero that every other byte of Latin text is.
+/// Detects UTF-16 by its byte-order mark, or by the zero in every other byte of Latin text.
 pub fn is_utf16(bytes: &[u8]) -> bool {
     match bytes {
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => true,

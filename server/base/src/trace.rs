@@ -47,7 +47,7 @@ pub struct TraceEvent {
 /// Events that a slow reader may be behind by; further ones are left out.
 const EVENTS_WAITING: usize = 1_024;
 
-/// Who is traced, and who reads along. Cheap to clone; costs one load of an atomic where nobody is traced.
+/// The traced accounts and their readers. Cheap to clone. Without traces, a check is one atomic load.
 #[derive(Debug, Clone, Default)]
 pub struct Tracer(Arc<Inner>);
 
@@ -58,7 +58,7 @@ struct Inner {
 }
 
 impl Tracer {
-    /// Nobody is traced.
+    /// Creates an empty set of traces.
     pub fn new() -> Self {
         Self::default()
     }
@@ -68,7 +68,7 @@ impl Tracer {
         self.0.readers.load(Ordering::Relaxed) != 0
     }
 
-    /// Hands an event to who traces this account (bare JID). `event` is made only where someone does.
+    /// Sends an event to the readers for this bare JID. `event` is called only if there are any.
     pub fn record(&self, account: &str, event: impl FnOnce() -> TraceEvent) {
         if !self.is_active() {
             return;
@@ -101,7 +101,7 @@ impl Tracer {
     }
 }
 
-/// One who reads a trace.
+/// The receiving end of a trace.
 #[derive(Debug)]
 pub struct TraceReader {
     tracer: Tracer,

@@ -9,9 +9,9 @@ use std::{env, io};
 
 use tokio::time::MissedTickBehavior;
 
-/// How long the service manager is to wait for the next word of work that goes on.
+/// How far each notification extends systemd's timeout.
 const TIMEOUT_EXTENSION: Duration = Duration::from_secs(60);
-/// How often it gets one.
+/// How often the timeout is extended.
 const EXTENSION_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Tells the service manager, where there is one: lines of `NAME=value`.
@@ -26,7 +26,7 @@ pub(super) fn tell(lines: &str) {
 
 fn send(socket: &OsStr, lines: &str) -> io::Result<()> {
     let address = match socket.as_bytes() {
-        // A name without a file, as containers have it.
+        // An abstract socket, as used in containers.
         [b'@', name @ ..] => SocketAddr::from_abstract_name(name)?,
         _ => SocketAddr::from_pathname(socket)?,
     };
@@ -34,7 +34,7 @@ fn send(socket: &OsStr, lines: &str) -> io::Result<()> {
     sender.send_to_addr(lines.as_bytes(), &address).map(drop)
 }
 
-/// Does work that may take longer than the service manager waits for a start or a stop, and has it wait meanwhile.
+/// Runs work while extending systemd's start or stop timeout.
 pub async fn patiently<T>(work: impl Future<Output = T>) -> T {
     let mut ticks = tokio::time::interval(EXTENSION_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
