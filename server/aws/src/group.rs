@@ -29,10 +29,10 @@ pub struct Group {
 }
 
 impl Group {
-    /// Asks the machine who and where it is.
+    /// Reads the instance's id and region from the instance metadata.
     ///
     /// # Errors
-    /// Why it does not say.
+    /// If the metadata cannot be read.
     pub async fn of_this_machine(name: &str) -> Result<Group, String> {
         let metadata_client = Client::builder()
             .connect_timeout(METADATA_TIMEOUT)
@@ -46,19 +46,19 @@ impl Group {
         })
     }
 
-    /// Whether the group wants the machine gone.
+    /// Whether the group is terminating this instance.
     ///
     /// # Errors
-    /// Why the machine does not say.
+    /// If the metadata cannot be read.
     pub async fn ends(&self) -> Result<bool, String> {
         let wanted = read(&self.metadata_client, "autoscaling/target-lifecycle-state").await?;
         Ok(wanted == "Terminated")
     }
 
-    /// Lets the group go on: the machine counts, or it may end. True where the group waited for that.
+    /// Completes a lifecycle action. Returns false if the hook was not open.
     ///
     /// # Errors
-    /// What the service says.
+    /// If the request fails.
     pub async fn go_on(&self, hook: &str) -> Result<bool, String> {
         let more = [("LifecycleActionResult", "CONTINUE")];
         match self.tell("CompleteLifecycleAction", hook, &more).await {
@@ -68,10 +68,10 @@ impl Group {
         }
     }
 
-    /// Has the group wait longer.
+    /// Extends the timeout of a lifecycle action.
     ///
     /// # Errors
-    /// What the service says.
+    /// If the request fails.
     pub async fn wait(&self, hook: &str) -> Result<(), String> {
         self.tell("RecordLifecycleActionHeartbeat", hook, &[]).await
     }

@@ -24,10 +24,10 @@ use http_body_util::Full;
 
 /// How long one answer may take.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// What is told of an answer that refuses.
+/// How much of an error response is included in the message.
 const ERROR_BODY_CHARACTERS: usize = 400;
 
-/// A service by the names that it has in addresses, signatures and variables.
+/// A service's name in URLs and signatures, and its suffix for `AWS_ENDPOINT_URL_`.
 #[derive(Debug, Clone, Copy)]
 struct Service {
     name: &'static str,
@@ -35,7 +35,7 @@ struct Service {
 }
 
 impl Service {
-    /// Where it is. A region's own services are below its name.
+    /// The service's base URL for a region.
     fn endpoint(self, region: &str) -> String {
         let set = |variable: &str| std::env::var(variable).ok().filter(|url| !url.is_empty());
         let own = format!("AWS_ENDPOINT_URL_{}", self.variable);
@@ -52,7 +52,7 @@ impl Service {
         }
     }
 
-    /// Sends a request, whose address is the path, and gives the answer's body.
+    /// Signs and sends a request whose URI is only a path, and returns the response body.
     async fn call(self, region: &str, request: Request<String>) -> Result<Bytes, String> {
         let place = self.endpoint(region);
         let signing = tokio::time::timeout(REQUEST_TIMEOUT, self.signed(&place, region, request));
@@ -117,7 +117,7 @@ impl Service {
     }
 }
 
-/// The keys of this machine: those of the environment, else those of its role, or of its pod's.
+/// This machine's AWS credentials, from the environment or else from the instance's or pod's role.
 #[derive(Debug)]
 pub struct OwnKeys;
 

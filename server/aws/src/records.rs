@@ -6,7 +6,7 @@ use axum::http::{Method, Request};
 
 use crate::Service;
 
-/// It is one for all regions, and signed for this one.
+/// Route 53 is global. Its requests are signed for `REGION`.
 pub(crate) const SERVICE: Service = Service {
     name: "route53",
     variable: "ROUTE_53",
@@ -16,25 +16,25 @@ const REGION: &str = "us-east-1";
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 const TTL_SECONDS: u32 = 60;
 
-/// What becomes of a record.
+/// A change to a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Change {
-    /// It is there, with this text alone.
+    /// Creates the record, or replaces its text.
     Set,
-    /// It goes.
+    /// Deletes the record.
     Remove,
 }
 
-/// Puts a TXT record into a zone, or takes it out. Where it is put, all name servers have it on return.
+/// Sets or removes a TXT record. After setting one, waits until all name servers have it.
 ///
 /// # Errors
-/// What the service says, for people.
+/// If a request fails.
 pub async fn change(zone: &str, change: Change, name: &str, text: &str) -> Result<(), String> {
     let action = match change {
         Change::Set => "UPSERT",
         Change::Remove => "DELETE",
     };
-    // Neither has anything in it that XML would need escaped: a name of the DNS, and base64url.
+    // A DNS name and base64url need no XML escaping.
     let body = format!(
         "<ChangeResourceRecordSetsRequest xmlns=\"https://route53.amazonaws.com/doc/2013-04-01/\"><ChangeBatch><Changes>\
          <Change><Action>{action}</Action><ResourceRecordSet><Name>{name}.</Name><Type>TXT</Type><TTL>{TTL_SECONDS}</TTL>\

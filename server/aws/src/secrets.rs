@@ -6,18 +6,17 @@ use tokio::runtime::{Builder, Handle, RuntimeFlavor};
 
 use crate::Service;
 
-/// What a reference to one begins with.
+/// The prefix of a reference to a secret.
 pub const REFERENCE: &str = "aws-secret:";
 const SERVICE: Service = Service {
     name: "secretsmanager",
     variable: "SECRETS_MANAGER",
 };
 
-/// Reads the secret that stands behind [`REFERENCE`]. Waits for the answer, for some seconds at most: whoever reads a
-/// configuration cannot go on without.
+/// Reads the secret named after [`REFERENCE`]. It blocks, with a timeout, because the configuration cannot load without it.
 ///
 /// # Errors
-/// Why there is none, for people.
+/// If the secret cannot be read.
 pub fn read(reference: &str) -> Result<String, String> {
     let asking = || {
         let runtime = Builder::new_current_thread().enable_all().build();
@@ -55,7 +54,7 @@ async fn ask(reference: &str) -> Result<String, String> {
     let Some(key) = key else {
         return Ok(secret.to_owned());
     };
-    // What it says is not repeated: it is secret.
+    // The parser's error is omitted, because it could quote the secret.
     let parts: Value = serde_json::from_str(secret)
         .map_err(|_| format!("{arn} is not a JSON object, so it has no key {key}"))?;
     match &parts[key] {
