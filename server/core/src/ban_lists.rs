@@ -20,15 +20,15 @@ use tokio::sync::{Notify, mpsc};
 const HASH_BYTES: usize = 32;
 
 type Hash = [u8; HASH_BYTES];
-/// Those of banned addresses.
+/// The hashes of banned addresses.
 pub type Hashes = HashSet<Hash, RandomState>;
 
-/// One list, as one service goes by it.
+/// Identifies one service's subscription to a ban list.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Source {
-    /// Who is subscribed: a service of rooms, or a host where rules of federation go by the list.
+    /// The subscriber: a group chat service, or a host if federation rules use the list.
     pub reader: BareJid,
-    /// Where the list is.
+    /// The pubsub service that has the list.
     pub service: BareJid,
     /// Its pubsub node.
     pub node: String,
@@ -36,9 +36,9 @@ pub struct Source {
 
 struct List {
     banned: Hashes,
-    /// To the task that follows the list, which ends with it.
+    /// Passes notifications to the task that follows the list. Dropping it ends that task.
     notices: mpsc::Sender<Element>,
-    /// There were too many notices.
+    /// Notified when a notification did not fit into `notices`.
     missed: Arc<Notify>,
 }
 
@@ -46,14 +46,14 @@ struct List {
 #[derive(Default)]
 pub struct BanLists(RwLock<HashMap<Source, List, RandomState>>);
 
-/// What a list says.
+/// An update to a ban list.
 #[derive(Debug, Default)]
 pub struct News {
-    /// Who is on it.
+    /// The added entries.
     pub added: Hashes,
-    /// Who is not any more.
+    /// The removed entries.
     pub gone: Hashes,
-    /// Nor is anybody who was on it before.
+    /// Whether all earlier entries are removed.
     pub is_purged: bool,
 }
 
@@ -62,7 +62,7 @@ fn hash(address: &str) -> Hash {
     digest.as_ref().try_into().expect("256 bits")
 }
 
-/// An item's id; `None` where it is no hash.
+/// Parses an item id as a hexadecimal hash.
 fn read(id: &str) -> Option<Hash> {
     let (mut hash, digits) = ([0; HASH_BYTES], id.as_bytes());
     if digits.len() != 2 * hash.len() {
@@ -76,7 +76,7 @@ fn read(id: &str) -> Option<Hash> {
     Some(hash)
 }
 
-/// Whether an address is among these, its domain, or one above that.
+/// Whether an address, its domain or a parent domain is banned.
 pub fn has(banned: &Hashes, address: &BareJid) -> bool {
     let is_banned = |name: &str| banned.contains(&hash(name));
     let mut domains = successors(Some(address.domain()), |domain| {
@@ -85,27 +85,27 @@ pub fn has(banned: &Hashes, address: &BareJid) -> bool {
     !banned.is_empty() && (is_banned(address.as_str()) || domains.any(is_banned))
 }
 
-/// Addresses that items name: `item` or `retract`.
+/// The hashes in the ids of the children with this name, which is `item` or `retract`.
 pub fn hashes_of(items: &Element, name: &str) -> Hashes {
     let items = items.children().filter(|item| item.name() == name);
     items.filter_map(|item| read(item.attr("id")?)).collect()
 }
 
-/// Hashes as they are stored: the same for the same ones.
+/// The stored form of hashes. It is sorted, so equal sets give equal bytes.
 pub fn stored(hashes: &Hashes) -> Vec<u8> {
     let mut hashes: Vec<&Hash> = hashes.iter().collect();
     hashes.sort_unstable();
     hashes.into_iter().flatten().copied().collect()
 }
 
-/// The same read again.
+/// Parses the stored form of hashes.
 pub fn restored(bytes: &[u8]) -> Hashes {
     let (hashes, _) = bytes.as_chunks();
     hashes.iter().copied().collect()
 }
 
 impl News {
-    /// The whole list.
+    /// An update that replaces the whole list.
     pub fn whole(added: Hashes) -> News {
         News {
             added,
@@ -114,7 +114,7 @@ impl News {
         }
     }
 
-    /// What a notice says of its node.
+    /// Parses a pubsub notification.
     pub fn of(event: &Element) -> News {
         News {
             added: hashes_of(event, "item"),
@@ -125,7 +125,7 @@ impl News {
 }
 
 impl Source {
-    /// A list by what the configuration calls it.
+    /// Parses a list's name from the configuration.
     pub fn new(reader: &str, list: &str) -> Option<Source> {
         let (service, node) = ban_list(list)?;
         Some(Source {
@@ -135,19 +135,19 @@ impl Source {
         })
     }
 
-    /// A list that rules of federation go by.
+    /// The source for a list that a federation rule names.
     pub fn of_rule(config: &Config, list: &str) -> Option<Source> {
         Source::new(&config.hosts.first()?.name, list)
     }
 
-    /// What people know it by.
+    /// The list's name, as `service/node`.
     pub fn name(&self) -> String {
         format!("{}/{}", self.service, self.node)
     }
 }
 
 impl BanLists {
-    /// The list by which an account is banned from what a service has.
+    /// The name of a list that bans an account from the service `reader`, if there is one.
     pub fn names(&self, account: &BareJid, reader: &str) -> Option<String> {
         let lists = self.0.read();
         let mut own = lists
@@ -164,7 +164,7 @@ impl BanLists {
         list.is_some_and(|list| has(&list.banned, address))
     }
 
-    /// Takes a message that tells `to` of a list; false where it is about something else.
+    /// Queues a ban list notification for the subscriber `to`. Returns false for any other message.
     pub fn takes(&self, to: &Jid, message: &Stanza) -> bool {
         self.if_notice(to, message, |list, event| {
             if list.notices.try_send(event.clone()).is_err() {
@@ -196,13 +196,13 @@ impl BanLists {
         found.map(|(_, list)| then(list, event)).is_some()
     }
 
-    /// Whether anybody goes by a list.
+    /// Whether a list is in use.
     pub fn knows(&self, source: &Source) -> bool {
         self.0.read().contains_key(source)
     }
 
-    /// Changes which lists there are. A new one has these on it at first, and `follow` has it followed: what is told of it comes
-    /// by what that gets.
+    /// Sets the lists that are in use. A new list starts with its hashes from `wanted`, and `follow` is called with the receiver
+    /// of its notifications.
     pub fn keep(
         &self,
         wanted: HashMap<Source, Hashes>,
@@ -213,27 +213,28 @@ impl BanLists {
         lists.retain(|source, _| wanted.contains_key(source));
         for (source, banned) in wanted {
             lists.entry(source).or_insert_with_key(|source| {
-                let (way, notices) = mpsc::channel(notices_max);
+                let (sender, notices) = mpsc::channel(notices_max);
                 let missed = Arc::new(Notify::new());
                 follow(source.clone(), notices, missed.clone());
                 List {
                     banned,
-                    notices: way,
+                    notices: sender,
                     missed,
                 }
             });
         }
     }
 
-    /// Changes what a list holds; what it holds now and did not before.
+    /// Applies an update to a list, and returns the entries that are new.
     pub fn change(&self, source: &Source, news: News, max: usize) -> Hashes {
         let mut lists = self.0.write();
         let Some(list) = lists.get_mut(source) else {
             return Hashes::default();
         };
-        let before = match news.is_purged {
-            true => std::mem::take(&mut list.banned),
-            false => Hashes::default(),
+        let before = if news.is_purged {
+            std::mem::take(&mut list.banned)
+        } else {
+            Hashes::default()
         };
         list.banned.retain(|one| !news.gone.contains(one));
         let mut new = Hashes::default();
@@ -248,13 +249,13 @@ impl BanLists {
         new
     }
 
-    /// What a list holds, as it is stored; `None` where nobody goes by it any more.
+    /// A list's entries in their stored form. `None` if the list is no longer in use.
     pub fn stored(&self, source: &Source) -> Option<Vec<u8>> {
         let lists = self.0.read();
         lists.get(source).map(|list| stored(&list.banned))
     }
 
-    /// Entries of all lists.
+    /// The total number of entries.
     pub fn len(&self) -> usize {
         let lists = self.0.read();
         lists.values().map(|list| list.banned.len()).sum()

@@ -403,9 +403,10 @@ impl Peers {
             shared.metrics.refused("between_homes");
             return then(Reply::Failed);
         }
-        let waiting = match route.is_lasting {
-            true => Waiting::Lasting,
-            false => Waiting::Limited,
+        let waiting = if route.is_lasting {
+            Waiting::Lasting
+        } else {
+            Waiting::Limited
         };
         gates.hold((from, slot), message, waiting, then);
         gates.open(slot, &shared.view.borrow(), &**shared);

@@ -76,7 +76,7 @@ pub struct Presence {
     rooms: OnceLock<Arc<dyn RoomPresence>>,
 }
 
-/// What an account's own side says of who sees what.
+/// An account's own data that decides who sees its presence.
 #[derive(Default)]
 struct Own {
     cache: Known,
@@ -85,12 +85,12 @@ struct Own {
 
 impl Own {
     fn blocks(&self, jid: &Jid) -> bool {
-        self.cache.as_deref().is_some_and(|cache| cache.blocks(jid))
+        self.cache.as_deref().is_some_and(|own| own.blocks(jid))
     }
 }
 
 impl Presence {
-    /// Presence among `sessions`, by what the rosters say.
+    /// Creates the presence service for `sessions`.
     pub fn new(
         config: ConfigWatch,
         sessions: Arc<Sessions>,
@@ -127,7 +127,7 @@ impl Presence {
         }
     }
 
-    /// Says who hears of presence, who completes it, and who takes it for rooms. Once, before any session is served.
+    /// Registers the extensions and the handler of presence for rooms. Call it once, before any session is served.
     pub fn extend(
         &self,
         watchers: Vec<Arc<dyn PresenceWatcher>>,
@@ -138,7 +138,7 @@ impl Presence {
         assert!(set && self.rooms.set(rooms).is_ok(), "set once");
     }
 
-    /// Keeps what people elsewhere see true, for as long as this is polled.
+    /// Runs the background work that keeps remote contacts up to date, for as long as it is polled.
     pub async fn look_after(self: Arc<Self>) {
         tokio::join!(
             self.write_records(),
@@ -154,14 +154,14 @@ impl Presence {
         }
     }
 
-    /// Ends or changes a room where rooms are served here.
+    /// Destroys or changes a room, if the room service is running.
     pub async fn order_room(&self, room: &BareJid, order: RoomOrder) {
         if let Some(rooms) = self.rooms.get() {
             rooms.order(room, order).await;
         }
     }
 
-    /// Who takes presence for this address, where it belongs to a room.
+    /// The room service, if this address belongs to a local room.
     fn room_of(&self, to: &Jid) -> Option<&Arc<dyn RoomPresence>> {
         self.rooms.get().filter(|_| self.is_room(to))
     }
@@ -177,11 +177,10 @@ impl Presence {
         self.watchers.get().map_or(&[], Vec::as_slice)
     }
 
-    /// A presence that a session of ours sent, with where it goes if it has an address. What only a host may say is
-    /// taken out.
+    /// Handles a presence from a local session, and strips elements that only a host may set. `destination` classifies its `to`.
     ///
     /// # Errors
-    /// What its sender is told.
+    /// Returns the error for the stanza's sender.
     pub async fn sent(
         self: &Arc<Self>,
         config: &Arc<Config>,
@@ -227,7 +226,7 @@ impl Presence {
         }
     }
 
-    /// RFC 6121 §4.2.2 and §4.4.2.
+    /// RFC 6121 §4.2.2 and §4.4.2: broadcasts available presence.
     async fn available(
         &self,
         config: &Config,
@@ -253,7 +252,7 @@ impl Presence {
         from.set_arriving(false);
         self.sessions.hooks.presence(&from.full, &stamped);
         self.note_change(from);
-        // Read again: who was approved meanwhile either finds the presence set or stands here.
+        // Read it again: a contact that was approved meanwhile either finds the new presence, or is in this copy.
         let own = self.own(&from.bare).await;
         self.to_own(from, &stamped);
         match &own {
@@ -290,23 +289,23 @@ impl Presence {
         }
     }
 
-    /// The account's avatar has changed: every presence it has out is said again, completed anew.
+    /// Resends the presence of an account's sessions with the hash of its new avatar.
     pub async fn announce_again(&self, account: &BareJid) {
         let config = self.config.borrow().clone();
         for session in self.sessions.of(account.as_str()) {
-            let Some((said, priority)) = session.presence().zip(session.priority()) else {
+            let Some((sent, priority)) = session.presence().zip(session.priority()) else {
                 continue;
             };
             if session.hides_avatar() {
                 continue;
             }
-            let bare = said
+            let bare = sent
                 .rewrite()
                 .strip(&|child| child.is("x", ns::VCARD_UPDATE))
                 .build();
             let stamped = self.stamped(&config, &session, &bare).await;
             let is_news = self.sessions.with(account.as_str(), |_| {
-                let is_news = session.presence().as_ref() == Some(&said) && stamped != said;
+                let is_news = session.presence().as_ref() == Some(&sent) && stamped != sent;
                 if is_news {
                     session.set_presence(Some((stamped.clone(), priority)));
                 }
@@ -325,7 +324,7 @@ impl Presence {
         }
     }
 
-    /// RFC 6121 §4.5.2, as the client said it.
+    /// RFC 6121 §4.5.2: handles unavailable presence that the client has sent.
     async fn unavailable(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
         let stamped = stanza.rewrite().from(from.full.clone()).no_to().build();
         let addressed = stamped.rewrite().to(from.full.clone()).build();
@@ -355,7 +354,7 @@ impl Presence {
         });
         let status = stanza.child("status", ns::CLIENT);
         let status = status.map(|status| status.text()).unwrap_or_default();
-        // Who is unavailable already and has something to say about it, as when it disconnects, is heard.
+        // A status text is recorded even if the client was already unavailable, for example when it disconnects.
         if is_last
             && !from.is_hiding()
             && (was_available || !status.is_empty())
@@ -371,8 +370,7 @@ impl Presence {
         }
     }
 
-    /// A session of an earlier run has its client again: what is sent to it because of what the
-    /// client is (XEP-0163 §4.3) has to be learnt anew.
+    /// Rediscovers the client's pubsub interests (XEP-0163 §4.3) after it resumes a session from an earlier run.
     pub fn resumed(&self, handle: &Arc<SessionHandle>) {
         if let Some(presence) = handle.presence().filter(|_| handle.interests().is_none()) {
             for watcher in self.watchers() {
@@ -381,7 +379,7 @@ impl Presence {
         }
     }
 
-    /// A client has fallen asleep (XEP-0352), or is away: rooms of other homes cannot see that.
+    /// Notifies rooms on other members that a client is inactive (XEP-0352) or disconnected.
     pub fn asleep(&self, client: &Arc<SessionHandle>) {
         for seat in client.with_seats(|seats| seats.0.clone()) {
             let asleep = || messages::Awake {
@@ -392,7 +390,7 @@ impl Presence {
         }
     }
 
-    /// A client is active again (XEP-0352), or back: rooms tell it what can wait for that.
+    /// Makes rooms send what they held back, because a client is active (XEP-0352) or connected again.
     pub fn awake(&self, client: &Arc<SessionHandle>) {
         let directed = client.directed();
         let rooms = directed.iter().filter(|to| self.room_of(to).is_some());
@@ -408,7 +406,7 @@ impl Presence {
     }
 
     async fn tell_gone(&self, from: &Arc<SessionHandle>, stanza: &Stanza, was_shown: bool) {
-        // Whatever the configuration says by now: who was shown its presence is to learn of the end.
+        // Ignore the current configuration: everyone who saw the session must learn that it is unavailable.
         let own = self.stored(&from.bare).await;
         if own.is_err() && was_shown {
             self.backlog.defer(from);
@@ -421,8 +419,8 @@ impl Presence {
             self.broadcast(&own, &from.privacy, stanza, None).await;
         }
         for to in from.take_directed() {
-            let told = was_shown && own.contacts.state(to.bare_str()).from() && from.shows_to(&to);
-            if !told && (!own.blocks(&to) || self.is_room(&to)) {
+            let knows = was_shown && own.contacts.state(to.bare_str()).from() && from.shows_to(&to);
+            if !knows && (!own.blocks(&to) || self.is_room(&to)) {
                 self.deliver(&to, stanza).await;
             }
         }
@@ -431,7 +429,7 @@ impl Presence {
         }
     }
 
-    /// What the account's own side says; nothing for anonymous users and hosts without rosters.
+    /// Loads an account and its contacts. Anonymous users and hosts without rosters have no contacts.
     async fn own(&self, account: &BareJid) -> Result<Own, eider_storage::Error> {
         let cache = self.cache.load(account).await?;
         let contacts = match &cache {
@@ -441,7 +439,7 @@ impl Presence {
         Ok(Own { cache, contacts })
     }
 
-    /// The same also where the host's rosters, or the host itself, have been taken away.
+    /// Like [`Presence::own`], but loads the contacts even if the host has disabled rosters or was removed.
     async fn stored(&self, account: &BareJid) -> Result<Own, eider_storage::Error> {
         let cache = self.cache.load(account).await?;
         let contacts = match &cache {
@@ -460,15 +458,15 @@ impl Presence {
     /// The contacts of an account of ours; none where it does not exist.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn contacts(&self, account: &BareJid) -> Result<Contacts, eider_storage::Error> {
         Ok(self.own(account).await?.contacts)
     }
 
-    /// XEP-0012: when an account was last available, and its last words.
+    /// XEP-0012: when an account was last available, and its last status text.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn last_activity(
         &self,
         account: AccountId,
@@ -503,7 +501,7 @@ impl Presence {
     }
 }
 
-/// What a presence of this type does to a subscription.
+/// The subscription request that this presence type stands for, if any.
 fn request_of(kind: PresenceType) -> Option<Request> {
     match kind {
         PresenceType::Subscribe => Some(Request::Subscribe),
@@ -516,7 +514,7 @@ fn request_of(kind: PresenceType) -> Option<Request> {
 
 /// Whether a known account refuses what comes from `jid`.
 fn refuses(cache: Option<&CachedAccount>, jid: &Jid) -> bool {
-    cache.is_some_and(|cache| cache.blocks(jid))
+    cache.is_some_and(|cached| cached.blocks(jid))
 }
 
 /// XEP-0115 §8.4: a client may leave out capabilities that have not changed. They are added again, because the first presence
@@ -550,18 +548,17 @@ pub fn unavailable_of(from: &Jid) -> Stanza {
     Stanza::from_element(&gone)
 }
 
-/// What the session itself asked for, by its own presence or a probe.
+/// Sends a presence that the session has requested, by its own presence or a probe.
 fn show(to: &SessionHandle, stanza: Stanza) {
     let _ = to.mailbox.push(Delivery::answer(stanza));
 }
 
-/// Presence that a session has no room for is dropped; once it has, it is shown what is so then
-/// ([`Presence::make_good`]).
+/// Sends a presence, or drops it if the mailbox is full. [`Presence::make_good`] then sends the current state later.
 fn push(to: &SessionHandle, stanza: Stanza) {
     let _ = to.mailbox.push(Delivery::copy(stanza));
 }
 
-/// A delay by a host of ours, which only the host may assert.
+/// Whether this is a `<delay/>` in the name of a local host, which only that host may add.
 pub fn forged_delay(config: &Config, child: &Child<'_>) -> bool {
     let says = |child: &Child<'_>| {
         let element = child.element();

@@ -31,9 +31,9 @@ use crate::roster::subscription::{
 };
 
 const LOCKS: usize = 256;
-/// Contacts that an account has in the mean, for the bound of the cache.
+/// The assumed average number of contacts, for sizing the cache.
 const CONTACTS_PER_ACCOUNT: u64 = 16;
-/// How often a change is tried where somebody else changes the same item.
+/// The number of attempts if an item is changed concurrently.
 const TRIES: usize = 5;
 
 /// Why a change of the roster is refused.
@@ -53,13 +53,13 @@ pub enum Error {
         "this contact is in a shared group with you; block the contact, or ask an administrator"
     )]
     Shared,
-    /// Too many others wait for the user's answer.
+    /// Too many subscription requests are pending.
     #[error("too many subscription requests are pending")]
     TooManyRequests,
 }
 
 impl Error {
-    /// What the client is told.
+    /// The error for the client.
     pub fn to_error(&self) -> StanzaError {
         match self {
             Error::Storage(error) => storage_error(error),
@@ -73,10 +73,9 @@ impl Error {
     }
 }
 
-/// The bounds of one roster.
+/// The limits of one roster.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    /// Items.
     pub items: u32,
     /// Requests that wait for the user's answer.
     pub pending: u32,
@@ -98,7 +97,7 @@ pub enum Got {
 pub struct Removal {
     /// `<query/>` of the push.
     pub push: Element,
-    /// What the contact is told, bare JID to bare JID, in order.
+    /// The subscription stanzas for the contact, between the bare JIDs and in order.
     pub told: Vec<Request>,
     /// What the contact sees of the account's presence, before that.
     pub presence: Presence,
@@ -113,14 +112,14 @@ pub struct Rosters {
     peers: Peers,
 }
 
-/// An account in the cache weighs as much as its contacts, but never so much that the cache would
-/// not take it: who has read contacts into memory finds them there.
+/// Weighs a cache entry by its number of contacts. The weight is capped so that the cache never rejects an entry, because callers
+/// expect to find the contacts that they have just loaded.
 #[derive(Clone)]
 struct ByContacts {
     heaviest: u64,
 }
 
-/// Parts of the cache's whole weight that one account takes at most; more than it has shards.
+/// One account weighs at most the cache's capacity divided by this, which exceeds the number of shards.
 const HEAVIEST_PART: u64 = 1_024;
 
 impl Weighter<AccountId, Contacts> for ByContacts {
@@ -192,7 +191,7 @@ impl Rosters {
     /// RFC 6121 §2.1.3 and §2.6: the roster, or what changed since the client's version.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn get(&self, account: AccountId, known: Option<&str>) -> Result<Got, Error> {
         if let Some(since) = known.and_then(|version| version.parse::<i64>().ok())
             && let Some(changes) = self.storage.roster_changes(account, since).await?
@@ -206,11 +205,11 @@ impl Rosters {
         Ok(Got::Whole(whole))
     }
 
-    /// RFC 6121 §2.3 and §2.4: adds or updates an item; `<query/>` of the push. `subscription`: what is between the two from
-    /// now on, where somebody says so who speaks for the contact too.
+    /// RFC 6121 §2.3 and §2.4: adds or updates an item, and returns the `<query/>` of the push. Callers that also act for the
+    /// contact can set the `subscription`.
     ///
     /// # Errors
-    /// [`Error::Full`], and storage's.
+    /// [`Error::Full`], or if the database fails.
     pub async fn put(
         &self,
         account: AccountId,
@@ -239,7 +238,7 @@ impl Rosters {
         Err(Error::Full)
     }
 
-    /// Writes an item in place of what was read; `None` where that has changed meanwhile.
+    /// Replaces the item `before`. Returns `None` if it has changed since it was read.
     async fn write(
         &self,
         account: AccountId,
@@ -256,17 +255,17 @@ impl Rosters {
             }
             Err(eider_storage::Error::Conflict(_)) => Ok(None),
             Err(error) => {
-                // It may have been written all the same: storage has the word.
+                // The write may have succeeded anyway, so the roster must be read again.
                 self.forget(account);
                 Err(error.into())
             }
         }
     }
 
-    /// RFC 6121 §2.5: removes an item and what was between the two.
+    /// RFC 6121 §2.5: removes an item and its subscriptions.
     ///
     /// # Errors
-    /// [`Error::NotFound`], and storage's.
+    /// [`Error::NotFound`], or if the database fails.
     pub async fn remove(&self, account: AccountId, jid: &Jid) -> Result<Removal, Error> {
         let item = self.storage.roster_item(account, jid.as_str()).await?;
         let item = item.filter(|item| !item.hidden).ok_or(Error::NotFound)?;
@@ -326,19 +325,18 @@ impl Rosters {
         Ok((item, entry))
     }
 
-    /// What is between the account and a contact.
+    /// The subscription state between the account and a contact.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn entry(&self, account: AccountId, contact: &BareJid) -> Result<Entry, Error> {
         Ok(self.read(account, contact).await?.1)
     }
 
-    /// RFC 6121 §A.2: the account sends a subscription stanza: what follows, and `<query/>`
-    /// of the push, written.
+    /// RFC 6121 §A.2: applies and stores the account's subscription stanza. Returns its effects and the push's `<query/>`.
     ///
     /// # Errors
-    /// [`Error::Full`], and storage's.
+    /// [`Error::Full`], or if the database fails.
     pub async fn outbound(
         &self,
         account: AccountId,
@@ -369,11 +367,10 @@ impl Rosters {
         Err(Error::Full)
     }
 
-    /// RFC 6121 §A.3: a contact sends a subscription stanza: what follows, and `<query/>`
-    /// of the push, written. `None`: too many requests wait, this one is dropped unseen.
+    /// RFC 6121 §A.3: applies and stores a contact's subscription stanza. Returns its effects and the push's `<query/>`.
     ///
     /// # Errors
-    /// [`Error::Full`], and storage's.
+    /// [`Error::Full`], [`Error::TooManyRequests`], or if the database fails.
     pub async fn inbound(
         &self,
         account: AccountId,
@@ -461,7 +458,7 @@ impl Rosters {
     /// Every contact with a bare JID.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn contacts(&self, account: AccountId) -> Result<Contacts, eider_storage::Error> {
         let guard = match self.contacts.get_value_or_guard_async(&account).await {
             Ok(contacts) => return Ok(contacts),
@@ -469,12 +466,12 @@ impl Rosters {
         };
         let roster = self.storage.roster_items(account).await?;
         let contacts = Contacts::new(roster.items);
-        // Refused where the roster was written meanwhile: then the next reader asks storage again.
+        // The insert fails if the roster was written meanwhile. The next reader then queries the database again.
         let _ = guard.insert(contacts.clone());
         Ok(contacts)
     }
 
-    /// What was written, in memory too. A load under way then does not come back as a stale entry.
+    /// Applies a stored change to the cache. A load that is in progress then inserts no stale entry.
     fn update(&self, account: AccountId, change: impl FnOnce(&Contacts) -> Contacts) {
         if let Some((_, contacts)) = self.contacts.remove(&account) {
             self.contacts.insert(account, change(&contacts));
@@ -482,24 +479,24 @@ impl Rosters {
         self.changed(account);
     }
 
-    /// Other homes read it for last items and for who may read a node.
+    /// Invalidates the roster on other members, which read it for PEP's last items and access checks.
     fn changed(&self, account: AccountId) {
         self.peers
             .tell_all(|| Some(messages::RosterChanged { account: account.0 }));
     }
 
-    /// Drops what is in memory of an account that is gone, or may have changed.
+    /// Invalidates the cached contacts of a removed or changed account on all members.
     pub fn forget(&self, account: AccountId) {
         self.forget_locally(account);
         self.changed(account);
     }
 
-    /// The same where another home says so.
+    /// Invalidates an account's cached contacts on this member only.
     pub fn forget_locally(&self, account: AccountId) {
         self.contacts.remove(&account);
     }
 
-    /// The same of all.
+    /// Invalidates all cached contacts on this member.
     pub fn forget_all(&self) {
         self.contacts.clear();
     }
@@ -507,7 +504,7 @@ impl Rosters {
     /// RFC 6121 §3.1.3: the requests that wait for the user's answer, oldest first.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn requests(
         &self,
         account: AccountId,

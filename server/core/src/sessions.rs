@@ -177,9 +177,9 @@ impl Sessions {
         &self.shards[usize::try_from(hash % SHARDS as u64).expect("less than SHARDS")]
     }
 
-    /// Calls `look` with the account's entry under its lock. The entry is `None` if the account has no sessions.
-    pub fn with<R>(&self, bare: &str, look: impl FnOnce(Option<&mut Entry>) -> R) -> R {
-        look(
+    /// Calls `visit` with the account's entry under its lock. The entry is `None` if the account has no sessions.
+    pub fn with<R>(&self, bare: &str, visit: impl FnOnce(Option<&mut Entry>) -> R) -> R {
+        visit(
             self.shard(bare)
                 .lock()
                 .entries

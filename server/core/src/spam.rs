@@ -152,18 +152,19 @@ impl Correspondents {
         }
         let now = eider_base::clock::timestamp();
         let is_new = limits.is_new(since, now);
-        let (strangers, messages) = match is_new {
-            true => (
+        let (strangers, messages) = if is_new {
+            (
                 (limits.new_strangers_per_day, "spam.new_strangers_per_day"),
                 (
                     limits.new_messages_per_stranger,
                     "spam.new_messages_per_stranger",
                 ),
-            ),
-            false => (
+            )
+        } else {
+            (
                 (limits.strangers_per_day, "spam.strangers_per_day"),
                 (limits.messages_per_stranger, "spam.messages_per_stranger"),
-            ),
+            )
         };
         let exists = may_exist(storage, to).await?;
         let approach = Approach {

@@ -36,7 +36,7 @@ pub enum Component {
 }
 
 impl Component {
-    /// All there are.
+    /// All services.
     pub const ALL: [Component; 4] = [
         Component::Upload,
         Component::Rooms,
@@ -74,7 +74,7 @@ impl Component {
         }
     }
 
-    /// Whose domain this is.
+    /// The service that has this domain, if any.
     pub fn of<'c>(config: &'c Config, domain: &str) -> Option<(Component, &'c Host)> {
         let (_, name) = domain.split_once('.')?;
         let host = config.host(name)?;
@@ -98,8 +98,8 @@ pub struct Spec {
     pub status: Status,
     /// What is left out, or why it is here.
     pub note: &'static str,
-    /// Disco features, by whom they are announced for.
+    /// Disco features, each with the kind of entity that announces it.
     pub features: &'static [(Target, &'static str)],
-    /// The switch that takes it away from a host.
+    /// The feature switch that disables it for a host.
     pub switch: Option<Feature>,
 }

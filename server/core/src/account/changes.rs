@@ -37,15 +37,13 @@ use crate::roster::Rosters;
 use crate::sessions::control::Control;
 use crate::sessions::{SessionHandle, Sessions};
 
-/// For so long nobody makes a room by the name of one that was destroyed.
+/// How long the name of a destroyed room stays reserved.
 pub const ROOM_HELD_MICROS: i64 = 30 * 24 * 3_600 * 1_000_000;
 
 /// A prepared account name of a host that is served.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Account {
-    /// The localpart.
     pub localpart: String,
-    /// The host.
     pub host: String,
 }
 
@@ -69,12 +67,13 @@ impl Account {
     /// If the host's account source does.
     pub fn check_is_local(&self, config: &Config) -> Result<(), Error> {
         let host = config.host(&self.host);
-        match host.is_some_and(|host| host.is_from_source(&self.localpart)) {
-            true => Err(Error::Password(format!(
+        if host.is_some_and(|host| host.is_from_source(&self.localpart)) {
+            Err(Error::Password(format!(
                 "the password of {} is managed by the host's account source, because the name is not in source.local_accounts",
                 self.jid()
-            ))),
-            false => Ok(()),
+            )))
+        } else {
+            Ok(())
         }
     }
 
@@ -85,7 +84,7 @@ impl Account {
 }
 
 impl Change {
-    /// What has happened, for the log.
+    /// Describes the completed change for the log.
     pub fn done(&self) -> &'static str {
         match self {
             Change::Add(_) | Change::Create(_) => "account created",
@@ -103,7 +102,7 @@ impl Change {
         }
     }
 
-    /// The same for hooks, if they are notified of it.
+    /// The name of the change in hook events, if hooks are notified of it.
     fn word(&self) -> Option<&'static str> {
         Some(match self {
             Change::Add(_) | Change::Create(_) => "created",
@@ -137,10 +136,10 @@ impl Change {
 /// Why an account was not changed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// It is to be made and is there.
+    /// The account to create already exists.
     #[error("the account {0} already exists")]
     Exists(String),
-    /// It is to be changed and is not there.
+    /// The account to change does not exist.
     #[error("there is no account {0}")]
     Missing(String),
     /// The host has its `max_accounts`.
@@ -149,10 +148,10 @@ pub enum Error {
     /// No mechanism takes this password.
     #[error("{0}")]
     Password(String),
-    /// The machine fails.
+    /// An internal failure, for example of the random number generator.
     #[error("{0}")]
     Failed(String),
-    /// Storage fails, or does not know what became of the change.
+    /// The database failed, or the outcome of the change is unknown.
     #[error(transparent)]
     Storage(#[from] eider_storage::Error),
 }
@@ -190,18 +189,16 @@ impl From<Told> for Error {
 /// Changes accounts, and ends sessions. The one place that does.
 #[derive(Clone)]
 pub struct AccountChanges {
-    /// Who is bound.
+    /// The bound sessions.
     pub sessions: Arc<Sessions>,
-    /// What is remembered of accounts.
     pub(super) cache: Arc<AccountCache>,
     /// Tells contacts of accounts that are removed.
     pub(super) presence: Arc<Presence>,
-    /// Where accounts are.
     pub(super) storage: Arc<dyn Storage>,
 }
 
 impl AccountChanges {
-    /// Changes accounts of `storage`, as these parts are to hear of it.
+    /// Changes accounts in `storage`, and keeps the sessions, the cache and presence up to date.
     pub fn new(
         sessions: &Arc<Sessions>,
         cache: &Arc<AccountCache>,
@@ -216,7 +213,7 @@ impl AccountChanges {
         }
     }
 
-    /// What a command reaches where no server runs: nobody is bound.
+    /// For commands that run without a server, and therefore without sessions.
     pub fn of_no_server(storage: Arc<dyn Storage>, config: Arc<Config>) -> AccountChanges {
         let accounts_max = config.limits.facts_cache_entries as usize;
         let (_, config) = watch::channel(config);
@@ -269,7 +266,7 @@ impl AccountChanges {
         }
     }
 
-    /// The same at the home of the account.
+    /// [`AccountChanges::kick`] at the account's home.
     pub async fn kick_locally(&self, jid: &Jid, reason: Kick) -> usize {
         let mut handles = self.sessions.of(jid.bare_str());
         handles.retain(|handle| {
@@ -279,10 +276,9 @@ impl AccountChanges {
         end(&handles, reason).await
     }
 
-    /// Changes an account, to the end whatever becomes of the caller. Contacts of one that is
-    /// removed are told first, and what is remembered of it is dropped however the change ended.
-    /// Sessions whose right to be there is gone end, but `asking`, which its own side ends once it
-    /// is answered. Returns how many ended.
+    /// Changes an account, and runs to completion even if the caller is cancelled. A removed account's contacts are notified
+    /// first, and the cache is invalidated whatever the outcome. Sessions that are no longer authorised are closed, except
+    /// `asking`, which the caller closes after answering it. Returns the number of closed sessions.
     ///
     /// # Errors
     /// Fails if the account already exists or is missing, the password is unusable, or the database or the account's home
@@ -341,8 +337,8 @@ impl AccountChanges {
         .await
     }
 
-    /// What sessions of a removed account have done at pubsub nodes until their end does not become that of who has its
-    /// name next. The session that asks for the removal ends once it is answered: nobody waits for that.
+    /// Deletes a removed account's pubsub subscriptions and affiliations after its sessions have ended, so that the name's next
+    /// owner does not inherit them. If `asking` is set, this runs in the background: that session ends only once it is answered.
     async fn forget(&self, jid: String, asking: Option<Arc<SessionHandle>>) {
         let storage = self.storage.clone();
         let forget = async move {
@@ -397,7 +393,7 @@ impl AccountChanges {
             Some(id) => invited::change_stored(storage, config, account, change, id, &events).await,
             None => change_stored(storage, config, account, change, &events).await,
         };
-        // Also where the outcome is not known: storage has the word.
+        // Invalidate even if the outcome is unknown, because the database is authoritative.
         self.cache.forget(&jid);
         if change.ends().is_some() {
             self.sessions.revocations.note();
@@ -433,8 +429,7 @@ impl AccountChanges {
         }
     }
 
-    /// False where the account surely is not there or barred: nobody is thrown out for a
-    /// database that does not answer.
+    /// False only if the account is certainly missing or disabled, so that a database outage closes no session.
     async fn is_usable(&self, account: &Account) -> bool {
         let found = self
             .storage
@@ -508,10 +503,10 @@ async fn change_stored(
         .ok_or_else(|| Error::Missing(account.jid()))
 }
 
-/// The keys of a new password, all mechanisms. Costs milliseconds of a core: runs on a blocking thread.
+/// Derives a new password's keys for all mechanisms. That takes milliseconds, so it runs on a blocking thread.
 ///
 /// # Errors
-/// [`Error::Password`] where no preparation accepts it.
+/// [`Error::Password`] if the password cannot be normalised.
 pub async fn credentials(password: &str, iterations: u32) -> Result<Credentials, Error> {
     let prepared = sasl::prepare_password(password).map_err(|e| Error::Password(e.to_string()))?;
     let iterations = NonZeroU32::new(iterations).unwrap_or(NonZeroU32::MIN);

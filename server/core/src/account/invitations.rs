@@ -161,9 +161,10 @@ impl Invitations {
         if !self.may_invite(inviter, address) {
             return Err(Error::NotAllowed);
         }
-        let limit = match self.may_manage(inviter.domain(), inviter, address) {
-            true => u32::MAX,
-            false => self.config().invitations.per_account,
+        let limit = if self.may_manage(inviter.domain(), inviter, address) {
+            u32::MAX
+        } else {
+            self.config().invitations.per_account
         };
         let new = NewInvitation {
             kind: Kind::Contact,

@@ -240,9 +240,10 @@ impl CachedAccount {
         let is_denied_by =
             |one: &SessionHandle| self.denies(Some(one), other, kind) || one.denies(other, kind);
         self.blocks(other)
-            || match all.is_empty() {
-                true => self.denies(None, other, kind),
-                false => all.iter().all(|one| is_denied_by(one)),
+            || if all.is_empty() {
+                self.denies(None, other, kind)
+            } else {
+                all.iter().all(|one| is_denied_by(one))
             }
     }
 }

@@ -22,10 +22,11 @@ pub(super) async fn watch(shared: &Shared) {
     for round in 1_u64.. {
         tokio::time::sleep(COUNT_INTERVAL).await;
         let is_due = !shared.running.read().is_empty() || round.is_multiple_of(IDLE_ROUNDS);
-        let backlogs = match is_due && shared.is_keeper() {
+        let backlogs = if is_due && shared.is_keeper() {
             // The health check reports a database outage.
-            true => limit(shared).await.ok(),
-            false => None,
+            limit(shared).await.ok()
+        } else {
+            None
         };
         *shared.backlogs.lock() = backlogs;
     }

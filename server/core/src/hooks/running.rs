@@ -101,7 +101,6 @@ pub(super) struct State {
 
 /// A hook that has been started.
 pub struct Running {
-    /// What it is.
     pub definition: Definition,
     pub(super) state: Arc<State>,
     pub(super) stop: CancellationToken,

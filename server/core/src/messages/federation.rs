@@ -31,40 +31,40 @@ use crate::sessions::federation::{Outbound, OutboundRoute};
 use crate::sessions::mailbox::Refused;
 use crate::spam::strangers::Strangers;
 
-/// Contacts elsewhere of whom it is remembered that they are available.
+/// The most remote contacts that are remembered as available.
 const PRESENT_MAX: usize = 100_000;
-/// Clients of one of them.
+/// The most clients that are remembered for one remote contact.
 const CLIENTS_MAX: usize = 20;
-/// So many visitors are known before those who have left are looked for.
+/// The number of visitors at which unused entries are first removed.
 const VISITORS_MIN: usize = 1_024;
 
-/// Requests of services that may be under way.
+/// The most concurrent requests from local services.
 const REQUESTS_MAX: usize = 64;
-/// How long one waits for its turn, and as long for its answer.
+/// How long a request waits for its turn, and then again for its answer.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Visitors whom somebody still holds: a room that they are in, a request that is being answered.
+/// The visitors that are still referenced, for example by a room or by a request in progress.
 #[derive(Default)]
 struct Visitors {
     known: HashMap<Jid, Weak<SessionHandle>, RandomState>,
-    /// Clients of contacts elsewhere that are available, as far as they have said so here.
+    /// The clients of remote contacts that have sent available presence here.
     present: HashMap<BareJid, Vec<Arc<SessionHandle>>, RandomState>,
-    /// How many are known when those who have left are forgotten.
+    /// The size of `known` at which unused entries are next removed.
     full_at: usize,
 }
 
 /// Sends stanzas to remote domains, and tracks the remote users who are in contact with this server.
 pub struct RemoteDomains {
     config: ConfigWatch,
-    way: OnceLock<Weak<dyn OutboundRoute>>,
+    route: OnceLock<Weak<dyn OutboundRoute>>,
     writer: OnceLock<WeakWriter>,
     visitors: Mutex<Visitors>,
     answers: Arc<Answers>,
     asking: Semaphore,
     strangers: Strangers,
-    /// The last number of the outbox that was given or seen here.
+    /// The highest outbox sequence number that this member has assigned or seen.
     last: Mutex<i64>,
-    /// The home of a domain alone has its queue.
+    /// Finds a domain's home, which is the only member with a queue for it.
     peers: Peers,
 }
 
@@ -73,7 +73,7 @@ impl RemoteDomains {
     pub fn new(config: ConfigWatch, peers: Peers) -> RemoteDomains {
         RemoteDomains {
             config,
-            way: OnceLock::new(),
+            route: OnceLock::new(),
             writer: OnceLock::new(),
             visitors: Mutex::default(),
             answers: Arc::default(),
@@ -84,21 +84,20 @@ impl RemoteDomains {
         }
     }
 
-    /// How much comes from people whom nobody knows here.
+    /// The rate limits for remote users who are not contacts.
     pub fn strangers(&self) -> &Strangers {
         &self.strangers
     }
 
-    /// Who waits for answers of other servers.
+    /// The requests that wait for an answer from a remote server.
     pub fn answers(&self) -> &Arc<Answers> {
         &self.answers
     }
 
-    /// Makes a request of somebody there in the name of a service here, with the id that `request` gets; the payload of its
-    /// result.
+    /// Sends a local service's request to a remote entity, and returns the result's payload. `request` gets the id to use.
     ///
     /// # Errors
-    /// What was answered, or why nothing was.
+    /// Returns the error that the remote entity answered with, or the reason why no answer came.
     pub async fn ask(
         &self,
         request: impl FnOnce(&str) -> Stanza + Send,
@@ -108,7 +107,7 @@ impl RemoteDomains {
         self.ask_now(request).await
     }
 
-    /// The same for who sees to it that it has not too many under way.
+    /// Like [`RemoteDomains::ask`], for callers that limit their concurrent requests themselves.
     ///
     /// # Errors
     /// Returns the error that the remote entity answered with, or the reason why no answer came.
@@ -130,25 +129,26 @@ impl RemoteDomains {
         }
     }
 
-    /// Says how other servers are reached, and who stores what must not be lost. Once, before any session is served. It keeps
-    /// nothing alive.
-    pub fn open(&self, way: &Arc<dyn OutboundRoute>, writer: &Writer) {
-        let set = self.way.set(Arc::downgrade(way)).is_ok();
+    /// Sets the route to remote servers and the writer for the outbox, as weak references. Call it once, before any session is
+    /// served.
+    pub fn open(&self, route: &Arc<dyn OutboundRoute>, writer: &Writer) {
+        let set = self.route.set(Arc::downgrade(route)).is_ok();
         assert!(set && self.writer.set(writer.weak()).is_ok(), "set once");
     }
 
-    /// Numbers of the outbox go on above this one: an earlier run, or the last home of a domain, has come so far.
+    /// Continues the outbox sequence above this number, which an earlier run or a domain's previous home has reached.
     pub fn number_above(&self, given: i64) {
         let mut last = self.last.lock();
         *last = given.max(*last);
     }
 
-    /// The number by which the outbox keeps the next message to this domain.
+    /// Assigns the outbox sequence number for the next message to this domain.
     pub fn number(&self, domain: &str) -> i64 {
         let (slot, mut last) = (self.peers.slot_of_domain(domain), self.last.lock());
-        *last = match self.peers.is_member() {
-            true => slot.number_after(*last),
-            false => *last + 1,
+        *last = if self.peers.is_member() {
+            slot.number_after(*last)
+        } else {
+            *last + 1
         };
         *last
     }
@@ -159,7 +159,7 @@ impl RemoteDomains {
         self.peers.enter_slot(self.peers.slot_of_domain(domain))
     }
 
-    /// Whether an address is of another server.
+    /// Whether an address belongs to a remote server or an external component.
     pub fn has(&self, jid: &Jid) -> bool {
         matches!(
             Destination::of(&self.config.borrow(), jid),
@@ -168,41 +168,41 @@ impl RemoteDomains {
     }
 
     /// Without federation there are still external components.
-    fn way(&self, domain: &str) -> Option<Arc<dyn OutboundRoute>> {
+    fn route(&self, domain: &str) -> Option<Arc<dyn OutboundRoute>> {
         let config = self.config.borrow();
         let is_open = config.federation.enabled || config.component(domain).is_some();
-        let way = self.way.get().filter(|_| is_open);
-        way.and_then(Weak::upgrade)
+        let route = self.route.get().filter(|_| is_open);
+        route.and_then(Weak::upgrade)
     }
 
-    /// Why somebody here cannot send there, where that is known before anything is stored.
+    /// Why `from` cannot send to `to`, if that is known before anything is stored.
     pub fn forbids(&self, from: &Jid, to: &Jid) -> Option<StanzaCondition> {
-        match self.way(to.domain()) {
+        match self.route(to.domain()) {
             None => Some(StanzaCondition::RemoteServerNotFound),
-            Some(way) if !way.allows(from, to) => Some(StanzaCondition::NotAllowed),
+            Some(route) if !route.allows(from, to) => Some(StanzaCondition::NotAllowed),
             Some(_) => None,
         }
     }
 
-    /// Sends a stanza there.
+    /// Sends a stanza to a remote domain.
     ///
     /// # Errors
-    /// What its sender is told.
+    /// Returns the error for the stanza's sender.
     pub fn deliver(&self, outbound: Outbound) -> Result<(), StanzaError> {
-        self.deliver_by(outbound, |way, outbound| self.send_by(way, outbound))
+        self.deliver_by(outbound, |route, outbound| self.send_by(route, outbound))
     }
 
-    /// The same at the home of the domain, for what has waited for its turn already.
+    /// [`RemoteDomains::deliver`] at the domain's home, for a stanza that has already waited for its turn.
     ///
     /// # Errors
     /// Returns the error for the stanza's sender.
     pub fn deliver_locally(&self, outbound: Outbound) -> Result<(), StanzaError> {
-        self.deliver_by(outbound, |way, outbound| way.send(outbound))
+        self.deliver_by(outbound, |route, outbound| route.send(outbound))
     }
 
-    fn send_by(&self, way: &dyn OutboundRoute, outbound: Outbound) -> Result<(), Refused> {
+    fn send_by(&self, route: &dyn OutboundRoute, outbound: Outbound) -> Result<(), Refused> {
         match self.enter(&outbound.stanza) {
-            Ok(_stay) => way.send(outbound),
+            Ok(_stay) => route.send(outbound),
             Err(slot) => {
                 let peer_message = messages::Outward {
                     stanza: outbound.stanza,
@@ -220,19 +220,19 @@ impl RemoteDomains {
         send: impl FnOnce(&dyn OutboundRoute, Outbound) -> Result<(), Refused>,
     ) -> Result<(), StanzaError> {
         let to = outbound.stanza.to().map(Jid::domain);
-        let Some(way) = to.and_then(|to| self.way(to)) else {
-            // What is kept goes, or comes back, once there is a way again.
+        let Some(route) = to.and_then(|to| self.route(to)) else {
+            // A stanza in the outbox is sent or bounced once there is a route again.
             return match outbound.kept {
                 Some(_) => Ok(()),
                 None => Err(StanzaError::new(StanzaCondition::RemoteServerNotFound)),
             };
         };
         if let (Some(from), Some(to)) = (outbound.stanza.from(), outbound.stanza.to())
-            && !way.allows(from, to)
+            && !route.allows(from, to)
         {
             return Err(StanzaError::new(StanzaCondition::NotAllowed));
         }
-        send(&*way, outbound).map_err(|refused| match refused {
+        send(&*route, outbound).map_err(|refused| match refused {
             Refused::Full | Refused::Owed => StanzaError::over("federation.queue_bytes")
                 .kind(ErrorType::Wait)
                 .text("too many stanzas are already queued for the remote server; try again later"),
@@ -242,15 +242,15 @@ impl RemoteDomains {
         })
     }
 
-    /// The same for what nobody misses where there is no room for it, as presence.
+    /// Sends a stanza that may be dropped if the queue is full, such as presence.
     pub fn tell(&self, stanza: Stanza) {
         let _ = self.deliver(Outbound::fleeting(stanza));
     }
 
-    /// The same for what must arrive, as the answer to a request: it is kept until that server has it.
+    /// Sends a stanza that must arrive, such as a subscription approval. It stays in the outbox until the remote server has it.
     ///
     /// # Errors
-    /// It may not go there, or could not be stored.
+    /// If the stanza is not allowed or cannot be stored.
     pub async fn keep(&self, stanza: Stanza) -> Result<(), StanzaError> {
         let Some((from, to)) = stanza.from().zip(stanza.to()) else {
             return Ok(());
@@ -278,7 +278,7 @@ impl RemoteDomains {
             .ok_or(not_stored.kind(ErrorType::Wait))
     }
 
-    /// The same at the home of the domain, for another home.
+    /// [`RemoteDomains::keep`] at the domain's home, on behalf of another member.
     pub fn keep_locally(&self, stanza: Stanza, receipt: Receipt) {
         drop(self.submit(stanza, Some(receipt)));
     }
@@ -298,7 +298,7 @@ impl RemoteDomains {
         Some(writer.submit(message, SERVICE_WEIGHT))
     }
 
-    /// Somebody there who speaks to us: the same for as long as anybody here holds it.
+    /// The handle of a remote sender. The same handle is returned for as long as it is referenced.
     pub fn visitor(self: &Arc<Self>, jid: &Jid) -> Arc<SessionHandle> {
         let mut visitors = self.visitors.lock();
         if let Some(known) = visitors.known.get(jid).and_then(Weak::upgrade) {
@@ -317,7 +317,7 @@ impl RemoteDomains {
         visitor
     }
 
-    /// A client there has said that it is available, or is not any more; whether that is news.
+    /// Records whether a remote client is available. Returns true if that has changed.
     pub fn note(&self, visitor: &Arc<SessionHandle>, is_available: bool) -> bool {
         let mut visitors = self.visitors.lock();
         let present = &mut visitors.present;
@@ -344,7 +344,7 @@ impl RemoteDomains {
         is_available != is_known
     }
 
-    /// The available clients of a contact there.
+    /// The available clients of a remote contact.
     pub fn present(&self, contact: &BareJid) -> Vec<Arc<SessionHandle>> {
         let visitors = self.visitors.lock();
         visitors.present.get(contact).cloned().unwrap_or_default()
@@ -360,14 +360,16 @@ impl RemoteDomains {
 impl OutboundRoute for RemoteDomains {
     fn send(&self, outbound: Outbound) -> Result<(), Refused> {
         let ends = outbound.stanza.from().zip(outbound.stanza.to());
-        let way =
-            ends.and_then(|(from, to)| self.way(to.domain()).filter(|way| way.allows(from, to)));
-        self.send_by(&*way.ok_or(Refused::Closed)?, outbound)
+        let route = ends.and_then(|(from, to)| {
+            self.route(to.domain())
+                .filter(|route| route.allows(from, to))
+        });
+        self.send_by(&*route.ok_or(Refused::Closed)?, outbound)
     }
 
     fn allows(&self, from: &Jid, to: &Jid) -> bool {
-        let way = self.way(to.domain());
-        way.is_some_and(|way| way.allows(from, to))
+        let route = self.route(to.domain());
+        route.is_some_and(|route| route.allows(from, to))
     }
 
     fn half_empty<'a>(&'a self, domain: &'a str) -> BoxFuture<'a, ()> {
@@ -378,8 +380,8 @@ impl OutboundRoute for RemoteDomains {
                     domain: domain.to_owned(),
                 };
                 self.peers.ask(slot, &asked).get().await;
-            } else if let Some(way) = self.way(domain) {
-                way.half_empty(domain).await;
+            } else if let Some(route) = self.route(domain) {
+                route.half_empty(domain).await;
             }
         })
     }

@@ -19,7 +19,6 @@ use crate::push::Wake;
 pub struct Message {
     /// The stanza as recipients get it, but without stanza-ids.
     pub stanza: Stanza,
-    /// The sender.
     pub from: Jid,
     /// The address it was sent to.
     pub to: Jid,
@@ -130,9 +129,10 @@ impl Row {
         at: Timestamp,
         acked_up_to: impl Fn(&str, AccountId) -> i64,
     ) -> OwnerRow {
-        let (own, peer) = match self.outgoing {
-            true => (&of.from, &of.to),
-            false => (&of.to, &of.from),
+        let (own, peer) = if self.outgoing {
+            (&of.from, &of.to)
+        } else {
+            (&of.to, &of.from)
         };
         OwnerRow {
             owner: self.owner,

@@ -242,7 +242,7 @@ impl Pipeline {
         sides: Sides,
     ) -> Result<(Known, Known), SmallVec<[BareJid; 2]>> {
         let mut missing = SmallVec::new();
-        let mut look = |bare: &str, load: &dyn Fn() -> BareJid| match self.cache.cached(bare) {
+        let mut find = |bare: &str, load: &dyn Fn() -> BareJid| match self.cache.cached(bare) {
             Some(known) => known,
             None => {
                 missing.push(load());
@@ -251,11 +251,11 @@ impl Pipeline {
         };
         // Remote users have no account on this server.
         let sender = match config.host(from.domain()) {
-            Some(_) if sides != Sides::Recipient => look(from.bare_str(), &|| from.bare()),
+            Some(_) if sides != Sides::Recipient => find(from.bare_str(), &|| from.bare()),
             _ => None,
         };
         let recipient = match destination {
-            Destination::Account(_) if sides != Sides::Sender => look(to.bare_str(), &|| to.bare()),
+            Destination::Account(_) if sides != Sides::Sender => find(to.bare_str(), &|| to.bare()),
             _ => None,
         };
         if missing.is_empty() {
@@ -406,9 +406,10 @@ fn copies(host: &Host, out: &Outgoing<'_>, stanza: &Stanza) -> Copies {
     let sender_host = out.config.host(out.from.domain());
     let sender_host = sender_host.filter(|_| out.sides != Sides::Recipient);
     let is_copy = || stanza.has("sent", ns::CARBONS) || stanza.has("received", ns::CARBONS);
-    let copies = match out.from.is_bare() && is_copy() {
-        true => Copies::default(),
-        false => Copies::of(stanza),
+    let copies = if out.from.is_bare() && is_copy() {
+        Copies::default()
+    } else {
+        Copies::of(stanza)
     };
     Copies {
         sent: copies.sent && sender_host.is_some_and(|host| host.has(Feature::Carbons)),

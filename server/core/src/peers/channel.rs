@@ -82,13 +82,13 @@ impl Outgoing {
 pub struct Incoming {
     buffer: BytesMut,
     count: u64,
-    told: u64,
+    reported: u64,
 }
 
 impl Incoming {
     /// Sends the number of bytes received so far. A new connection must start with this.
     pub async fn begin(&mut self, pipe: &mut dyn Pipe) -> io::Result<()> {
-        self.told = self.count;
+        self.reported = self.count;
         pipe.write_u64(self.count).await
     }
 
@@ -98,7 +98,7 @@ impl Incoming {
             if let Some(frame) = Frame::take(&mut self.buffer) {
                 return Ok(frame);
             }
-            if self.count - self.told >= COUNT_AFTER_BYTES {
+            if self.count - self.reported >= COUNT_AFTER_BYTES {
                 self.begin(pipe).await?;
             }
             self.buffer.reserve(READ_BYTES);

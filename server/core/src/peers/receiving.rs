@@ -92,9 +92,10 @@ impl RawReceipt {
         let number = std::mem::take(&mut self.owed.lock().0);
         if number != 0 {
             let frame = Frame::Answer(number, messages::encode(reply).into());
-            match self.may_wait {
-                true => self.channel.send_soon(&frame),
-                false => self.channel.send(&frame),
+            if self.may_wait {
+                self.channel.send_soon(&frame)
+            } else {
+                self.channel.send(&frame)
             }
         }
     }

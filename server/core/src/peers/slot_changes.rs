@@ -208,14 +208,13 @@ impl Shared {
 async fn carry(shared: Weak<Shared>, run: Run, peer: Arc<Peer>) {
     let carrying = async {
         while let Some(shared) = shared.upgrade() {
-            let pipe = match run == shared.own {
-                true => {
-                    let (here, there) = tokio::io::duplex(LOOP_BYTES);
-                    let reader = shared.clone();
-                    tasks::spawn(async move { reader.read(run, Box::new(there)).await });
-                    Some(Box::new(here) as _)
-                }
-                false => (shared.connect)(run),
+            let pipe = if run == shared.own {
+                let (here, there) = tokio::io::duplex(LOOP_BYTES);
+                let reader = shared.clone();
+                tasks::spawn(async move { reader.read(run, Box::new(there)).await });
+                Some(Box::new(here) as _)
+            } else {
+                (shared.connect)(run)
             };
             let (metrics, is_own) = (shared.metrics.clone(), run == shared.own);
             drop(shared);

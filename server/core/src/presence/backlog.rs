@@ -203,7 +203,7 @@ impl Presence {
                 None => return Ok(()),
             };
             // The account may have been removed, and its name registered again.
-            if own.cache.as_ref().is_none_or(|cache| cache.id != account) {
+            if own.cache.as_ref().is_none_or(|cached| cached.id != account) {
                 return Ok(());
             }
             let stanza = presence.clone().unwrap_or_else(|| unavailable_of(jid));

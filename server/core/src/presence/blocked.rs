@@ -12,7 +12,7 @@ impl Presence {
     /// unavailable from now on. To be called once the new list is in force.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn blocked(
         &self,
         account: &BareJid,
@@ -35,7 +35,7 @@ impl Presence {
     /// and it sees theirs.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn unblocked(
         &self,
         account: &BareJid,
@@ -76,15 +76,14 @@ impl Presence {
         Ok(())
     }
 
-    /// Whom that `jid` covers a session's presence is known to: contacts, and those it was
-    /// directed to.
+    /// The addresses that match `jid` and see the session's presence, as contacts or through directed presence.
     fn watching(&self, own: &Own, session: &SessionHandle, jid: &Jid) -> Vec<Jid> {
         let mut watching: Vec<Jid> = session.directed();
         if session.priority().is_some() {
             let contacts = own.contacts.iter().filter(|contact| contact.state.from());
             let contacts = contacts.filter(|contact| session.shows_to(&contact.jid.to_jid()));
             for contact in contacts.filter(|contact| same_account(jid, &contact.jid)) {
-                // A full JID or one of a domain's resources is told alone.
+                // If the entry has a resource, only that resource is notified.
                 let whole = jid.resource().is_none();
                 watching.push(
                     match contact.jid.with_resource(jid.resource().unwrap_or("x")) {

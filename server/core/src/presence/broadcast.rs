@@ -17,29 +17,29 @@ use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::{Delivery, Missed};
 use crate::sessions::privacy::PrivacyCell;
 
-/// What one presence may have under way to other homes: all accounts share the room for that.
+/// The most unanswered bytes that one broadcast sends to other members, because all accounts share that queue.
 const CROSS_MEMBER_BYTES: usize = 256 * 1024;
 
-/// Contacts told in one go before others get their turn on this thread.
+/// The number of contacts after which the task yields.
 const CONTACTS_AT_ONCE: usize = 128;
 
 /// How often a contact's roster is read before its presence is deferred. Arriving slots clear the cache, also during a read.
 const LOAD_ATTEMPTS: usize = 8;
 
-/// What is said of a contact before its presence.
+/// What a viewer is sent before a contact's presence.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Before {
     Nothing,
-    /// That there is none, where that is so.
+    /// Unavailable presence, if the contact is offline.
     GoneIfNone,
-    /// That there is none: all that was shown of it before is over.
+    /// Unavailable presence in any case, which clears all of the contact's earlier presence.
     Gone,
     /// Nothing, and each available resource is shown as unavailable, because the viewer's privacy list now denies it.
     Withdrawn,
 }
 
 impl Before {
-    /// As another home has numbered it.
+    /// Decodes the number that another member has sent.
     pub(super) fn numbered(number: u8) -> Before {
         let mut all = [Before::GoneIfNone, Before::Gone, Before::Withdrawn].into_iter();
         all.find(|one| *one as u8 == number)
@@ -60,8 +60,7 @@ pub(super) fn probe(viewer: &BareJid, contact: &BareJid) -> Stanza {
 }
 
 impl Presence {
-    /// To every available resource of the account, the sender included (RFC 6121 §4.2.2): what it hears of itself
-    /// answers what it said.
+    /// Sends a presence to all available resources of the account (RFC 6121 §4.2.2). The sender's copy counts as an answer.
     pub(super) fn to_own(&self, from: &SessionHandle, stanza: &Stanza) {
         self.sessions.with(from.bare.as_str(), |entry| {
             let sessions = entry.map(|entry| entry.sessions.as_slice());
@@ -79,8 +78,8 @@ impl Presence {
         });
     }
 
-    /// To every contact who is subscribed to the account; where it is not the session itself that
-    /// says it, only `while_current`: what the session says meanwhile must not be overtaken.
+    /// Sends a presence to all subscribed contacts. Callers other than the session itself pass it as `while_current`, so that the
+    /// broadcast stops if the session sends a newer presence.
     pub(super) async fn broadcast(
         &self,
         own: &Own,
@@ -148,8 +147,7 @@ impl Presence {
         }
     }
 
-    /// To every available resource of an account that does not block the sender. False where
-    /// that is not in memory.
+    /// Sends a presence to an account's available resources, unless it blocks the sender. False if the account is not cached.
     pub(super) fn tell(
         &self,
         to: &BareJid,
@@ -265,7 +263,7 @@ impl Presence {
         });
     }
 
-    /// A resource had no room for what others sent: it gets what is so now.
+    /// Sends the current state to a resource whose full mailbox has dropped presence or notifications.
     pub fn make_good(self: &Arc<Self>, viewer: &Arc<SessionHandle>, missed: Missed) {
         if missed.presence {
             self.show_again(viewer);
@@ -277,9 +275,9 @@ impl Presence {
         }
     }
 
-    /// Who has gone unavailable, then the presence of the account's other resources and of every contact as it is
-    /// now, of contacts also where it is none, as the client takes it. Where more have gone than are remembered,
-    /// an account's bare JID goes before its resources come.
+    /// Sends the dropped unavailable presence, and then the current presence of the account's other resources and of all
+    /// contacts, including offline ones, as fast as the client reads. If more was dropped than is remembered, each account's
+    /// presence is preceded by unavailable presence from its bare JID.
     fn show_again(self: &Arc<Self>, viewer: &Arc<SessionHandle>) {
         let (this, to) = (self.clone(), viewer.clone());
         viewer.shows_again.start(viewer.ended(), async move {
@@ -333,8 +331,7 @@ impl Presence {
         self.defer_account(contact.as_str());
     }
 
-    /// Shows a contact's presence, where the contact's own roster lets it be seen. False where that is not in
-    /// memory.
+    /// Sends a contact's presence if the contact's roster allows it. Returns false if that roster is not cached.
     pub(super) fn show(
         &self,
         contact: &BareJid,
@@ -358,7 +355,7 @@ impl Presence {
             let Some(known) = self.cache.cached(contact.as_str()) else {
                 return false;
             };
-            let Some(cache) = known.filter(|cache| !cache.blocks(&viewer_jid)) else {
+            let Some(cache) = known.filter(|cached| !cached.blocks(&viewer_jid)) else {
                 return true;
             };
             let Some(contacts) = self.rosters.cached_contacts(cache.id) else {
@@ -405,9 +402,9 @@ impl Presence {
         }
     }
 
-    /// RFC 6121 §3.1.3: the requests that wait for an answer, to a resource that came online.
+    /// RFC 6121 §3.1.3: sends the pending subscription requests to a resource that has come online.
     pub(super) async fn show_requests(&self, to: &SessionHandle, cache: Option<&CachedAccount>) {
-        let Some(cache) = cache.filter(|cache| cache.pending_requests > 0) else {
+        let Some(cache) = cache.filter(|cached| cached.pending_requests > 0) else {
             return;
         };
         match self.rosters.requests(cache.id).await {
@@ -429,8 +426,8 @@ impl Presence {
         }
     }
 
-    /// The presence of each available resource of `from`, to the available resources of `to`:
-    /// as it is, or, with `gone`, as unavailable. `is_news`: because a subscription has changed.
+    /// Sends the presence of each available resource of `from` to the available resources of `to`, or unavailable presence if
+    /// `gone` is set. `is_news` means that a subscription has changed.
     pub(super) async fn shown_to(&self, from: &BareJid, to: &BareJid, gone: bool, is_news: bool) {
         let shown = || messages::ShowAccount {
             from: from.clone(),
@@ -444,7 +441,7 @@ impl Presence {
         }
     }
 
-    /// The same at the home of `from`.
+    /// Sends the presence of `from` to `to`. This member must be the home of `from`.
     pub async fn shown_locally(&self, from: &BareJid, to: &BareJid, gone: bool, is_news: bool) {
         // An approval that was delayed by an outage can be overtaken by the cancellation that followed it.
         if is_news && !gone && self.is_subscriber(from, to).await == Some(false) {

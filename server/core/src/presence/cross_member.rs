@@ -13,7 +13,7 @@ use crate::peers::{Answer, PeerMessage};
 use crate::sessions::SessionHandle;
 
 impl Presence {
-    /// Sends a parcel to the home of an address, where that is another one.
+    /// Sends a peer message to the home of an address, unless that is this member.
     pub(super) fn ask_remote_home<M: PeerMessage>(
         &self,
         to: &Jid,
@@ -23,7 +23,7 @@ impl Presence {
         Some(peers.ask(peers.remote_slot(to)?, &message()))
     }
 
-    /// Of somebody elsewhere only the block list matters here.
+    /// Loads a remote session's account without its contacts, because only its block list matters here.
     async fn of_remote_session(&self, session: &SessionHandle) -> Own {
         Own {
             cache: self.cache.load(&session.bare).await.unwrap_or_default(),
@@ -48,16 +48,17 @@ impl Presence {
         before: u8,
     ) {
         let before = Before::numbered(before);
-        let own = match self.sessions.of(contact.as_str()).is_empty() {
-            true => Own::default(),
-            false => self.of_remote_session(viewer).await,
+        let own = if self.sessions.of(contact.as_str()).is_empty() {
+            Own::default()
+        } else {
+            self.of_remote_session(viewer).await
         };
         if !self.show(contact, viewer, &own, before) {
             self.load_and_show(contact, viewer, &own, before).await;
         }
     }
 
-    /// A probe of a session of another home. `None` is a failure.
+    /// Answers a probe from a session on another member. Returns `None` on failure.
     pub async fn probed(self: &Arc<Self>, from: &Arc<SessionHandle>, probe: &Stanza) -> Option<()> {
         let config = self.config.borrow().clone();
         let (Some(to), Ok(own)) = (probe.to(), self.own(&from.bare).await) else {

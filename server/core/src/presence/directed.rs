@@ -93,8 +93,7 @@ impl Presence {
         Ok(())
     }
 
-    /// RFC 6121 §8.5: a presence of type available, unavailable or error for an account or
-    /// resource of ours; dropped in silence where nobody is to get it.
+    /// RFC 6121 §8.5: delivers available, unavailable or error presence. It is dropped silently if it has no recipient.
     pub(super) async fn deliver(&self, to: &Jid, stanza: &Stanza) {
         let Some(from) = stanza.from().cloned() else {
             return;
@@ -123,7 +122,7 @@ impl Presence {
         }
     }
 
-    /// The same at the home of the account.
+    /// Delivers a directed presence at its recipient's home.
     pub async fn deliver_locally(&self, to: &Jid, stanza: &Stanza) {
         if self.sessions.with(to.bare_str(), |entry| entry.is_none()) {
             return;
@@ -141,7 +140,7 @@ impl Presence {
         });
     }
 
-    /// RFC 6121 §4.3: a client asks by itself; only it gets the answer.
+    /// RFC 6121 §4.3: answers a probe. Only its sender gets the answer.
     pub(super) async fn probe(
         self: &Arc<Self>,
         config: &Arc<Config>,
@@ -163,11 +162,11 @@ impl Presence {
             }
             None => None,
         };
-        // A request that waits for its answer is not answered by asking.
+        // A probe must not cause the denial of a pending subscription request.
         let waits = state.is_some_and(State::pending_in);
         let cache = theirs.cache.as_deref();
         let is_denied =
-            cache.is_some_and(|cache| cache.denies(None, &prober, Traffic::PresenceOut));
+            cache.is_some_and(|cached| cached.denies(None, &prober, Traffic::PresenceOut));
         match self.probe_answer(from, to, state) {
             ProbeAnswer::Unsubscribed | ProbeAnswer::Offline if is_denied => {}
             ProbeAnswer::Unsubscribed if waits => {}
@@ -217,7 +216,7 @@ impl Presence {
         })
     }
 
-    /// The subscription that the prober believes in is not there: it ends (RFC 6121 §4.3.2, rule 1).
+    /// Tells the prober that it has no subscription (RFC 6121 §4.3.2, rule 1).
     async fn unsubscribed(
         self: &Arc<Self>,
         config: &Arc<Config>,
@@ -270,7 +269,7 @@ pub(super) fn enqueue(entry: &Entry, cache: Option<&CachedAccount>, delivery: &D
         let is_denied = || {
             !handle.privacy.is_loaded()
                 && cache
-                    .is_some_and(|cache| cache.denies(Some(&**handle), from, Traffic::PresenceIn))
+                    .is_some_and(|cached| cached.denies(Some(&**handle), from, Traffic::PresenceIn))
         };
         if gets && !is_denied() {
             if delivery.origin == Origin::Direct

@@ -11,15 +11,14 @@ use futures_util::future::BoxFuture;
 use crate::peers::payload::Order;
 use crate::sessions::SessionHandle;
 
-/// Hears of presence: what is sent to resources because of what they are (XEP-0163 §4.3).
-/// Called by the session whose presence it is.
+/// Observes presence, for example to send notifications that match a client's capabilities (XEP-0163 §4.3). It is called by the
+/// session whose presence it is.
 pub trait PresenceWatcher: Send + Sync {
     /// An available resource sent a presence; `initial` where it was not available before. Must not wait.
     fn available(&self, session: &Arc<SessionHandle>, presence: &Stanza, initial: bool);
     /// The resource is not available any more. Must not wait.
     fn unavailable(&self, session: &Arc<SessionHandle>);
-    /// Some of what was sent to the resource because of what it is was dropped for lack of room, and there is room
-    /// again. Must not wait.
+    /// The resource's mailbox has dropped notifications, and has room again. Must not wait.
     fn missed_events(&self, session: &Arc<SessionHandle>);
     /// From now on, or no longer, `contact` sees the presence of `account`. May wait for storage, not for clients.
     fn subscription_changed<'a>(
@@ -30,11 +29,11 @@ pub trait PresenceWatcher: Send + Sync {
     ) -> BoxFuture<'a, ()>;
     /// Through a shared group, `contact` now sees the presence of `account`. Must not wait.
     fn subscribed(&self, _account: &BareJid, _contact: &BareJid) {}
-    /// The roster of an account is another one: `<query/>` of the push. Under the roster's lock, so it must not wait.
+    /// An account's roster has changed; `query` is from the push. Called under the roster's lock, so it must not wait.
     fn roster_changed(&self, _account: &BareJid, _query: &Element) {}
 }
 
-/// Completes what a client says of itself before others see it (XEP-0398 §4).
+/// Adds the avatar hash to a client's presence before others see it (XEP-0398 §4).
 pub trait PresenceStamp: Send + Sync {
     /// The presence as others shall see it.
     fn stamp<'a>(&'a self, account: AccountId, presence: &'a Stanza) -> BoxFuture<'a, Stanza>;
@@ -43,9 +42,9 @@ pub trait PresenceStamp: Send + Sync {
 /// What an administrator of the server does to a room.
 #[derive(Debug, Clone)]
 pub enum RoomOrder {
-    /// It is no more.
+    /// Destroys the room.
     End(RoomGone),
-    /// It is another one from now on.
+    /// Changes its configuration or affiliations.
     Set(RoomChange),
 }
 
@@ -78,9 +77,9 @@ impl From<Order> for RoomOrder {
 /// Fields of a room's form with their values, and JIDs with their affiliations.
 #[derive(Debug, Clone, Default)]
 pub struct RoomChange {
-    /// By their names, without what all of them begin with.
+    /// Field names, without their common prefix, and values.
     pub fields: Vec<(String, String)>,
-    /// As XEP-0045 spells them.
+    /// JIDs and their affiliations, as XEP-0045 spells them.
     pub affiliations: Vec<(String, String)>,
 }
 
@@ -88,10 +87,10 @@ pub struct RoomChange {
 pub trait RoomPresence: Send + Sync {
     /// A presence of a session for a room or one of its occupants. May wait for the room, not for clients.
     fn presence<'a>(&'a self, from: &'a Arc<SessionHandle>, stanza: Stanza) -> BoxFuture<'a, ()>;
-    /// A client wants to hear everything at once again: what a room did not tell it while its phone slept too.
+    /// A client is active again, and wants all traffic of a room, including what was held back.
     fn awake<'a>(&'a self, client: &'a Arc<SessionHandle>, room: &'a BareJid) -> BoxFuture<'a, ()>;
-    /// An account is being removed: it is nobody in rooms any more.
+    /// Drops the affiliations of an account that is being removed.
     fn account_gone<'a>(&'a self, account: &'a BareJid) -> BoxFuture<'a, ()>;
-    /// An administrator of the server ends or changes a room. Done once it is.
+    /// Destroys or changes a room for a server administrator, and waits until that is done.
     fn order<'a>(&'a self, room: &'a BareJid, order: RoomOrder) -> BoxFuture<'a, ()>;
 }

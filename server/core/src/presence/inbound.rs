@@ -11,16 +11,16 @@ use super::{Own, Presence, forged_delay};
 use crate::roster::subscription::Request;
 use crate::sessions::SessionHandle;
 
-/// Accounts here that one client elsewhere has shown itself to, as far as they are remembered.
+/// The most local accounts that are remembered as recipients of one remote client's presence.
 const SEEN_MAX: usize = 1_000;
-/// What is kept of its presence: addresses and capabilities.
-const WISHES_BYTES: usize = 1_024;
+/// The size limit for the retained part of a remote client's presence: addresses and capabilities.
+const CAPS_BYTES: usize = 1_024;
 
 impl Presence {
-    /// Takes a presence of a visitor. What is wrong with it ends in silence, as for whoever is no contact.
+    /// Handles a remote user's presence. Invalid presence is dropped silently, as for a non-contact.
     ///
     /// # Errors
-    /// What should last could not be stored.
+    /// If a subscription change cannot be stored.
     pub async fn arrived(
         self: &Arc<Self>,
         config: &Arc<Config>,
@@ -63,8 +63,8 @@ impl Presence {
         self.arrived_request(config, ends, request, stanza).await
     }
 
-    /// What their clients want to hear of shows in their presence, as that of ours does (XEP-0163 §4.3). Only that is kept, and
-    /// only of contacts: anybody can send presence.
+    /// Records a remote client's capabilities, which show the notifications that it wants (XEP-0163 §4.3). Nothing else is kept,
+    /// and only for contacts, because anybody can send presence.
     async fn note_visitor(&self, from: &Arc<SessionHandle>, stanza: &Stanza, kind: PresenceType) {
         let Some(to) = stanza.to().filter(|_| from.full.resource().is_some()) else {
             return;
@@ -72,7 +72,7 @@ impl Presence {
         let account = to.bare();
         if kind != PresenceType::Available {
             from.remove_directed(&account.to_jid());
-            // Rooms that it is in have a nick.
+            // Addresses with a resource are rooms that the client has joined.
             if from.directed().iter().all(|to| to.resource().is_some()) {
                 self.remote_domains.note(from, false);
                 from.set_presence(None);
@@ -81,19 +81,19 @@ impl Presence {
             return;
         }
         let contacts = self.contacts(&account).await.unwrap_or_default();
-        let wishes = stanza.rewrite().strip(&|child| !child.is("c", ns::CAPS));
-        // With bytes of its own: those it came with may be a part of many.
-        let wishes = Stanza::from_element(&wishes.build().element());
-        if contacts.find(from.bare.as_str()).is_none() || wishes.as_bytes().len() > WISHES_BYTES {
+        let caps = stanza.rewrite().strip(&|child| !child.is("c", ns::CAPS));
+        // Copy the bytes, because the original may share a large buffer with other stanzas.
+        let caps = Stanza::from_element(&caps.build().element());
+        if contacts.find(from.bare.as_str()).is_none() || caps.as_bytes().len() > CAPS_BYTES {
             return;
         }
         let is_news = self.remote_domains.note(from, true);
-        // Whose items it is sent: of those to whom it has shown itself.
+        // The client gets the PEP items of the accounts to which it has sent presence.
         let is_new_here = !from.has_directed(account.as_str());
         from.add_directed(account.to_jid(), SEEN_MAX);
-        from.set_presence(Some((wishes.clone(), 0)));
+        from.set_presence(Some((caps.clone(), 0)));
         for watcher in self.watchers() {
-            watcher.available(from, &wishes, is_news || is_new_here);
+            watcher.available(from, &caps, is_news || is_new_here);
         }
     }
 }

@@ -158,9 +158,10 @@ impl Presence {
         if state.from() && (state.to() || !is_mutual) {
             return Ok(false);
         }
-        let subscription = match is_mutual || state.to() {
-            true => Subscription::Both,
-            false => Subscription::From,
+        let subscription = if is_mutual || state.to() {
+            Subscription::Both
+        } else {
+            Subscription::From
         };
         self.storage.pending_remove(id, contact.as_str()).await?;
         self.cache.forget(account.as_str());

@@ -13,12 +13,12 @@ use tokio::sync::Notify;
 
 /// Accounts whose last activity waits to be written.
 const WAITING_MAX: usize = 20_000;
-/// Writes under way at once: the engines write together what waits together.
+/// The number of concurrent writes. The database engines batch writes that wait together.
 const WRITES_AT_ONCE: usize = 8;
-/// Of the status text this much is kept.
+/// A longer status text is truncated.
 const STATUS_MAX_BYTES: usize = 1_024;
 
-/// Writes the newest of each account.
+/// Writes each account's latest activity in the background.
 pub struct LastActivities {
     shared: Arc<Shared>,
     storage: Arc<dyn Storage>,
@@ -32,7 +32,7 @@ struct Shared {
 }
 
 impl LastActivities {
-    /// Into this database.
+    /// Creates a writer for this database.
     pub fn new(storage: Arc<dyn Storage>) -> LastActivities {
         LastActivities {
             shared: Arc::default(),
@@ -41,7 +41,7 @@ impl LastActivities {
         }
     }
 
-    /// The account is not available any more; the last thing it said of itself.
+    /// Records that the account has become unavailable, with its last status text.
     pub fn note(&self, account: AccountId, mut status: String) {
         let end = status.floor_char_boundary(STATUS_MAX_BYTES);
         status.truncate(end);
@@ -71,7 +71,7 @@ impl LastActivities {
 }
 
 impl LastActivities {
-    /// What is not written yet.
+    /// An account's last activity, if it is still waiting to be written.
     pub fn waiting(&self, account: AccountId) -> Option<LastActivity> {
         self.shared.waiting.lock().get(&account).cloned()
     }
@@ -91,7 +91,7 @@ async fn write_all(shared: &Shared, storage: &dyn Storage) {
         if let Err(error) = written.await {
             tracing::warn!(%error, "cannot store the last activity of an account");
         }
-        // It is looked up here until it can be looked up there.
+        // The entry stays in memory until it can be read from the database.
         let mut waiting = shared.waiting.lock();
         if waiting.get(&id) == Some(&last) {
             waiting.remove(&id);

@@ -63,7 +63,7 @@ impl Presence {
         let Some(cache) = own
             .cache
             .as_ref()
-            .filter(|cache| cache.pending_requests > 0)
+            .filter(|cached| cached.pending_requests > 0)
         else {
             return Ok(());
         };

@@ -30,7 +30,7 @@ impl Presence {
     /// The lists cannot be read.
     pub async fn load_privacy(&self, session: &SessionHandle) -> Result<(), Error> {
         let cache = self.cache.load(&session.bare).await?;
-        if cache.is_some_and(|cache| cache.privacy.is_some()) {
+        if cache.is_some_and(|cached| cached.privacy.is_some()) {
             self.apply_lists(&session.bare, None).await?;
         }
         session.privacy.set_loaded();
@@ -47,7 +47,7 @@ impl Presence {
         account: &BareJid,
         active: Option<(u64, Option<String>)>,
     ) -> Result<(), Error> {
-        let Some(id) = self.cache.load(account).await?.map(|cache| cache.id) else {
+        let Some(id) = self.cache.load(account).await?.map(|cached| cached.id) else {
             return Ok(());
         };
         // The lock keeps an older copy of the lists or the roster from replacing a newer one.
@@ -97,7 +97,7 @@ impl Presence {
     /// XEP-0016 §2.2, rule 9: applies a roster push to the lists that refer to the roster. Called under the roster's lock.
     pub(super) fn apply_roster_push(self: &Arc<Self>, account: &BareJid, query: &Element) {
         let is_stale = self.cache.cached(account.as_str()).is_none_or(|known| {
-            known.is_some_and(|cache| cache.privacy.as_ref().is_some_and(|all| all.has_roster()))
+            known.is_some_and(|cached| cached.privacy.as_ref().is_some_and(|all| all.has_roster()))
         });
         if !is_stale {
             return;
@@ -198,10 +198,10 @@ impl Presence {
             }
             _ => Traffic::Other,
         };
-        match from.denies(to, traffic) {
-            true => Err(denied()),
-            false => Ok(()),
+        if from.denies(to, traffic) {
+            return Err(denied());
         }
+        Ok(())
     }
 
     /// Whether directed presence to this address may be for a room. Items for presence do not apply to rooms.

@@ -86,7 +86,7 @@ impl Presence {
         for (jid, (account, _, privacy)) in changes {
             let own = self.own_when_available(&jid.bare()).await;
             // The account may have been removed, and its name registered again.
-            if own.cache.as_ref().is_none_or(|cache| cache.id != account) {
+            if own.cache.as_ref().is_none_or(|cached| cached.id != account) {
                 continue;
             }
             for contact in own.contacts.iter().filter(|contact| contact.state.from()) {

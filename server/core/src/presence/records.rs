@@ -21,24 +21,24 @@ use crate::peers::messages;
 use crate::sessions::privacy::Privacy;
 use crate::sessions::{Entry, SessionHandle};
 
-/// Between two commits.
-const GATHER: Duration = Duration::from_millis(250);
+/// The pause between two commits.
+const PAUSE: Duration = Duration::from_millis(250);
 /// The same while a session waits for its record.
-const GATHER_AWAITED: Duration = Duration::from_millis(10);
+const PAUSE_AWAITED: Duration = Duration::from_millis(10);
 /// How long initial presence waits for a database that neither answers nor fails.
 const WAIT_MAX: Duration = Duration::from_secs(15);
 /// After this time a database that did not answer is asked again.
 const RETRY: Duration = Duration::from_secs(2);
 /// Slots that are given to this home within this time have their records read together.
-const GIVEN: Duration = Duration::from_secs(10);
+const READ_DELAY: Duration = Duration::from_secs(10);
 /// The same while clients of a failed member may be due.
-const GIVEN_AFTER_TAKEOVER: Duration = Duration::from_secs(1);
+const READ_DELAY_AFTER_TAKEOVER: Duration = Duration::from_secs(1);
 /// Records that are read or written at once.
 const PAGE: usize = 1_000;
 /// Precedes the session's privacy state, which is stored among its directed presence. No address starts like this.
 const PRIVACY_PREFIX: &str = "@";
 
-/// Records that may be other than stored.
+/// Tracks the session records that need to be written or read.
 #[derive(Default)]
 pub(super) struct Records {
     changed: Mutex<HashMap<Jid, AccountId>>,
@@ -47,12 +47,12 @@ pub(super) struct Records {
     waiters: Mutex<Option<mpsc::UnboundedSender<oneshot::Sender<()>>>>,
     /// Slots that were given to this home, whose records are not read yet.
     unread: Mutex<Slots>,
-    /// How many read what a dead home has left: the record of a client that comes anew would take the place of its last one.
+    /// The number of tasks reading a dead home's records. Writes wait, because a new login would overwrite the old record.
     readers: watch::Sender<u32>,
 }
 
 impl Records {
-    /// Somebody elsewhere sees this session from now on, or no longer.
+    /// Schedules an update of the session's record, because its viewers outside this member have changed.
     pub(super) fn note(&self, session: &SessionHandle) {
         if let Some(account) = session.account {
             session.set_recorded();
@@ -79,7 +79,7 @@ impl Records {
 }
 
 impl Presence {
-    /// Whether somebody who is shown a presence may outlive this home, and does not find out by itself, as our rooms do.
+    /// Whether a recipient of presence may outlive this home without noticing its failure. Local rooms do notice it.
     pub(super) fn may_outlive(&self, to: &Jid) -> bool {
         self.remote_domains.has(to) || (self.sessions.peers.is_member() && !self.is_room(to))
     }
@@ -112,9 +112,9 @@ impl Presence {
         }
     }
 
-    /// Slots have come here, given by their last home or after its death. What is returned tells of their sessions that have
-    /// died, now or earlier; their clients need not wait for it. `takeover`: when any member last took over slots of a failed
-    /// one. Clients' time to come back counts from then, so a move does not start it again.
+    /// Called when slots move here, by a handover or a failover. The returned future sends unavailable presence for their lost
+    /// sessions; clients need not wait for it. `takeover` is when any member last took over the slots of a failed one. The time
+    /// for clients to return counts from then, so a move does not restart it.
     pub fn look_for_left(
         self: &Arc<Self>,
         slots: &Slots,
@@ -122,20 +122,21 @@ impl Presence {
         takeover: Timestamp,
     ) -> impl Future<Output = ()> + use<> {
         let (this, mut slots) = (self.clone(), slots.clone());
-        match is_given {
-            true => self.records.unread.lock().append(&mut slots),
-            false => self.records.readers.send_modify(|readers| *readers += 1),
+        if is_given {
+            self.records.unread.lock().append(&mut slots);
+        } else {
+            self.records.readers.send_modify(|readers| *readers += 1);
         }
         let micros = eider_base::clock::timestamp().0.saturating_sub(takeover.0);
         let elapsed = Duration::from_micros(micros.try_into().unwrap_or_default());
         let due = Instant::now() + self.return_time().saturating_sub(elapsed);
-        let is_recent = elapsed < self.return_time() + GIVEN;
+        let is_recent = elapsed < self.return_time() + READ_DELAY;
         async move {
             if is_given {
                 sleep(if is_recent {
-                    GIVEN_AFTER_TAKEOVER
+                    READ_DELAY_AFTER_TAKEOVER
                 } else {
-                    GIVEN
+                    READ_DELAY
                 })
                 .await;
                 slots = std::mem::take(&mut *this.records.unread.lock());
@@ -160,10 +161,10 @@ impl Presence {
         }
     }
 
-    /// The records that earlier homes have left of the accounts that are wanted, but for sessions that are here by now.
+    /// Reads the records that earlier homes left for the wanted accounts, except those of sessions that are now here.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn left_records(
         &self,
         is_wanted: impl Fn(&str) -> bool,
@@ -233,13 +234,13 @@ impl Presence {
                 }
             }
             waiting.clear();
-            sleep(GATHER_AWAITED).await;
-            let first = timeout(GATHER - GATHER_AWAITED, arriving.recv()).await;
+            sleep(PAUSE_AWAITED).await;
+            let first = timeout(PAUSE - PAUSE_AWAITED, arriving.recv()).await;
             waiting.extend(first.ok().flatten());
         }
     }
 
-    /// Else its next home looks after its record.
+    /// Whether the session's slot is served here. Otherwise its next home maintains its record.
     pub(super) fn is_served(&self, session: &Jid) -> bool {
         let peers = &self.sessions.peers;
         peers.serves(peers.slot(session.bare_str()))
@@ -291,11 +292,11 @@ impl Presence {
                     Err(_) => sleep(RETRY).await,
                 }
             };
-            // Who has the name anew has other contacts.
+            // A new account with the same name has other contacts.
             let is_its = own
                 .cache
                 .as_ref()
-                .is_some_and(|cache| cache.id == record.account);
+                .is_some_and(|cached| cached.id == record.account);
             let contacts = own.contacts.iter().filter(|one| is_its && one.state.from());
             let contacts = contacts.map(|one| (one.jid.to_jid(), true));
             let privacy = privacy_of(&record);
@@ -314,7 +315,7 @@ impl Presence {
         }
     }
 
-    /// Under the account's lock, so that it overtakes nothing that a new session of that name says.
+    /// Sends unavailable presence under the account's lock, so that it overtakes no presence of a new session with this JID.
     fn tell_if_gone(&self, jid: &Jid, to: Jid, is_contact: bool) {
         self.sessions.with(jid.bare_str(), |entry| {
             let session = entry.and_then(|entry| entry.find(jid.resource()?));
@@ -328,7 +329,7 @@ impl Presence {
             if !is_seen && self.remote_domains.has(&to) {
                 self.remote_domains.tell(gone.rewrite().to(to).build());
             } else if !is_seen {
-                // Also where that is here: no two accounts are locked at once.
+                // Use a peer message even for a local slot, so that two accounts are never locked at once.
                 let slot = peers.slot(to.bare_str());
                 peers.send(slot, &messages::Directed { to, stanza: gone }, drop);
             }

@@ -25,36 +25,36 @@ use super::broadcast::probe;
 use super::{Presence, push, unavailable_of};
 use crate::sessions::SessionHandle;
 
-/// Between two looks at all sessions.
+/// The pause between two scans of all sessions.
 const SCAN_INTERVAL: Duration = Duration::from_secs(2);
-/// Sessions that are looked at before others get their turn on this thread.
+/// The number of sessions after which a scan yields.
 const SESSIONS_AT_ONCE: usize = 256;
-/// Between two stanzas of all gaps together: a thousand servers may be back at once.
+/// The interval between stanzas, shared by all gaps, because a thousand servers may return at once.
 const PACE: Duration = Duration::from_millis(2);
-/// Domains that are waited for.
+/// The most domains that wait to be resynchronised.
 const DOMAINS_MAX: usize = 10_000;
-/// Pings to a room that does not answer. Where its server has gone again, that is a gap of its own.
+/// How often an unresponsive room is pinged. If its server is down again, that starts a new gap.
 const ROOM_TRIES: usize = 3;
 
-/// A domain that is waited for.
+/// A domain that waits to be resynchronised.
 #[derive(Default)]
 struct Gap {
-    /// Who has to do with it, by their keys.
+    /// The sessions that have contacts or rooms there, by key.
     sessions: HashMap<u64, Weak<SessionHandle>>,
-    /// It has been heard of.
+    /// Notified when the domain opens a stream.
     met: Arc<Notify>,
 }
 
 #[derive(Default)]
 struct State {
-    /// Domains of which it is not known yet who has to do with them.
+    /// Domains whose affected sessions have not been found yet.
     lost: HashSet<String>,
-    /// Slots of whose domains that holds.
+    /// Slots whose domains all count as `lost`.
     lost_slots: Slots,
-    /// Sessions of which it holds.
+    /// Sessions that have moved here, whose remote domains have not been found yet.
     moved: Vec<Weak<SessionHandle>>,
     gaps: HashMap<String, Gap>,
-    /// Those of `gaps` that nobody waits for yet.
+    /// The domains in `gaps` that have no task yet.
     new: Vec<String>,
     /// When the next stanza may go.
     next: Option<Instant>,
@@ -94,7 +94,7 @@ impl Gaps {
 }
 
 impl Presence {
-    /// Presence of anybody may have been lost with a domain.
+    /// Records that presence to or from a domain may have been lost.
     pub fn gap(&self, domain: &str) {
         let mut state = self.gaps.state.lock();
         if state.lost.len() < DOMAINS_MAX {
@@ -103,13 +103,13 @@ impl Presence {
         self.gaps.news.notify_one();
     }
 
-    /// The same of all domains in these slots: the streams of an earlier run, or of their last home, have ended.
+    /// Records a gap for all domains in these slots, because the streams of an earlier run or home have ended.
     pub fn gap_in(&self, slots: impl IntoIterator<Item = Slot>) {
         self.gaps.state.lock().lost_slots.extend(slots);
         self.gaps.news.notify_one();
     }
 
-    /// The same for one session: its last home knew who is available there.
+    /// Records a gap for a session that has moved here. Only its previous home knew which remote contacts are available.
     pub(super) fn gap_of(&self, session: &Arc<SessionHandle>) {
         if self.config.borrow().federation.enabled {
             self.gaps.state.lock().moved.push(Arc::downgrade(session));
@@ -117,7 +117,7 @@ impl Presence {
         }
     }
 
-    /// A presence of somebody here did not get there.
+    /// Records that a local user's presence did not reach a remote server.
     pub fn not_told(&self, from: &Jid, to: &Jid) {
         for session in self.sessions.of(from.bare_str()) {
             self.gaps.add(to.domain(), &session);
@@ -156,7 +156,7 @@ impl Presence {
         }
     }
 
-    /// Notes who of these has contacts or rooms at other servers' domains for which `is_lost` holds.
+    /// Adds each session to the gaps of the `is_lost` domains in which it has contacts or rooms.
     async fn find_concerned(
         &self,
         sessions: Vec<Arc<SessionHandle>>,
@@ -205,7 +205,7 @@ impl Presence {
         while asked.join_next().await.is_some() {}
     }
 
-    /// Until its server answers. False where it never will, or nobody is left who cares.
+    /// Waits until the domain's server answers. Returns false if it never will, or if no session depends on it any more.
     async fn await_return(&self, domain: &str) -> bool {
         for failures in 1.. {
             let pause = (self.config.borrow().federation).pause(failures, random::chance());
@@ -238,7 +238,7 @@ impl Presence {
         false
     }
 
-    /// `probes`: whether the account asks for theirs too.
+    /// Resends a session's presence to its contacts in a domain. With `probes`, also requests theirs.
     async fn tell_contacts_again(&self, session: &SessionHandle, domain: &str, probes: bool) {
         let own = self.own_when_available(&session.bare).await;
         for contact in own.contacts.iter().filter(|one| one.jid.domain() == domain) {
@@ -262,7 +262,7 @@ impl Presence {
         }
     }
 
-    /// XEP-0410 §3.2, in the place of the client, which is told with status 333 where it is outside.
+    /// XEP-0410 §3.2: pings a room on the client's behalf. The client gets status 333 if it is no longer an occupant.
     async fn ask_room(self: Arc<Self>, session: Arc<SessionHandle>, occupant: Jid) {
         let (from, room) = (session.full.as_str(), occupant.bare_str());
         let mut answer = Err(StanzaCondition::RemoteServerTimeout);
@@ -296,7 +296,7 @@ impl Presence {
         if is_removed && session.directed().contains(&occupant) {
             session.remove_directed(&occupant);
             self.records.note(&session);
-            // Where the room thinks otherwise, it does not any more.
+            // Leave explicitly, in case the room still lists the occupant.
             let left = unavailable_of(&session.full);
             self.remote_domains
                 .tell(left.rewrite().to(occupant.clone()).build());
@@ -312,7 +312,7 @@ fn is_gone(error: &StanzaError) -> bool {
     )
 }
 
-/// XEP-0045 §7.2.18: what a room tells who is not inside.
+/// XEP-0045 §7.2.18: the presence that tells a client that it was removed from a room.
 fn removal_presence(occupant: &Jid, client: &Jid) -> Stanza {
     let item = Element::new("item", ns::MUC_USER)
         .with_attr("affiliation", "none")

@@ -36,13 +36,13 @@ use crate::sessions::mailbox::Delivery;
 /// How long the sender waits for another home. After that the stanza stays queued, and the sender goes on.
 const HOME_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// What is still to be done between two accounts, in order.
+/// The remaining steps of a subscription change, in order.
 #[derive(Default)]
 pub struct Effects(VecDeque<Effect>);
 
 enum Effect {
     /// A stanza that manages a subscription, on its way to the other account.
-    Told {
+    Send {
         from: BareJid,
         to: BareJid,
         request: Request,
@@ -67,9 +67,8 @@ impl Effects {
         }
     }
 
-    /// What follows from a stanza of `from` that the account `to` has received. A reply of type
-    /// subscribed comes before the presence it lets see, one of type unsubscribed after the
-    /// unavailable presence.
+    /// Adds the effects of a stanza that `to` has received from `from`. A `subscribed` reply precedes the contact's presence, and
+    /// an `unsubscribed` reply follows the unavailable presence.
     fn follow(&mut self, from: &BareJid, to: &BareJid, (reply, shown): Follows) {
         if shown == Shown::Unavailable {
             self.show(to, from, shown);
@@ -83,7 +82,7 @@ impl Effects {
     }
 
     fn tell(&mut self, from: &BareJid, to: &BareJid, request: Request) {
-        self.0.push_back(Effect::Told {
+        self.0.push_back(Effect::Send {
             from: from.clone(),
             to: to.clone(),
             request,
@@ -101,7 +100,7 @@ pub(super) fn subscription_stanza(from: &BareJid, to: &BareJid, request: Request
     Stanza::from_element(&stanza)
 }
 
-/// The bounds of a roster, as configured.
+/// The configured roster limits.
 pub fn roster_limits(config: &Config) -> Limits {
     Limits {
         items: config.limits.roster_items,
@@ -111,8 +110,7 @@ pub fn roster_limits(config: &Config) -> Limits {
 }
 
 impl Presence {
-    /// A subscription stanza from a session of ours (RFC 6121 §A.2). Goes on to its end also
-    /// where the session ends meanwhile.
+    /// Handles a local session's subscription stanza (RFC 6121 §A.2). It runs to completion even if the session ends.
     pub(super) async fn request(
         self: &Arc<Self>,
         config: &Arc<Config>,
@@ -144,7 +142,7 @@ impl Presence {
         let is_remote = matches!(destination, Destination::Remote);
         let forbidden = self.remote_domains.forbids(&from.full, &to.to_jid());
         let forbidden = forbidden.filter(|_| is_remote);
-        // A subscription can always be ended here, whoever cannot be told.
+        // A subscription can always be cancelled locally, even if the contact cannot be notified.
         let begins = matches!(request, Request::Subscribe | Request::Subscribed);
         if begins && forbidden == Some(StanzaCondition::NotAllowed) {
             return Err(StanzaError::new(StanzaCondition::NotAllowed));
@@ -162,7 +160,7 @@ impl Presence {
         }
     }
 
-    /// Whether the stanza went on to the other account.
+    /// Applies the stanza to the sender's roster, and returns whether it was routed to the contact.
     pub(super) async fn send(
         self: &Arc<Self>,
         config: &Arc<Config>,
@@ -195,7 +193,7 @@ impl Presence {
             effects.show(&from, &to, decision.presence);
         }
         if decision.route {
-            effects.0.push_back(Effect::Told {
+            effects.0.push_back(Effect::Send {
                 from: from.clone(),
                 to: to.clone(),
                 request,
@@ -246,7 +244,7 @@ impl Presence {
         Ok(())
     }
 
-    /// RFC 6121 §2.5.2: what follows from the removal of an item.
+    /// RFC 6121 §2.5.2: the effects of removing a roster item.
     pub fn removed(&self, account: &BareJid, contact: &BareJid, removal: &Removal) -> Effects {
         let mut effects = Effects::default();
         self.requests_changed(account, PendingChange::Drop);
@@ -264,7 +262,7 @@ impl Presence {
         while let Some(effect) = effects.0.pop_front() {
             match effect {
                 Effect::Shown { from, to, gone } => self.shown_to(&from, &to, gone, true).await,
-                Effect::Told {
+                Effect::Send {
                     from,
                     to,
                     request,
@@ -272,11 +270,11 @@ impl Presence {
                 } if self.remote_domains.has(&to.to_jid()) => {
                     tracing::debug!(%from, %to, request = request.as_str(), "to another server");
                     if self.remote_domains.keep(stanza.clone()).await.is_err() {
-                        // The roster says it already: one try is better than none.
+                        // The roster has already changed, so make one attempt without the outbox.
                         self.remote_domains.tell(stanza);
                     }
                 }
-                Effect::Told {
+                Effect::Send {
                     from,
                     to,
                     request,
@@ -388,7 +386,7 @@ impl Presence {
         self.push.end_request(waking, is_new);
         let (decision, pushed) = match done {
             Ok(done) => done,
-            // In silence: an answer would tell a stranger that there is such an account.
+            // Drop it silently, because an error would reveal that the account exists.
             Err(crate::roster::Error::TooManyRequests) => {
                 self.metrics.refused("pending_requests");
                 return Ok(None);
@@ -415,18 +413,18 @@ impl Presence {
         Ok(Some((decision.reply, decision.presence)))
     }
 
-    /// An account of ours is about to be removed: those who see its presence and those whose
-    /// presence it sees are told, as if it had removed them itself (RFC 6121 §2.5.2).
+    /// Cancels all subscriptions of an account that is about to be removed, as if it had removed each contact (RFC 6121 §2.5.2).
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn leaving(self: &Arc<Self>, account: &BareJid) -> Result<(), eider_storage::Error> {
         self.end_affiliations(account).await;
         let config = self.config.borrow().clone();
         let is_served = config.host(account.domain()).is_some();
-        let own = match is_served {
-            true => self.own(account).await?,
-            false => self.stored(account).await?,
+        let own = if is_served {
+            self.own(account).await?
+        } else {
+            self.stored(account).await?
         };
         let Some(cache) = &own.cache else {
             return Ok(());
@@ -491,7 +489,7 @@ pub fn roster_push(to: &SessionHandle, query: Element) -> Stanza {
     Stanza::from_element(&push)
 }
 
-/// What is kept of a request: all of it, or where that is too much its start tag alone.
+/// The stored form of a request: the whole stanza, or only its start tag if it is too large.
 fn kept_bytes(stanza: &Stanza, max_bytes: u32) -> Bytes {
     if stanza.as_bytes().len() <= max_bytes as usize {
         return stanza.as_bytes().clone();

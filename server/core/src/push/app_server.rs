@@ -53,9 +53,10 @@ impl Outcome {
                 | StanzaCondition::RegistrationRequired
                 | StanzaCondition::Gone
         );
-        match is_about_device && error.kind != ErrorType::Wait {
-            true => Outcome::Refused(error),
-            false => Outcome::Failed(error),
+        if is_about_device && error.kind != ErrorType::Wait {
+            Outcome::Refused(error)
+        } else {
+            Outcome::Failed(error)
         }
     }
 }

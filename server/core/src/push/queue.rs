@@ -131,9 +131,10 @@ impl Queue {
             self.unmarked.insert(key);
         }
         waiting.events.send_modify(|events| events.add(due));
-        match is_first {
-            true => Added::First(waiting.events.subscribe()),
-            false => Added::Merged,
+        if is_first {
+            Added::First(waiting.events.subscribe())
+        } else {
+            Added::Merged
         }
     }
 

@@ -207,9 +207,10 @@ impl Push {
     fn resume_seconds(&self, known: &Known, session: &SessionHandle) -> u32 {
         let mut devices = known.iter().flat_map(|known| &known.push);
         let is_registered = devices.any(|devices| devices.has(session));
-        match is_registered && self.is_on(&session.bare) {
-            true => self.config.borrow().push.resume_seconds,
-            false => 0,
+        if is_registered && self.is_on(&session.bare) {
+            self.config.borrow().push.resume_seconds
+        } else {
+            0
         }
     }
 }

@@ -57,17 +57,18 @@ impl Sender {
         loop {
             let due = self.events.borrow_and_update().first().cloned();
             let Some(due) = due else {
-                match self.push.queue.lock().finish(self.key, has_moved) {
-                    true => return,
-                    false => continue,
+                if self.push.queue.lock().finish(self.key, has_moved) {
+                    return;
                 }
+                continue;
             };
             has_moved = self
                 .push
                 .forward(&self.account, &[self.key.1], &due.summary, false);
-            let step = match has_moved {
-                true => Step::Settled,
-                false => self.look(&due).await,
+            let step = if has_moved {
+                Step::Settled
+            } else {
+                self.next_step(&due).await
             };
             let wait = match step {
                 Step::Settled => {
@@ -91,7 +92,7 @@ impl Sender {
         }
     }
 
-    async fn look(&mut self, due: &Due) -> Step {
+    async fn next_step(&mut self, due: &Due) -> Step {
         let now = clock::timestamp();
         if due.summary.at < now.minus_seconds(GIVE_UP_SECONDS).0 {
             self.push.metrics.push("expired");

@@ -11,11 +11,10 @@ use super::subscription::State;
 /// One contact with a bare JID.
 #[derive(Debug, Clone)]
 pub struct Contact {
-    /// Who.
+    /// The contact's address.
     pub jid: BareJid,
-    /// Subscriptions; requests of the contact, which live elsewhere, are left out.
+    /// The subscription state, without the contact's pending request, which is stored separately.
     pub state: State,
-    /// Its groups.
     pub groups: Arc<[Arc<str>]>,
 }
 
@@ -24,7 +23,7 @@ pub struct Contact {
 pub struct Contacts(Arc<[Contact]>);
 
 impl Contacts {
-    /// Of a roster as stored. Items of full JIDs have no presence and are left out.
+    /// Converts a stored roster. Items with full JIDs have no presence and are left out.
     pub fn new(items: impl IntoIterator<Item = RosterItem>) -> Contacts {
         let mut names = HashSet::new();
         let mut contacts: Vec<Contact> = items
@@ -41,17 +40,17 @@ impl Contacts {
         self.0.get(found)
     }
 
-    /// What is between the account and `jid`.
+    /// The subscription state between the account and `jid`.
     pub fn state(&self, jid: &str) -> State {
         self.find(jid).map_or(State::None, |contact| contact.state)
     }
 
-    /// All of them.
+    /// Iterates over the contacts.
     pub fn iter(&self) -> impl Iterator<Item = &Contact> {
         self.0.iter()
     }
 
-    /// How many.
+    /// The number of contacts.
     pub fn len(&self) -> usize {
         self.0.len()
     }
@@ -61,7 +60,7 @@ impl Contacts {
         self.0.is_empty()
     }
 
-    /// The same with this item added or changed.
+    /// A copy with this item added or changed.
     pub fn with(&self, item: &RosterItem) -> Contacts {
         let Some(contact) = contact(item, &mut HashSet::new()) else {
             return self.clone();
@@ -74,7 +73,7 @@ impl Contacts {
         Contacts(contacts.into())
     }
 
-    /// The same without the contact of that JID.
+    /// A copy without the contact that has this JID.
     pub fn without(&self, jid: &str) -> Contacts {
         let others = self.0.iter().filter(|contact| contact.jid.as_str() != jid);
         Contacts(others.cloned().collect())
@@ -101,7 +100,7 @@ fn contact(item: &RosterItem, names: &mut HashSet<Arc<str>>) -> Option<Contact> 
     })
 }
 
-/// The state that a stored item and a kept request make.
+/// The subscription state of a stored item, given whether the contact's request is pending.
 pub fn state_of(item: &RosterItem, pending_in: bool) -> State {
     let (to, from) = match item.subscription {
         Subscription::None => (false, false),

@@ -82,9 +82,10 @@ impl Plan {
         let mut own_groups = known.own_groups.clone();
         own_groups.retain(|name| groups.contains(name));
         for name in groups.iter().filter(|name| !known.groups.contains(name)) {
-            match item.groups.contains(name) {
-                true => own_groups.push(name.clone()),
-                false => item.groups.push(name.clone()),
+            if item.groups.contains(name) {
+                own_groups.push(name.clone())
+            } else {
+                item.groups.push(name.clone())
             }
         }
         item.shared = Some(SharedContact {
@@ -109,9 +110,10 @@ impl Plan {
         item.groups.retain(|name| !is_added(shared, name));
         item.subscription = stored_state(State::new(to, from, false, false));
         item.shared = None;
-        match before.is_some() || item.name.is_some() || !item.groups.is_empty() {
-            true => self.put.push(item),
-            false => self.remove.push(item.jid),
+        if before.is_some() || item.name.is_some() || !item.groups.is_empty() {
+            self.put.push(item)
+        } else {
+            self.remove.push(item.jid)
         }
     }
 }

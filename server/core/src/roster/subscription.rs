@@ -392,19 +392,19 @@ fn inbound_answer(before: Entry, to: bool) -> Inbound {
 /// RFC 6121 §2.5.2: what the contact is told when its roster item is removed, in order.
 /// Requests in either direction end too: a removed contact must not be left waiting.
 pub fn removal(before: Entry) -> (Vec<Request>, Presence) {
-    let mut told = Vec::new();
+    let mut requests = Vec::new();
     if before.state.to() || before.state.pending_out() {
-        told.push(Request::Unsubscribe);
+        requests.push(Request::Unsubscribe);
     }
     if before.state.from() || before.state.pending_in() {
-        told.push(Request::Unsubscribed);
+        requests.push(Request::Unsubscribed);
     }
     let presence = if before.state.from() {
         Presence::Unavailable
     } else {
         Presence::Nothing
     };
-    (told, presence)
+    (requests, presence)
 }
 
 #[cfg(test)]

@@ -11,13 +11,13 @@ use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-/// Requests that are under way.
+/// The pending requests, by id.
 #[derive(Default)]
 pub struct Answers(Mutex<HashMap<String, oneshot::Sender<Stanza>, RandomState>>);
 
-/// One of them. Nobody waits for the answer any more once this is dropped.
+/// A pending request. Dropping it stops the wait for its answer.
 pub struct Expected {
-    /// The request's, which nobody can guess.
+    /// The request's id, which cannot be guessed.
     pub id: String,
     /// The answer, or an error that says why there is none.
     pub answer: oneshot::Receiver<Stanza>,
@@ -31,11 +31,11 @@ impl Drop for Expected {
 }
 
 impl Answers {
-    /// For a request that is to have this id.
+    /// Registers a request under a new random id.
     pub fn expect(self: &Arc<Self>) -> Expected {
-        let (told, answer) = oneshot::channel();
+        let (waiter, answer) = oneshot::channel();
         let id = random::token::<12>(&SystemRandom::new());
-        self.0.lock().insert(id.clone(), told);
+        self.0.lock().insert(id.clone(), waiter);
         Expected {
             id,
             answer,
@@ -43,12 +43,12 @@ impl Answers {
         }
     }
 
-    /// Takes a stanza that somebody waits for; false where nobody does.
+    /// Passes a response to the task that waits for it. Returns false if there is none.
     pub fn take(&self, stanza: &Stanza) -> bool {
         let is_answer = stanza.kind() == Kind::Iq
             && matches!(stanza.iq_type(), Ok(IqType::Result | IqType::Error));
         let id = stanza.id().filter(|_| is_answer);
-        let told = id.and_then(|id| self.0.lock().remove(&*id));
-        told.is_some_and(|told| told.send(stanza.clone()).is_ok())
+        let waiter = id.and_then(|id| self.0.lock().remove(&*id));
+        waiter.is_some_and(|waiter| waiter.send(stanza.clone()).is_ok())
     }
 }

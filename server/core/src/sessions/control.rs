@@ -15,25 +15,25 @@ pub enum Control {
     GiveWay,
     /// An administrator or the account's removal ends the session.
     Kick(Kick),
-    /// The mailbox is over its bound: end, so that what is owed stays owed.
+    /// The mailbox is over its limit: end, so that the undelivered messages stay owed.
     Overflow,
     /// A new stream takes the session over (XEP-0198 §5).
     Resume(Box<(Wire, Resume)>),
     /// The server stops: end resumable, or with `system-shutdown`.
     Drain,
-    /// Its slot is about to go: read no more.
+    /// Its slot is about to move: stop reading.
     Part(Box<Parting>),
-    /// Its slot stays after all.
+    /// The move of its slot was cancelled.
     Stay,
-    /// The configuration was replaced, or its slot has another heir.
+    /// The configuration was replaced, or its slot has a new successor.
     Reconfigured,
-    /// The session shall look at owed messages again.
+    /// Read the owed messages again.
     CatchUp,
 }
 
-/// How a stream comes to a session that is there already.
+/// How a stream is attached to an existing session.
 pub enum Resume {
-    /// Its client wishes to take the session up again (XEP-0198 §5).
+    /// The client has requested a resumption (XEP-0198 §5).
     Asked {
         /// The id given when stream management was enabled.
         previd: String,
@@ -44,23 +44,23 @@ pub enum Resume {
         /// Takes the stream back if the session is not resumed, so that it can bind a resource.
         failed: oneshot::Sender<Wire>,
     },
-    /// Both come from the session's last home, and the client knows nothing of that.
+    /// The stream has moved with the session from its previous home, unnoticed by the client.
     Carried(GoesOn),
 }
 
 /// The details of a [`Control::Part`] command, which prepares a session for the move of its slot.
 pub struct Parting {
-    /// Is told, once all that was read is handled, whether the session can move.
+    /// Receives whether the session can move, once all of its input is handled.
     pub done: Option<oneshot::Sender<bool>>,
-    /// Takes its stream then.
+    /// Carries its stream to the next home.
     pub onward: Arc<dyn Onward>,
 }
 
 /// Brings streams to the next homes of their sessions.
 pub trait Onward: Send + Sync {
-    /// Whether it can do that with this one.
+    /// Whether this stream can be carried.
     fn can_carry(&self, wire: &Wire) -> bool;
 
-    /// Does it, once the stream is ready.
+    /// Carries the stream once it is ready.
     fn carry(self: Arc<Self>, stream: BoxFuture<'static, Option<Authenticated>>);
 }

@@ -17,69 +17,68 @@ use super::outlet::Outlet;
 /// A stanza for another server, with `from` and `to`.
 #[derive(Debug, Clone)]
 pub struct Outbound {
-    /// As it will be written.
+    /// The stanza as it will be written.
     pub stanza: Stanza,
     /// Its number in the outbox, where it is kept until the other server has it.
     pub kept: Option<i64>,
 }
 
 impl Outbound {
-    /// A stanza that waits for one try at most.
+    /// A stanza that gets one delivery attempt, without the outbox.
     pub fn fleeting(stanza: Stanza) -> Outbound {
         Outbound { stanza, kept: None }
     }
 }
 
-/// Takes what is for other servers.
+/// Sends stanzas to remote servers.
 pub trait OutboundRoute: Send + Sync {
-    /// Sends a stanza behind all that was sent from its domain to that domain before. Never waits.
+    /// Queues a stanza behind all earlier ones between the same two domains. Never waits.
     ///
     /// # Errors
-    /// [`Refused::Full`] over the bound: nothing was taken, and nobody else tells the sender.
+    /// [`Refused::Full`] if the queue is full. The stanza was not queued, and the caller must notify its sender.
     fn send(&self, outbound: Outbound) -> Result<(), Refused>;
 
-    /// Whether the rules let somebody here send there.
+    /// Whether the federation rules allow `from` to send to `to`.
     fn allows(&self, from: &Jid, to: &Jid) -> bool;
 
-    /// Done once half of the room for this domain is free.
+    /// Waits until the queue for this domain is half empty.
     fn half_empty<'a>(&'a self, domain: &'a str) -> BoxFuture<'a, ()>;
 }
 
-/// What happens to a stream by which another server sends.
+/// A change in the state of a stream on which a remote server sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StreamNews {
-    /// It is proven.
+    /// The stream is authenticated.
     Began,
-    /// It has ended, and the other server knows what became of all that it sent.
+    /// It was closed cleanly, so the remote server knows the outcome of all its stanzas.
     Closed,
-    /// It has ended otherwise: they may send something again.
+    /// It was interrupted, so the remote server may resend stanzas.
     Broke,
 }
 
-/// Takes what other servers send.
+/// Handles stanzas and events from remote servers.
 pub trait InboundRoute: Send + Sync {
-    /// A stanza whose `from` is proven. Done once it is stored, delivered or refused; an answer is on its way by then. What one
-    /// sender sends is to be given one after the other.
+    /// Handles a stanza with an authenticated `from`. Completes when it is stored, delivered or refused, and any answer is
+    /// queued. The stanzas of one sender must be passed in one at a time.
     fn arrive(&self, stanza: Stanza) -> BoxFuture<'_, ()>;
 
     /// A stanza that still waited for its turn after its stream had ended. Its sender is told to try again.
     fn abandon(&self, stanza: &Stanza);
 
-    /// A stanza of ours that cannot be delivered there, with the reason for its sender. False where the outbox has to
-    /// go on keeping it, because the reason could not be stored.
+    /// Bounces an outbound stanza. Returns false if the error could not be stored, so the stanza must stay in the outbox.
     fn returned(&self, outbound: Outbound, error: StanzaError) -> BoxFuture<'_, bool>;
 
-    /// Of a stream from a domain of theirs to one of ours.
+    /// Reports a change of a stream from the remote domain `theirs` to the local domain `ours`.
     fn stream(&self, theirs: &str, ours: &str, news: StreamNews);
 
     /// Presence may have been lost on the way to a domain or from it, or with its server.
     fn gap(&self, theirs: &str);
 }
 
-/// How long somebody waits for room on the way to another server.
+/// How long a sender waits for room in the queue to a remote server.
 const BACKPRESSURE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Where the mailbox of a visitor leads.
+/// Forwards a visitor's mailbox to its server.
 pub(super) struct ToServer {
     pub way: Arc<dyn OutboundRoute>,
     pub to: Jid,
@@ -89,13 +88,13 @@ impl Outlet for ToServer {
     fn push(&self, delivery: Delivery) -> Result<(), Refused> {
         let stanza = match delivery.stanza.to() {
             Some(_) => delivery.stanza,
-            // What many get has no address of its own.
+            // A stanza that is shared by many recipients has no `to`.
             None => delivery.stanza.rewrite().to(self.to.clone()).build(),
         };
         self.way.send(Outbound::fleeting(stanza))
     }
 
-    /// Not for ever: a server may take nothing for hours, and what waits for this one's people would hold others up.
+    /// The wait has a timeout, because a server that accepts nothing for hours must not delay other recipients.
     fn half_empty(&self) -> BoxFuture<'_, ()> {
         let empty = self.way.half_empty(self.to.domain());
         Box::pin(async move { drop(tokio::time::timeout(BACKPRESSURE_TIMEOUT, empty).await) })

@@ -214,9 +214,9 @@ impl SessionHandle {
         self.version.fetch_add(1, Ordering::AcqRel);
     }
 
-    /// Calls `look` with the rooms that the session has joined. They are recorded only in a cluster.
-    pub fn with_seats<R>(&self, look: impl FnOnce(&mut Seats) -> R) -> R {
-        look(&mut self.seats.lock())
+    /// Calls `visit` with the rooms that the session has joined. They are recorded only in a cluster.
+    pub fn with_seats<R>(&self, visit: impl FnOnce(&mut Seats) -> R) -> R {
+        visit(&mut self.seats.lock())
     }
 
     /// Whether the session has joined this room.

@@ -4,22 +4,22 @@
 use eider_xmpp::jid::Jid;
 use serde::{Deserialize, Serialize};
 
-/// One room.
+/// A room that the session has joined.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seat {
     /// The room's address with the nick.
     pub address: Jid,
-    /// Where the room's archive ended when it was let in: what lies before may still be in its mailbox.
+    /// The end of the room's archive at the join. Earlier messages may still be in the session's mailbox.
     pub since: i64,
     /// The last message that is on its way to the client.
     pub heard: i64,
-    /// Whether its mirror knows that.
+    /// Whether the session's mirror has that position.
     #[serde(skip)]
     pub is_mirrored: bool,
 }
 
 impl Seat {
-    /// From where the room has to go on.
+    /// The archive position from which the room must continue.
     pub fn position(&self) -> i64 {
         self.since.max(self.heard)
     }
@@ -35,12 +35,12 @@ impl Seats {
         seats.find(|seat| seat.address.bare_str() == room)
     }
 
-    /// Whether it is in this room.
+    /// Whether the session has joined this room.
     pub fn has(&mut self, room: &str) -> bool {
         self.of(room).is_some()
     }
 
-    /// A room has let it in; whether that is news.
+    /// Records a join. Returns true if the room or the nickname is new.
     pub fn take(&mut self, address: &Jid, since: i64) -> bool {
         if let Some(seat) = self.of(address.bare_str()) {
             return std::mem::replace(&mut seat.address, address.clone()) != *address;
@@ -55,14 +55,14 @@ impl Seats {
         true
     }
 
-    /// It is not inside by this address any more.
+    /// Removes the seat with this occupant address or room address.
     pub fn leave(&mut self, address: &Jid) {
         let is_left =
             |seat: &Seat| seat.address == *address || seat.address.bare_str() == address.as_str();
         self.0.retain(|seat| !is_left(seat));
     }
 
-    /// Notes a message of a room; false where it was heard before: two homes of the room have told it.
+    /// Records a room's message. Returns false for a duplicate, which two successive homes of the room have sent.
     pub fn hear(&mut self, room: &str, position: i64) -> bool {
         let Some(seat) = self.of(room) else {
             return true;

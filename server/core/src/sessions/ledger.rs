@@ -322,9 +322,10 @@ impl Ledger {
 
     /// All positions that are known to be paid.
     pub fn paid(&self) -> Acknowledged {
-        match self.complete {
-            true => self.acknowledged(),
-            false => self.paid_so_far(),
+        if self.complete {
+            self.acknowledged()
+        } else {
+            self.paid_so_far()
         }
     }
 

@@ -49,7 +49,6 @@ pub enum Refused {
 /// An entry in the queue.
 #[derive(Debug)]
 pub enum Queued {
-    /// A stanza.
     Stanza(Delivery),
     /// Marks where messages were left in storage: the one at this position, and the owed ones after it.
     Owed(i64),

@@ -17,13 +17,13 @@ pub trait Outlet: Send + Sync {
         self.push(delivery)
     }
 
-    /// Sends what was put.
+    /// Sends the stanzas queued by [`Outlet::put`].
     fn flush(&self) {}
 
-    /// Done once there is room, or after some time.
+    /// Waits until there is room, or until a timeout.
     fn half_empty(&self) -> BoxFuture<'_, ()>;
 
-    /// Since when nobody is there, where that is known.
+    /// Since when the session has been gone, if that is known.
     fn lost_since(&self) -> Option<Instant> {
         None
     }
@@ -39,8 +39,8 @@ pub trait Outlet: Send + Sync {
     }
 }
 
-/// Pushes to many mailboxes. Each other home gets its part when this is dropped, in one write: one that is sent piece by piece
-/// wakes several threads at both ends for each piece.
+/// Pushes to many mailboxes. When it is dropped, each other member gets its stanzas in one write. Separate writes would wake
+/// several threads at both ends for each stanza.
 #[derive(Default)]
 pub struct Batch<'a> {
     homes: SmallVec<[(Run, &'a dyn Outlet); 4]>,
@@ -50,7 +50,7 @@ impl<'a> Batch<'a> {
     /// Pushes a stanza like [`Mailbox::push`], but one for another member may wait until the batch is dropped.
     ///
     /// # Errors
-    /// The same.
+    /// As for [`Mailbox::push`].
     pub fn push(&mut self, to: &'a Mailbox, delivery: Delivery) -> Result<(), Refused> {
         let Some((home, outlet)) = to.home().zip(to.outlet()) else {
             return to.push(delivery);

@@ -26,11 +26,11 @@ use super::{SessionHandle, Sessions};
 use crate::peers::messages::Who;
 use crate::peers::{Mailboxes, Push, messages};
 
-/// So many are known before those who have left are looked for.
+/// The size of a map at which ended sessions are first removed.
 const KNOWN_MIN: usize = 1_024;
-/// How long somebody waits for a guest to have room.
+/// How long a sender waits for room in a remote session's mailbox.
 const BACKPRESSURE_TIMEOUT: Duration = Duration::from_secs(60);
-/// As they travel.
+/// An origin is sent to other members as its index in this array.
 const ORIGINS: [Origin; 5] = [
     Origin::Direct,
     Origin::Copy,
@@ -39,19 +39,19 @@ const ORIGINS: [Origin; 5] = [
     Origin::Answer,
 ];
 
-/// How a push came to its guest.
+/// Decodes the origin of a pushed stanza.
 pub fn origin(push: &Push) -> Option<Origin> {
     ORIGINS.get(usize::from(push.origin)).copied()
 }
 
-/// Where the mailbox of a guest leads.
+/// Forwards a remote session's mailbox to its home.
 struct ToHome {
     run: Run,
     key: u64,
     epoch: u64,
     mailboxes: Option<Mailboxes>,
     is_full: watch::Sender<bool>,
-    /// Since then the session is not there any more.
+    /// When the real session was found to be gone.
     lost: OnceLock<Instant>,
 }
 
@@ -93,7 +93,7 @@ impl Outlet for ToHome {
         let mailboxes = self.mailboxes.as_ref();
         let mailboxes = mailboxes.filter(|_| self.lost.get().is_none());
         let mailboxes = mailboxes.ok_or(Refused::Closed)?;
-        // Of a copy that does not fit the session has to know: it makes that good.
+        // Copies are forwarded anyway, because the session must learn of a dropped one to make up for it.
         let may_wait = matches!(delivery.origin, Origin::Room | Origin::Direct);
         if may_wait && *self.is_full.borrow() {
             return Err(Refused::Full);
@@ -131,7 +131,7 @@ impl Outlet for ToHome {
 
 type RemoteSession = (Weak<SessionHandle>, Weak<ToHome>);
 
-/// A map that forgets who has left whenever it has doubled.
+/// A map that removes ended sessions whenever its size has doubled.
 struct Known<K, V> {
     all: HashMap<K, V, RandomState>,
     full_at: usize,
@@ -158,11 +158,11 @@ impl<K, V> Known<K, V> {
 /// The handles of other members' sessions on this member, and the local sessions that other members have handles for.
 #[derive(Default)]
 pub struct RemoteSessions {
-    /// Of other homes, for as long as anybody here holds them.
+    /// The sessions of other members, for as long as they are referenced here.
     here: Mutex<Known<BareJid, SmallVec<[RemoteSession; 1]>>>,
-    /// Sessions of ours that are guests somewhere, by their keys; with their accounts, to say who has gone.
+    /// Local sessions that other members have handles for, by key. The account is needed to report their end.
     abroad: Mutex<Known<u64, (Weak<SessionHandle>, BareJid)>>,
-    /// Those of them that a run takes for full.
+    /// The local sessions whose mailbox has been reported to a run as full.
     full: Arc<Mutex<HashSet<(Run, u64), RandomState>>>,
 }
 
@@ -176,7 +176,7 @@ impl RemoteSessions {
         }
     }
 
-    /// The session of a guest has no room, or has some again.
+    /// Records whether a remote session's mailbox is full.
     pub fn is_full(&self, account: &BareJid, key: u64, is_full: bool) {
         self.each_of(account, |handle, outlet| {
             if handle.key == key {
@@ -185,7 +185,7 @@ impl RemoteSessions {
         });
     }
 
-    /// The session of a guest has ended, or has another home.
+    /// Records that a remote session has ended or moved to another home.
     pub fn is_gone(&self, account: &BareJid, key: u64) {
         self.each_of(account, |handle, outlet| {
             if handle.key == key {
@@ -194,12 +194,12 @@ impl RemoteSessions {
         });
     }
 
-    /// An account may block somebody from now on.
+    /// Records that an account's block list may now have entries.
     pub fn may_block(&self, account: &BareJid) {
         self.each_of(account, |handle, _| handle.set_may_block(true));
     }
 
-    /// These runs are dead, with their sessions.
+    /// Marks the sessions of these dead runs as gone.
     pub fn are_dead(&self, runs: &[Run]) {
         let here = self.here.lock();
         let all = here.all.values().flatten();
@@ -209,20 +209,20 @@ impl RemoteSessions {
         }
     }
 
-    /// A session of ours that is a guest somewhere.
+    /// The local session with this key, if it was described to another member.
     pub fn abroad(&self, key: u64) -> Option<Arc<SessionHandle>> {
         self.abroad.lock().all.get(&key)?.0.upgrade()
     }
 }
 
-/// Stands for a session of which nobody knows yet where it is, and whether it lives.
+/// A placeholder for a session whose home is not known yet, and that may have ended.
 pub fn absent(full: Jid) -> SessionHandle {
     let mailbox = Mailbox::leading(Arc::new(ToHome::new(NOBODY, (0, 0), None)));
     SessionHandle::with(full, None, None, eider_base::clock::now(), mailbox)
 }
 
 impl Sessions {
-    /// What another home is told of a session, whose guest that is from now on.
+    /// Describes a session for another member, and registers it so that the member's stanzas reach it.
     pub fn who(&self, session: &Arc<SessionHandle>) -> Who {
         let mut abroad = self.remote_sessions.abroad.lock();
         abroad.tidy(|(one, _)| one.strong_count() > 0);
@@ -245,7 +245,7 @@ impl Sessions {
         session.mailbox.epoch().unwrap_or_else(own)
     }
 
-    /// The session that a run has told of: the same for as long as anybody here holds it.
+    /// The handle for a session that a run has described. The same handle is returned for as long as it is referenced.
     pub fn guest(&self, run: Run, who: Who) -> Arc<SessionHandle> {
         if let Some(own) = self
             .peers
@@ -278,7 +278,7 @@ impl Sessions {
         guest
     }
 
-    /// A room has let a session in by this address, when its archive ended there.
+    /// Records that a session has joined a room as `address`, when the room's archive ended at `position`.
     pub fn seat(&self, session: &SessionHandle, address: &Jid, position: i64) {
         match session.mailbox.home() {
             Some(run) => {
@@ -294,7 +294,7 @@ impl Sessions {
         }
     }
 
-    /// Gives a session what was pushed to its guest at that run; the session, where it is here.
+    /// Delivers a stanza that `run` has forwarded to a local session. Returns the session if it still exists.
     pub fn take_push(&self, run: Run, key: u64, push: &Push) -> Option<Arc<SessionHandle>> {
         let Some(session) = self.remote_sessions.abroad(key) else {
             let account = self.remote_sessions.abroad.lock().all.get(&key)?.1.clone();

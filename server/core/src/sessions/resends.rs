@@ -28,39 +28,39 @@ pub use self::fingerprint::{Fingerprint, Sent, arrival_key, resend_key};
 use self::fingerprint::{Key, is_comparable};
 use crate::sessions::resumable::{Lineage, Resumable, jid_digest};
 
-/// Messages of an account that are remembered, newest first: of each some 50 bytes. Only who sends seven a second for
-/// hours has more, and none of the older ones is still unacknowledged then.
+/// The most recent messages that are remembered per account, at about 50 bytes each. Exceeding this takes seven messages a second
+/// for hours, and the older ones are acknowledged by then.
 const REMEMBERED_MESSAGES: usize = 50_000;
 /// Messages, and bytes of them, that are read at once.
 const PAGE_MESSAGES: u32 = 5_000;
 const PAGE_BYTES: u64 = 1024 * 1024;
-/// Older messages are not looked at: the longest time a session waits for its client, and as much again.
+/// Older messages are not compared. This is twice the longest time that a session waits for its client.
 const REMEMBERED: Duration = Duration::from_secs(7_200);
 /// For this long after its session's start an account's messages are compared.
 const WATCHED: Duration = Duration::from_secs(300);
-/// Longer than a try to read from storage takes.
-const TRY: Duration = Duration::from_secs(30);
-/// A session that began longer ago stands for itself alone, not for those before it.
+/// Longer than one attempt to read from the database.
+const ATTEMPT_TIME: Duration = Duration::from_secs(30);
+/// If a session is older than this, the messages of its predecessors are not compared.
 const LINEAGE_MAX_AGE: Duration = Duration::from_secs(900);
-/// Accounts remembered; beyond it all are suspect.
+/// The most accounts that are tracked. Beyond this, duplicates are expected from all accounts.
 const SUSPECTS_MAX: usize = 100_000;
-/// Lost sessions remembered of one account.
+/// The most lost sessions that are remembered per account.
 const LOST_SESSIONS_MAX: usize = 16;
 
-/// What a session has to do about messages sent again.
+/// A session's state of duplicate detection.
 #[derive(Debug, Default)]
 pub enum Watch {
-    /// Nothing: its client has no reason to send anything again.
+    /// Its client has no reason to resend anything.
     #[default]
     No,
-    /// What was sent lately has to be read first.
+    /// Duplicates are possible, and the account's recent messages must be loaded first.
     Suspect(Box<Suspicion>),
-    /// What was sent lately.
+    /// The account's recent messages are loaded.
     Window(Box<Window>),
 }
 
 impl Watch {
-    /// What the session's stream failed to resume, while that matters.
+    /// The sessions that the stream failed to resume, while duplicates are possible.
     pub fn failed(&self) -> &[Resumable] {
         match self {
             Watch::No => &[],
@@ -69,7 +69,7 @@ impl Watch {
         }
     }
 
-    /// Only the last so many messages of the session itself can come again.
+    /// Limits the comparison to this number of the session's own latest messages.
     pub fn narrow(&mut self, messages: usize) {
         if let Watch::Suspect(suspicion) = self {
             suspicion.failed.truncate(1);
@@ -77,8 +77,8 @@ impl Watch {
         }
     }
 
-    /// Whether a message that storage has to be asked for may be stored already. Then it is compared however long
-    /// storage is away, if this is called before each try.
+    /// Whether a message may already be stored. Call it before each database attempt: it extends the comparison period, so that
+    /// the message is compared however long an outage lasts.
     pub fn holds(&mut self, stanza: &Stanza, now: Instant) -> bool {
         let suspicion = match self {
             Watch::No => return false,
@@ -92,7 +92,7 @@ impl Watch {
         holds
     }
 
-    /// What the session's stream failed to resume, where a message to a room may have been sent before. The room compares.
+    /// If a message to a room may be a duplicate, the sessions that the stream failed to resume. The room does the comparison.
     pub fn suspects(&self, stanza: &Stanza) -> Option<Lineage> {
         let suspicion = match self {
             Watch::No => return None,
@@ -103,12 +103,12 @@ impl Watch {
         concerns.then(|| suspicion.failed.clone())
     }
 
-    /// Nothing is kept once nothing more is to be expected.
+    /// Frees the state once no more duplicates are expected.
     pub fn forget_if_over(&mut self, now: Instant) {
         let is_over = match self {
             Watch::No => return,
             Watch::Suspect(suspicion) => suspicion.is_over(now),
-            // Also an empty one: what was said in rooms lies in their archives.
+            // An empty window is kept until then too, because messages to rooms are in the rooms' archives.
             Watch::Window(window) => window.suspicion.is_over(now),
         };
         if is_over {
@@ -120,7 +120,7 @@ impl Watch {
 /// Why a session's messages are compared, and how long.
 #[derive(Debug, Clone)]
 pub struct Suspicion {
-    /// What its stream failed to resume.
+    /// The sessions that its stream failed to resume.
     failed: Lineage,
     /// Fixed when the session begins, however late its first message comes.
     until: Instant,
@@ -133,9 +133,9 @@ impl Suspicion {
         now > self.until
     }
 
-    /// It lasts at least as long as a try to read from storage.
+    /// Extends the comparison period to cover one more database attempt.
     fn prolong(&mut self, now: Instant) {
-        self.until = self.until.max(now + TRY);
+        self.until = self.until.max(now + ATTEMPT_TIME);
     }
 
     /// Whether the message can be one that was sent before.
@@ -144,24 +144,24 @@ impl Suspicion {
     }
 }
 
-/// What an account sent lately: each message is recognised once.
+/// An account's recently sent messages. Each matches at most one duplicate.
 #[derive(Debug)]
 pub struct Window {
     sent: Vec<Sent>,
-    /// Of all that were in `sent`.
+    /// The keys of all messages that were ever in `sent`.
     keys: HashSet<Key>,
     suspicion: Suspicion,
 }
 
-/// Which accounts may send something again: those with a session that ended and was not closed.
-/// Another session's orderly end changes nothing about that, only time does.
+/// The accounts that may resend messages, because a session ended uncleanly. Entries only expire: the clean end of another
+/// session does not remove them.
 #[derive(Debug)]
 struct Suspects {
-    /// Until then everyone: what an earlier run knew is gone.
+    /// Until this time all accounts may resend, because the state of the previous run is lost.
     everyone_until: Instant,
-    /// Of sessions that began before, it is not known how they ended.
+    /// For sessions that began before this time, it is unknown how they ended.
     known_since: Timestamp,
-    /// But of these it is: their clients closed them.
+    /// The exceptions: earlier sessions that their clients are known to have closed.
     closed: HashSet<(AccountId, Resumable)>,
     accounts: HashMap<AccountId, Suspect>,
 }
@@ -244,7 +244,7 @@ impl Suspects {
         }))
     }
 
-    /// Whether a session ended and was not closed, as far as is known.
+    /// Whether a session may have ended uncleanly.
     fn has_lost(&self, account: AccountId, session: &Resumable) -> bool {
         let suspect = self.accounts.get(&account);
         let is_known =
@@ -253,16 +253,16 @@ impl Suspects {
     }
 }
 
-/// Recognises what is sent again.
+/// Detects resent messages.
 pub struct Resends {
     storage: Arc<dyn Storage>,
     suspects: Mutex<Suspects>,
-    /// The same for what other servers send.
+    /// Duplicate detection for remote servers.
     pub federation: FederatedResends,
 }
 
 impl Resends {
-    /// Every account is suspect after a start, which is now.
+    /// Starts by expecting duplicates from all accounts, because the server has just started.
     pub fn new(storage: Arc<dyn Storage>, time: Timestamp, is_member: bool) -> Resends {
         Resends {
             federation: FederatedResends::new(storage.clone(), is_member),
@@ -271,13 +271,13 @@ impl Resends {
         }
     }
 
-    /// Slots have come here: nothing is known of what their accounts did before.
+    /// Expects duplicates from all accounts, because slots with an unknown history have moved here.
     pub fn suspect_all(&self, is_new: impl Fn(&str) -> bool) {
         *self.suspects.lock() = Suspects::new(Instant::now(), eider_base::clock::timestamp());
         self.federation.forget_read(is_new);
     }
 
-    /// What a new session of the account has to do; `failed` is what its stream could not resume.
+    /// The initial state for a new session. `failed` lists the sessions that its stream could not resume.
     pub fn watch(
         &self,
         account: AccountId,
@@ -288,8 +288,8 @@ impl Resends {
         self.suspects.lock().watch(account, failed, now, time)
     }
 
-    /// The same for a session that an earlier run has saved, by the lineage that its id tells. Where it had just begun, its
-    /// client may not have sent anything again yet.
+    /// Like [`Resends::watch`], for a restored session with the lineage from its id. If it had only just begun, its client may
+    /// not have resent anything yet.
     pub fn watch_saved(
         &self,
         account: AccountId,
@@ -305,28 +305,28 @@ impl Resends {
         }
     }
 
-    /// A session of the account ended without its client closing it; with what its id tells of it.
+    /// Records that a session has ended uncleanly. `session` is decoded from its resumption id.
     pub fn lost(&self, account: AccountId, session: Option<Resumable>, now: Instant) {
         let time = eider_base::clock::timestamp();
         self.suspects.lock().lost(account, session, now, time);
     }
 
-    /// A session of the account was closed by its client; with what its id tells of it.
+    /// Records that a client has closed its session. `session` is decoded from its resumption id.
     pub fn closed(&self, account: AccountId, session: Resumable) {
         self.suspects.lock().closed(account, session);
     }
 
-    /// Reads what the account sent lately.
+    /// Loads the account's recently sent messages.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn load(
         &self,
         account: AccountId,
         mut suspicion: Suspicion,
     ) -> Result<Watch, eider_storage::Error> {
         let mut sent = self.archived(account, &suspicion).await?;
-        // They are few, and deleted by their age.
+        // No time limit is needed, because there are few keys and old ones are deleted.
         let keys = self
             .storage
             .archive_resend_keys(account, REMEMBERED_MESSAGES as u32, Timestamp(0))
@@ -338,8 +338,7 @@ impl Resends {
         Ok(Watch::Window(Box::new(Window::new(sent, suspicion))))
     }
 
-    /// What the archive has of it. Ages count from its last message, not from now: a clock that was set since then
-    /// makes none older.
+    /// The recently sent messages in the archive. Ages count from its last message, so that a clock change makes none older.
     async fn archived(
         &self,
         account: AccountId,
@@ -389,14 +388,14 @@ impl Window {
         }
     }
 
-    /// Whether the account has sent this message before. `stanza` with both addresses.
+    /// Whether the account has sent this message before. `stanza` must have `from` and `to`.
     pub fn recognises(&mut self, stanza: &Stanza) -> bool {
-        let looked = Fingerprint::new(stanza, &self.suspicion.failed);
+        let candidate = Fingerprint::new(stanza, &self.suspicion.failed);
         // Most are new.
-        if !looked.keys().any(|key| self.keys.contains(&key)) {
+        if !candidate.keys().any(|key| self.keys.contains(&key)) {
             return false;
         }
-        let found = self.sent.iter().position(|sent| looked.is(sent));
+        let found = self.sent.iter().position(|sent| candidate.is(sent));
         found.map(|at| self.sent.swap_remove(at)).is_some()
     }
 }
@@ -446,10 +445,10 @@ mod tests {
         let mut late = now + WATCHED;
         for _ in 0..10 {
             assert!(watch.holds(&stanza(NAMED), late));
-            late += TRY;
+            late += ATTEMPT_TIME;
             watch.forget_if_over(late);
         }
-        watch.forget_if_over(late + TRY);
+        watch.forget_if_over(late + ATTEMPT_TIME);
         assert!(!watch.holds(&stanza(NAMED), late));
     }
 

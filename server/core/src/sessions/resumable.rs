@@ -11,7 +11,7 @@ use smallvec::SmallVec;
 
 use crate::sessions::SessionHandle;
 
-/// One session, as its id tells of it.
+/// A session, as encoded in a resumption id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Resumable {
     /// The [`jid_digest`] of the session's full JID.
@@ -20,31 +20,29 @@ pub struct Resumable {
     pub since: Timestamp,
 }
 
-/// A session, and before it those whose ends its client may not have got over yet: each began on a stream
-/// that had failed to resume the one listed after it. Newest first. What was sent on one of them may be sent
-/// again after the last, because no acknowledgement since is sure to have come.
+/// A session and its predecessors, newest first. Each began on a stream that failed to resume the next one in the list. The
+/// messages of any of them may be resent, because the client may have received no acknowledgement since.
 pub type Lineage = SmallVec<[Resumable; 1]>;
 
-/// Sessions of a lineage; the oldest of more is forgotten.
+/// The most sessions in a lineage. Beyond this, the oldest is dropped.
 const LINEAGE_MAX: usize = 4;
 
-/// A full JID in short.
+/// A 64-bit digest of a full JID.
 pub fn jid_digest(full: &str) -> u64 {
     let digest = digest(&SHA256, full.as_bytes());
     let (first, _) = digest.as_ref().split_at(8);
     u64::from_be_bytes(first.try_into().expect("eight bytes"))
 }
 
-/// Ids of sessions with stream management. An id tells the session's lineage, also when nothing else knows of it
-/// any more. It is security-relevant (XEP-0198 §9): at least 128 bits that nobody can guess, good only for the
-/// account that got it.
+/// The sessions with stream management, by id. An id encodes the session's lineage, which therefore outlives the session. Ids are
+/// security-relevant (XEP-0198 §9): they have at least 128 unguessable bits, and are valid only for their account.
 pub struct Resumables {
     sessions: Mutex<HashMap<String, Arc<SessionHandle>>>,
     ids: SealedIds,
 }
 
 impl Resumables {
-    /// Nobody waits; `ids` makes and reads the ids.
+    /// Creates an empty registry. `ids` encodes and decodes the ids.
     pub fn new(ids: SealedIds) -> Resumables {
         Resumables {
             sessions: Mutex::default(),
@@ -79,7 +77,7 @@ impl Resumables {
         self.ids.seal(session.jid, session.since.0.cast_unsigned())
     }
 
-    /// What an id tells. Of an id we did not give: sessions that nobody ever had, or none.
+    /// Decodes an id. One that this server has not issued gives sessions that never existed, or none.
     pub fn read(&self, id: &str) -> Lineage {
         let blocks = id.as_bytes().chunks(ID_LEN).take(LINEAGE_MAX);
         let sealed = blocks.filter_map(|block| std::str::from_utf8(block).ok());
@@ -92,12 +90,12 @@ impl Resumables {
             .collect()
     }
 
-    /// A session of an earlier run keeps its id.
+    /// Registers a restored session under its previous id.
     pub fn restore(&self, id: String, handle: &Arc<SessionHandle>) {
         self.sessions.lock().insert(id, handle.clone());
     }
 
-    /// The session of an id, for its own account.
+    /// The session with this id, if it belongs to `account`.
     pub fn find(&self, id: &str, account: &str) -> Option<Arc<SessionHandle>> {
         let sessions = self.sessions.lock();
         sessions
@@ -111,12 +109,12 @@ impl Resumables {
         self.sessions.lock().clone()
     }
 
-    /// The session has ended.
+    /// Removes a session that has ended.
     pub fn remove(&self, id: &str) {
         self.sessions.lock().remove(id);
     }
 
-    /// A session has ended that can no longer say its id.
+    /// Removes a session by its key, if its id is no longer available.
     pub fn remove_session(&self, key: u64) -> Option<Resumable> {
         let mut sessions = self.sessions.lock();
         let mut ids = sessions.iter().filter(|(_, handle)| handle.key == key);
@@ -126,7 +124,7 @@ impl Resumables {
     }
 }
 
-/// What a new session's id tells of those before it: of several with one JID the earliest stands for all.
+/// The predecessors to encode in a new session's id. Of several with the same JID, only the earliest is kept.
 fn forebears(failed: &[Resumable]) -> Lineage {
     let mut before = Lineage::new();
     for session in failed {

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 
 const MINUTE_MICROS: i64 = 60 * 1_000_000;
 
-/// How often each has done something within this minute.
+/// Counts events by key within the current minute.
 #[derive(Debug)]
 pub struct PerMinute<K> {
     minute: i64,
@@ -30,7 +30,7 @@ impl<K> Default for PerMinute<K> {
 }
 
 impl<K: Hash + Eq> PerMinute<K> {
-    /// Counts so many times more; false where that is more than `max`.
+    /// Adds `times` to a key's count. Returns false if the count exceeds `max`.
     pub fn count(&mut self, who: K, times: u32, max: u32, now: Timestamp) -> bool {
         let minute = now.0 / MINUTE_MICROS;
         if minute != self.minute {
@@ -54,7 +54,7 @@ impl Strangers {
     /// Counts a message or subscription request that somebody of `domain` sends to an account.
     ///
     /// # Errors
-    /// Which limit it is over. What is over that of its domain does not count for the account.
+    /// Names the limit that is exceeded. A stanza over its domain's limit does not count for the account.
     pub fn count(
         &self,
         limits: &Federation,
@@ -67,9 +67,10 @@ impl Strangers {
             return Err(over("federation.strangers_per_domain"));
         }
         let most = limits.strangers_per_account;
-        match self.accounts.lock().count(account, 1, most, now) {
-            true => Ok(()),
-            false => Err(over("federation.strangers_per_account")),
+        if self.accounts.lock().count(account, 1, most, now) {
+            Ok(())
+        } else {
+            Err(over("federation.strangers_per_account"))
         }
     }
 }

@@ -10,7 +10,7 @@ impl AccountChanges {
     /// Ends a room, with or without a running server.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn end_room(
         &self,
         room: &BareJid,
@@ -26,7 +26,7 @@ impl AccountChanges {
         };
         let order = RoomOrder::End(gone.clone());
         self.presence.order_room(room, order).await;
-        // It is still there where no server runs, and where that could not store it: then this says why.
+        // The room still exists if no server is running, or if it failed to store the change. This attempt reports why.
         let name = room.localpart().unwrap_or_default();
         match self.storage.room_find(room.domain(), name, now).await? {
             Some(RoomFound::Room(found, ..)) => self
@@ -38,10 +38,10 @@ impl AccountChanges {
         }
     }
 
-    /// Changes a room, with or without a running server. `stored` is what the change comes to by what storage knows.
+    /// Changes a room, with or without a running server. `stored` is the result of applying the change to the stored room.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn change_room(
         &self,
         room: &BareJid,
@@ -51,7 +51,7 @@ impl AccountChanges {
     ) -> Result<(), eider_storage::Error> {
         let (settings, affiliations) = stored;
         self.presence.order_room(room, RoomOrder::Set(change)).await;
-        // It is done where a room of ours could store it. Else this says why not.
+        // A running room may have stored the change already. Otherwise store it here, which reports any failure.
         let name = room.localpart().unwrap_or_default();
         let now = eider_base::clock::timestamp();
         let found = self.storage.room_find(room.domain(), name, now).await?;

@@ -232,9 +232,10 @@ async fn ask(
 
 /// Gives an account back to this server if it has been added to `local_accounts`.
 fn local_updates(source: &HostSource, account: &AccountSummary) -> Vec<StatusUpdate> {
-    match is_local(source, account) {
-        true => welcome(&account.status, AccountSource::Local),
-        false => Vec::new(),
+    if is_local(source, account) {
+        welcome(&account.status, AccountSource::Local)
+    } else {
+        Vec::new()
     }
 }
 

@@ -39,9 +39,10 @@ impl Outcome {
             _ => Deliver::None,
         };
         // §3.3.3: the offline storage stands for the bare JID.
-        let is_exact = match out.to.is_bare() {
-            true => (deliver != Deliver::None).then_some(deliver == Deliver::Stored),
-            false => Some(takers == Some(Takers::Resource) && !hides_resource),
+        let is_exact = if out.to.is_bare() {
+            (deliver != Deliver::None).then_some(deliver == Deliver::Stored)
+        } else {
+            Some(takers == Some(Takers::Resource) && !hides_resource)
         };
         Outcome {
             deliver: Some(deliver),
@@ -163,8 +164,9 @@ fn dropped(next: Next) -> Next {
         rows: all.rows,
         ..Message::new(all.stanza, all.from, all.to)
     };
-    match own.is_stored() {
-        true => Next::Commit(own),
-        false => Next::Deliver(own),
+    if own.is_stored() {
+        Next::Commit(own)
+    } else {
+        Next::Deliver(own)
     }
 }

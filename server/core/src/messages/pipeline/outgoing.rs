@@ -38,7 +38,7 @@ impl Outgoing<'_> {
             return Err(StanzaError::new(StanzaCondition::JidMalformed).kind(ErrorType::Modify));
         }
         let to_self = self.to.bare_str() == self.from.bare_str();
-        if !to_self && self.sender.is_some_and(|cache| cache.blocks(self.to)) {
+        if !to_self && self.sender.is_some_and(|cached| cached.blocks(self.to)) {
             return Err(blocked_error());
         }
         Ok(self.stamped(stanza))

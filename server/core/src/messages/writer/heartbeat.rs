@@ -5,7 +5,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// A writer whose loop has not turned for so long hangs: each of its waits is shorter.
+/// The writer is stuck if its loop has not run for this long, because all of its waits are shorter.
 const STUCK: Duration = Duration::from_secs(10);
 
 /// How the last commit ended.
@@ -15,7 +15,7 @@ pub enum Outcome {
     Written,
     /// Surely not stored.
     Failed,
-    /// Not known yet; being asked for.
+    /// Not known yet. The writer is querying the database.
     Unknown,
 }
 
@@ -36,7 +36,7 @@ pub enum Trouble {
     /// Its task is gone.
     #[error("the archive writer has exited")]
     Ended,
-    /// Its loop does not turn.
+    /// Its loop has not run for this long.
     #[error("the archive writer has been stuck for {} s", .0.as_secs())]
     Stuck(Duration),
     /// The last commit failed.
@@ -56,12 +56,12 @@ impl Pulse {
         }))
     }
 
-    /// The writer's loop turns.
+    /// Records an iteration of the writer's loop.
     pub(super) fn turn(&self, now: Instant) {
         self.0.lock().turned = now;
     }
 
-    /// A commit has come to this. Of an outcome that stays the same the first time counts.
+    /// Records a commit's outcome. Repeated failures keep the time of the first.
     pub(super) fn note(&self, outcome: Outcome, now: Instant) {
         let mut state = self.0.lock();
         state.turned = now;
@@ -74,7 +74,7 @@ impl Pulse {
         self.0.lock().ended = true;
     }
 
-    /// A write by another way has succeeded after a commit that failed.
+    /// Clears a failed commit, because another write has succeeded since.
     pub fn recovered(&self, now: Instant) {
         let mut state = self.0.lock();
         if state.last.0 == Outcome::Failed {
@@ -82,7 +82,7 @@ impl Pulse {
         }
     }
 
-    /// Whether the writer's loop turns.
+    /// Whether the writer's loop has run recently.
     pub fn beats(&self, now: Instant) -> bool {
         let state = self.0.lock();
         !state.ended && now.saturating_duration_since(state.turned) < STUCK

@@ -140,9 +140,10 @@ impl Queue {
         let waiting = state.by_weight.entry(Reverse(submission.weight));
         waiting.or_default().push_back(submission);
         while state.stanzas > self.stanzas_max || state.bytes > self.bytes_max {
-            let limit = match state.stanzas > self.stanzas_max {
-                true => "archive_queue_stanzas",
-                false => "archive_queue_bytes",
+            let limit = if state.stanzas > self.stanzas_max {
+                "archive_queue_stanzas"
+            } else {
+                "archive_queue_bytes"
             };
             let Some(lightest) = state.pop_lightest() else {
                 break;

@@ -22,33 +22,33 @@ use crate::peers::messages;
 use crate::sessions::federation::StreamNews;
 use crate::sessions::resumable::{Lineage, Resumable, jid_digest};
 
-/// Messages between two people that are remembered: no more are unconfirmed on a stream of ours.
+/// The most messages that are remembered per sender and recipient. This server's own streams never have more unconfirmed.
 const WINDOW_MESSAGES: usize = 10_000;
 const PAGE_MESSAGES: u32 = 500;
-/// Windows that are held of one pair of domains; beyond them all are read anew.
+/// The most windows that are cached per pair of domains. Beyond this, all are read again.
 const WINDOWS_MAX: usize = 10_000;
-/// Domains that are remembered; beyond them all are in doubt.
+/// The most domains that are tracked. Beyond this, duplicates are expected from all domains.
 const DOMAINS_MAX: usize = 100_000;
 
 /// Longer than any run.
 const ALWAYS: Duration = Duration::from_secs(20 * 365 * 86_400);
 
-/// Stand for the session in a [`messages::Doubt`] of one stream, and of several.
+/// The values of [`messages::Doubt::by`] for a doubt that is caused by one stream, and by several.
 const BY_STREAM: u64 = 0;
 const BY_STREAMS: u64 = 1;
 
-/// What one account has from one sender, lately.
+/// The keys of the messages that one account has recently received from one sender.
 type Window = HashSet<Key, RandomState>;
 
-/// While messages are compared.
+/// A period in which messages are checked for duplicates.
 struct Doubt {
     until: Instant,
-    /// Older ones are not looked at.
+    /// Older messages are not compared.
     since: Timestamp,
-    /// Whether there are several streams: then what one brings may come by another too. What one stream alone brings twice, its
-    /// sender has said twice.
+    /// Whether there are several streams, so that a message may arrive on two of them. If a single stream carries a message
+    /// twice, its sender has really sent it twice.
     is_shared: bool,
-    /// Whether only what was under way between two homes is in doubt: that is the last which the addressee has of its sender.
+    /// Whether only messages in transit between two homes can be duplicates. Those are the latest from their sender.
     is_of_homes: bool,
     /// By sender and addressee, with the addressee's name.
     windows: HashMap<(BareJid, AccountId), (BareJid, Window), RandomState>,
@@ -66,26 +66,26 @@ impl Doubt {
     }
 }
 
-/// From a domain of theirs to one of ours.
+/// The state of the streams from one remote domain to one local domain.
 struct Pair {
     ours: String,
     streams: u32,
-    /// Until then the next stream may bring something again.
+    /// Until this time, the next stream may carry duplicates.
     broken_until: Instant,
     doubt: Option<Doubt>,
 }
 
 struct State {
-    /// Until then every stream is in doubt of whose forerunner nothing is known: an earlier run, or another member, may have had
-    /// it.
+    /// Until this time, a stream without a known predecessor may carry duplicates: an earlier run or another member may have had
+    /// one.
     unknown_until: Instant,
     domains: HashMap<String, Vec<Pair>, RandomState>,
     /// Senders whose last message came from another home with a doubt.
-    told: HashMap<Jid, Told, RandomState>,
+    reported: HashMap<Jid, ReportedDoubt, RandomState>,
 }
 
-struct Told {
-    /// That home.
+struct ReportedDoubt {
+    /// The run that reported the doubt.
     run: Run,
     /// See [`messages::Doubt::by`].
     by: u64,
@@ -94,16 +94,16 @@ struct Told {
 
 impl State {
     fn doubt(&mut self, from: &Jid, to: &Jid, now: Instant) -> Option<&mut Doubt> {
-        if !self.told.contains_key(from) {
+        if !self.reported.contains_key(from) {
             return self.doubt_of_streams(from, to, now);
         }
-        Some(&mut self.told.get_mut(from)?.doubt).filter(|told| now <= told.until)
+        Some(&mut self.reported.get_mut(from)?.doubt).filter(|reported| now <= reported.until)
     }
 
     fn doubt_of_streams(&mut self, from: &Jid, to: &Jid, now: Instant) -> Option<&mut Doubt> {
         let mut pairs = self.domains.get_mut(from.domain())?.iter_mut();
         let pair = pairs.find(|pair| pair.ours == to.domain())?;
-        // One of several streams may be dead at any time, and what it has brought come again by another.
+        // With several streams, one may break at any time and its messages be resent on another.
         if pair.doubt.take_if(|doubt| doubt.until < now).is_some() && pair.streams > 1 {
             pair.doubt = Some(Doubt::new(
                 pair.streams,
@@ -113,7 +113,7 @@ impl State {
         pair.doubt.as_mut()
     }
 
-    /// Nobody tells how that stream ends.
+    /// Records a stream on another member, which does not report how the stream ends.
     fn note_elsewhere(&mut self, theirs: &str, now: (Instant, Timestamp)) {
         let Some(pairs) = self.domains.get_mut(theirs) else {
             return;
@@ -150,7 +150,7 @@ impl State {
         });
         let pair = &mut pairs[at];
         let is_in_doubt = match news {
-            // The one before it is often dead, and does not know.
+            // The previous stream has often broken without being noticed.
             StreamNews::Began => {
                 pair.streams += 1;
                 now < std::mem::replace(&mut pair.broken_until, now) || pair.streams > 1
@@ -171,13 +171,13 @@ impl State {
     }
 }
 
-/// Why a message may have come before: its sender says so, or it was repeated after the death of a home.
+/// The doubt for a message: the one that its sender reported, or a new one if it was repeated after a failover.
 pub fn doubt_of(
-    told: Option<messages::Doubt>,
+    reported: Option<messages::Doubt>,
     repeated: Option<Timestamp>,
     stanza: &Stanza,
 ) -> Option<messages::Doubt> {
-    told.or_else(|| {
+    reported.or_else(|| {
         let (since, from) = (repeated?.0, stanza.from()?);
         let failed = vec![(jid_digest(from.as_str()), since)];
         Some(messages::Doubt {
@@ -188,12 +188,12 @@ pub fn doubt_of(
     })
 }
 
-/// What a message is.
+/// The result of a duplicate check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Seen {
-    /// It has not come before.
+    /// The message is new.
     New,
-    /// It has.
+    /// The message is a duplicate.
     Again,
     /// [`FederatedResends::load`] has to find out.
     Unknown,
@@ -206,12 +206,12 @@ pub struct FederatedResends {
 }
 
 impl FederatedResends {
-    /// Every server may send something again after a start, which is now; and a member at any time.
+    /// Expects duplicates from every server for a while after the start, and permanently on a cluster member.
     pub fn new(storage: Arc<dyn Storage>, is_member: bool) -> FederatedResends {
         let state = State {
             unknown_until: Instant::now() + if is_member { ALWAYS } else { REMEMBERED },
             domains: HashMap::default(),
-            told: HashMap::default(),
+            reported: HashMap::default(),
         };
         FederatedResends {
             storage,
@@ -219,7 +219,7 @@ impl FederatedResends {
         }
     }
 
-    /// Of a stream from a domain of theirs to one of ours.
+    /// Records a change of a stream from the remote domain `theirs` to the local domain `ours`.
     pub fn stream(&self, theirs: &str, ours: &str, news: StreamNews) {
         let now = (Instant::now(), eider_base::clock::timestamp());
         self.state.lock().note(theirs, ours, news, now);
@@ -231,12 +231,12 @@ impl FederatedResends {
         self.state.lock().note_elsewhere(theirs, now);
     }
 
-    /// What the home `run` says of the message of this sender that is looked at next; whether it may have come before.
-    pub fn tell(&self, from: &Jid, run: Run, told: Option<&messages::Doubt>) -> bool {
-        let (all, now) = (&mut self.state.lock().told, Instant::now());
+    /// Records the doubt that `run` has reported for this sender's next message. Returns whether that may be a duplicate.
+    pub fn tell(&self, from: &Jid, run: Run, reported: Option<&messages::Doubt>) -> bool {
+        let (all, now) = (&mut self.state.lock().reported, Instant::now());
         let known = all.get_mut(from).filter(|known| now <= known.doubt.until);
-        match (told, known) {
-            // A dead home's last words may come after its heir has said them again.
+        match (reported, known) {
+            // A dead home's last messages can arrive after its successor has repeated them.
             (None, Some(known)) if known.run != run => {
                 if std::mem::replace(&mut known.by, run) != run {
                     known.doubt.windows.clear();
@@ -246,29 +246,29 @@ impl FederatedResends {
                 all.remove(from);
                 return false;
             }
-            (Some(told), Some(known))
-                if (known.by, known.doubt.since.0) == (told.by, told.since) =>
+            (Some(reported), Some(known))
+                if (known.by, known.doubt.since.0) == (reported.by, reported.since) =>
             {
                 known.doubt.until = now + WATCHED;
             }
-            (Some(told), _) => {
+            (Some(reported), _) => {
                 if all.len() >= WINDOWS_MAX && all.len().is_power_of_two() {
                     all.retain(|_, known| now <= known.doubt.until);
                 }
-                let (by, since) = (told.by, Timestamp(told.since));
+                let (by, since) = (reported.by, Timestamp(reported.since));
                 let doubt = Doubt {
                     since,
                     is_shared: by == BY_STREAMS,
-                    is_of_homes: by > BY_STREAMS || told.is_repeated(),
+                    is_of_homes: by > BY_STREAMS || reported.is_repeated(),
                     ..Doubt::new(1, (now, since))
                 };
-                all.insert(from.clone(), Told { run, by, doubt });
+                all.insert(from.clone(), ReportedDoubt { run, by, doubt });
             }
         }
         true
     }
 
-    /// What the home of the addressee is told with a stanza that has come by a stream here.
+    /// The doubt to send to the addressee's home with a stanza that has arrived on a stream here.
     pub fn to_tell(&self, from: &Jid, to: &Jid) -> Option<messages::Doubt> {
         let mut state = self.state.lock();
         let doubt = state.doubt_of_streams(from, to, Instant::now())?;
@@ -283,12 +283,12 @@ impl FederatedResends {
         })
     }
 
-    /// This sender's streams end here: what was told of it earlier would stand before what they say.
+    /// Forgets the reported doubt for a sender whose streams are now on this member. It would override their state.
     pub fn untell(&self, from: &Jid) {
-        self.state.lock().told.remove(from);
+        self.state.lock().reported.remove(from);
     }
 
-    /// What was read of this sender for the streams here may lack what one at another member brings.
+    /// Drops the local streams' windows for this sender, which may lack messages from a stream on another member.
     pub fn forget_of_streams(&self, from: &Jid, to: &Jid) {
         let mut state = self.state.lock();
         if let Some(doubt) = state.doubt_of_streams(from, to, Instant::now()) {
@@ -297,18 +297,20 @@ impl FederatedResends {
         }
     }
 
-    /// What was read may lack what other homes have stored for these accounts since.
+    /// Drops the windows of these accounts, which may lack messages that other homes have stored since.
     pub fn forget_read(&self, is_new: impl Fn(&str) -> bool) {
-        let State { told, domains, .. } = &mut *self.state.lock();
+        let State {
+            reported, domains, ..
+        } = &mut *self.state.lock();
         let pairs = domains.values_mut().flatten();
         let of_streams = pairs.filter_map(|pair| pair.doubt.as_mut());
-        for doubt in of_streams.chain(told.values_mut().map(|told| &mut told.doubt)) {
+        for doubt in of_streams.chain(reported.values_mut().map(|reported| &mut reported.doubt)) {
             doubt.windows.retain(|_, (to, _)| !is_new(to.as_str()));
         }
     }
 
-    /// Has `then` act on what a message for this account is, before another stream can bring the same. `keeps`: whether a new one
-    /// is stored.
+    /// Checks whether a message is a duplicate, and calls `then` before another stream can deliver the same one. `keeps` is
+    /// whether a new message will be stored.
     pub fn look<R>(
         &self,
         stanza: &Stanza,
@@ -335,25 +337,25 @@ impl FederatedResends {
         then(if is_again { Seen::Again } else { Seen::New })
     }
 
-    /// For a message to a room, which compares by itself: as if its sender had failed to resume a session.
+    /// The lineage with which a room checks a message for duplicates, as if its sender had failed to resume a session.
     pub fn suspects(&self, from: &Jid, to: &Jid) -> Option<Lineage> {
         let since = self.state.lock().doubt(from, to, Instant::now())?.since;
         let jid = jid_digest(from.as_str());
         Some(Lineage::from([Resumable { jid, since }]))
     }
 
-    /// A message was not stored after all.
+    /// Drops the cached windows, because a message was not stored after all.
     pub fn forget(&self, from: &Jid, to: &Jid) {
         if let Some(doubt) = self.state.lock().doubt(from, to, Instant::now()) {
             doubt.windows.clear();
         }
     }
 
-    /// Reads what the account at `to` has of `from`, once all that was on its way there is stored. `under_way`: so many
-    /// stanzas of one sender can be between two homes.
+    /// Loads the account's recent messages from `from`. Call it once pending messages are stored. `under_way` is the most stanzas
+    /// of one sender that can be in transit between two homes.
     ///
     /// # Errors
-    /// Storage's.
+    /// If the database fails.
     pub async fn load(
         &self,
         from: &Jid,
@@ -377,7 +379,7 @@ impl FederatedResends {
         let keys = (self.storage).archive_resend_keys(account, WINDOW_MESSAGES as u32, since);
         had.extend(keys.await?.iter().filter_map(stored_arrival));
         let mut state = self.state.lock();
-        // What was read for an earlier doubt lacks what has come since.
+        // A result that was read for an earlier doubt lacks the newer messages.
         let doubt = state.doubt(from, to, Instant::now());
         if let Some(doubt) = doubt.filter(|doubt| doubt.since == since) {
             if doubt.windows.len() >= WINDOWS_MAX {
@@ -436,7 +438,7 @@ mod tests {
         let mut state = State {
             unknown_until: start + REMEMBERED,
             domains: HashMap::default(),
-            told: HashMap::default(),
+            reported: HashMap::default(),
         };
         let jids = ["a@far", "b@here"].map(|jid| Jid::parse(jid).expect("a JID"));
         let mut after = |news: &[StreamNews], now: Instant| {

@@ -16,15 +16,15 @@ use smallvec::SmallVec;
 
 use crate::sessions::resumable::{Resumable, jid_digest};
 
-/// The beginning of a digest: enough where only the account itself could gain by two that are equal.
+/// A truncated digest. That is enough, because only the account itself could gain from a collision.
 pub type Key = NonZeroU64;
 
-/// First byte of a stored key: what follows it.
+/// The first byte of a stored key, which identifies its format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stored {
-    /// Only of earlier versions: an origin-id with all of the payload.
+    /// An origin-id with the whole payload. Only earlier versions write it.
     ExactOriginId = 1,
-    /// An id with the payload; of earlier versions with its chat states.
+    /// An id with the payload. Earlier versions included chat states.
     Id = 2,
     /// An origin-id, and the readable body.
     OriginId = 3,
@@ -32,21 +32,21 @@ enum Stored {
     Arrived = 4,
 }
 
-/// What an origin-id names.
+/// The identity of a message that has an origin-id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Named {
-    /// Of origin-id, addressee and type.
+    /// The digest of origin-id, addressee and type.
     key: Key,
-    /// `None`: the message is encrypted.
+    /// The digest of the body, or `None` if the message is encrypted.
     readable: Option<Key>,
 }
 
-/// A message that was sent, as it may be recognised. Many of them are held.
+/// The digests of a sent message. Many of these are kept in memory.
 #[derive(Debug)]
 pub struct Sent {
     at: Timestamp,
     named: Option<Named>,
-    /// By a name and the payload; an id only of what the sessions sent that could not be resumed.
+    /// The digest of an identifier and the payload. A plain id counts only for sessions that could not be resumed.
     exact: Option<Key>,
 }
 
@@ -80,7 +80,7 @@ impl Sent {
         (named.is_some() || exact.is_some()).then_some(Sent { at, named, exact })
     }
 
-    /// By what it may be found.
+    /// The keys under which the message can be found.
     pub fn keys(&self) -> impl Iterator<Item = Key> {
         let named = self.named.map(|named| named.key);
         named.into_iter().chain(self.exact)
@@ -90,12 +90,12 @@ impl Sent {
 /// A message that is to be compared with those sent before.
 pub struct Fingerprint {
     named: Option<Named>,
-    /// Each with the time since which a message may have been sent to be this one.
+    /// Digests of identifier and payload, each with the earliest time at which the original can have been sent.
     exact: SmallVec<[(Timestamp, Key); 2]>,
 }
 
 impl Fingerprint {
-    /// Of a message with both addresses, whose stream has failed to resume these sessions.
+    /// `stanza` must have `from` and `to`. `failed` lists the sessions that its stream failed to resume.
     pub fn new(stanza: &Stanza, failed: &[Resumable]) -> Fingerprint {
         let mut exact = SmallVec::new();
         if let Some(name) = origin_id(stanza) {
@@ -116,7 +116,7 @@ impl Fingerprint {
         }
     }
 
-    /// By what those it may be the same as are found.
+    /// The keys under which its original could be found.
     pub fn keys(&self) -> impl Iterator<Item = Key> {
         let named = self.named.map(|named| named.key);
         named
@@ -124,7 +124,7 @@ impl Fingerprint {
             .chain(self.exact.iter().map(|(_, key)| *key))
     }
 
-    /// Whether it is that message.
+    /// Whether this message is a duplicate of `sent`.
     pub fn is(&self, sent: &Sent) -> bool {
         let is_named = match (self.named, sent.named) {
             (Some(one), Some(other)) if one.key == other.key => {
@@ -138,12 +138,12 @@ impl Fingerprint {
     }
 }
 
-/// Whether a message can be the same as one sent before: without a name that counts it is always new.
+/// Whether a message can be a duplicate. Without a usable id or origin-id, it is always new.
 pub fn is_comparable(stanza: &Stanza, failed: &[Resumable]) -> bool {
     (!failed.is_empty() && stanza.id().is_some()) || origin_id(stanza).is_some()
 }
 
-/// How a message of an account without an archive is recognised later. `stanza` with both addresses.
+/// The key to store for a message that its account does not archive. `stanza` must have `from` and `to`.
 pub fn resend_key(account: AccountId, stanza: &Stanza, at: Timestamp) -> Option<ResendKey> {
     let mut key = Vec::with_capacity(17);
     match named(stanza) {
@@ -161,25 +161,25 @@ pub fn resend_key(account: AccountId, stanza: &Stanza, at: Timestamp) -> Option<
     Some(ResendKey { account, key, at })
 }
 
-/// What a message of another server is known by: sender, addressee, id and payload.
+/// The key of a message from a remote server: a digest of sender, addressee, id and payload.
 pub fn arrived(stanza: &Stanza) -> Option<Key> {
     id_digest(stanza, jid_digest(stanza.from()?.as_str())).map(short)
 }
 
-/// The same for an account that does not archive it.
+/// The key to store for a message from a remote server, if the account does not archive it.
 pub fn arrival_key(account: AccountId, stanza: &Stanza, at: Timestamp) -> Option<ResendKey> {
     let mut key = vec![Stored::Arrived as u8];
     key.extend(arrived(stanza)?.get().to_be_bytes());
     Some(ResendKey { account, key, at })
 }
 
-/// Reads that back; `None` for a key of what the account has sent.
+/// Parses the result of [`arrival_key`]. `None` for the key of a message that the account has sent.
 pub fn stored_arrival(stored: &ResendKey) -> Option<Key> {
     let key = stored.key.strip_prefix(&[Stored::Arrived as u8])?;
     Key::new(u64::from_be_bytes(key.try_into().ok()?))
 }
 
-/// An empty one names nothing.
+/// The message's origin-id, unless it is empty.
 fn origin_id(stanza: &Stanza) -> Option<String> {
     stanza_id::origin_id(stanza).filter(|id| !id.is_empty())
 }
@@ -205,8 +205,8 @@ fn named(stanza: &Stanza) -> Option<Named> {
     })
 }
 
-/// XEP-0380 §3.2: the mark of an encrypted message, or what some clients send without it. Its body is for those who
-/// cannot decrypt it, and says the same in all of them.
+/// Whether an element marks a message as encrypted (XEP-0380 §3.2), or is an encrypted payload, which some clients send without
+/// the mark. The body of such a message is a fallback text that never differs.
 fn is_encryption(child: &Child<'_>) -> bool {
     [
         ns::EME,
@@ -219,20 +219,20 @@ fn is_encryption(child: &Child<'_>) -> bool {
     .contains(&child.ns.as_ref())
 }
 
-/// An id says something only together with the session that sent it.
+/// Includes the sender's JID digest, because an id is unique only within its session.
 fn id_digest(stanza: &Stanza, jid: u64) -> Option<[u8; 16]> {
     let counts = |child: &Child<'_>| child.ns != ns::CHAT_STATES;
     digest(stanza, &stanza.id()?, Some(jid), counts)
 }
 
-/// As earlier versions stored it.
+/// The digest that earlier versions stored, which includes chat states.
 fn id_digest_with_states(stanza: &Stanza, jid: u64) -> Option<[u8; 16]> {
     let has_state = stanza.children().any(|child| child.ns == ns::CHAT_STATES);
     let id = stanza.id().filter(|_| has_state)?;
     digest(stanza, &id, Some(jid), |_| true)
 }
 
-/// Of name, sender where it matters, `to`, `type`, and those parts of the payload that count. Delays never do.
+/// Hashes `name`, the sender if given, `to`, `type`, and the children that `counts` selects. Delays are always left out.
 fn digest(
     stanza: &Stanza,
     name: &str,
