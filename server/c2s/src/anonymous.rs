@@ -11,10 +11,10 @@ use eider_core::peers::messages::Moving;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// No slot takes longer to be given away.
+/// Longer than any slot move takes.
 const RETENTION: Duration = Duration::from_secs(90);
 
-/// Those of a slot, from the last time that it was given away.
+/// The anonymous sessions from a slot's latest move.
 struct Parted {
     run: Run,
     epoch: u64,
@@ -27,7 +27,7 @@ struct Parted {
 pub struct Anonymous(Mutex<HashMap<Slot, Parted>>);
 
 impl Anonymous {
-    /// That run gives the slot of this session away.
+    /// Keeps a session whose slot `run` is handing over.
     pub fn keep(&self, run: Run, session: Moving) {
         let (mut all, now) = (self.0.lock(), Instant::now());
         let (slot, epoch) = (session.slot, session.epoch);
@@ -49,7 +49,7 @@ impl Anonymous {
         }
     }
 
-    /// Takes out those of the slots that have come here from the run that had them.
+    /// Removes and returns the sessions whose slots have moved here from the run that sent them.
     pub fn take(&self, has_come: impl Fn(Slot, Run) -> bool) -> Vec<Moving> {
         let (mut all, now) = (self.0.lock(), Instant::now());
         let taken = all.extract_if(|slot, parted| has_come(*slot, parted.run));

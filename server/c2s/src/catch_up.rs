@@ -18,7 +18,6 @@ const PAGE_BYTES: u64 = 64 * 1024;
 
 /// One owed message.
 pub struct Owed {
-    /// Its position.
     pub position: i64,
     /// The stanza with its stanza-id and the time it was received (XEP-0203).
     pub stanza: Stanza,
@@ -26,9 +25,9 @@ pub struct Owed {
     pub is_archived: bool,
 }
 
-/// A page read.
+/// One page of owed messages.
 pub struct OwedPage {
-    /// Its messages but those that cannot be read.
+    /// The messages, except those that cannot be parsed.
     pub messages: Vec<Owed>,
     /// Everything owed up to here was read.
     pub up_to: i64,
@@ -36,10 +35,10 @@ pub struct OwedPage {
     pub ends: bool,
 }
 
-/// A page read, or none where storage failed.
+/// The result of reading a page.
 pub type Page = Result<OwedPage, eider_storage::Error>;
 
-/// A session's way through what is owed.
+/// A session's progress in reading its owed messages.
 #[derive(Default)]
 pub struct CatchUp {
     /// Everything up to here was read.
@@ -48,9 +47,9 @@ pub struct CatchUp {
     pub drops: u64,
     /// The page being read.
     pub reading: Option<BoxFuture<'static, Page>>,
-    /// The page read, until what is queued has been taken.
+    /// A page that waits until the mailbox has been emptied.
     pub page: Option<Page>,
-    /// Another session has given debts back meanwhile: they may lie behind the cursor.
+    /// Whether another session has released debts meanwhile, which may precede the cursor.
     pub again: bool,
     /// Whether the session's active list has left messages in storage. Reading again would not reduce their number.
     pub has_denied: bool,
@@ -128,7 +127,7 @@ impl OwedMessages {
         })
     }
 
-    /// A row that cannot be read is logged and left: it must not keep the others back.
+    /// Builds the stanza for a row. A row that cannot be parsed is logged and skipped, so that it does not block the others.
     fn owed(&self, owner: AccountId, bare: &str, row: &ArchivedRow) -> Option<Owed> {
         let stanza = match Stanza::parse_stored(row.bytes.clone()) {
             Ok(stanza) => stanza,

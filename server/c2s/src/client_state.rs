@@ -30,11 +30,10 @@ enum Weight {
 #[derive(Debug, Default)]
 pub struct ClientState {
     inactive: bool,
-    /// Only while something is.
+    /// Allocated only while stanzas are held back.
     held: Option<Box<Held>>,
 }
 
-/// What is held back.
 #[derive(Debug, Default)]
 struct Held {
     /// Oldest first.
@@ -53,18 +52,18 @@ impl ClientState {
         self.inactive = true;
     }
 
-    /// The client is active again: everything held back, in the order it came.
+    /// Marks the client as active, and returns the held stanzas in order.
     pub fn activate(&mut self) -> Vec<Delivery> {
         self.inactive = false;
         self.release()
     }
 
-    /// What is held back, in bytes of a queue's bound.
+    /// The bytes that the held stanzas count against the queue's limit.
     pub fn held_bytes(&self) -> usize {
         self.held.as_ref().map_or(0, |held| held.bytes)
     }
 
-    /// Everything held back, in the order it came.
+    /// Removes and returns the held stanzas in order.
     pub fn release(&mut self) -> Vec<Delivery> {
         let held = self
             .held
@@ -84,7 +83,7 @@ impl ClientState {
                 .is_some_and(|from| to.directed().contains(from))
     }
 
-    /// Passes a stanza on: nothing, or it with what was held back before it.
+    /// Returns the stanzas to send now: none, or the held ones followed by this one.
     pub fn pass(&mut self, delivery: Delivery) -> Vec<Delivery> {
         if !self.inactive {
             return vec![delivery];

@@ -31,7 +31,6 @@ pub enum State {
 
 /// One stanza, or the end of the client's stream.
 pub enum Item {
-    /// A stanza.
     Stanza(Entry),
     /// The end of the input: the closing tag, or a lost connection.
     End(SessionEnd),
@@ -41,7 +40,6 @@ pub enum Item {
 pub struct Entry {
     /// The stanza as it was read.
     pub stanza: Stanza,
-    /// Its processing state.
     pub state: State,
     /// Whether stream management counts it: it was read after `<enable/>` (XEP-0198 §4).
     pub counted: bool,
@@ -83,7 +81,6 @@ impl Inbox {
         self.items.push_back(Item::End(end));
     }
 
-    /// Whether the inbox is empty.
     pub fn is_empty(&self) -> bool {
         self.items.is_empty()
     }

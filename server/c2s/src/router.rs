@@ -129,15 +129,12 @@ pub struct Router {
 
 /// The dependencies of a [`Router`].
 pub struct RouterParts {
-    /// The current configuration.
     pub config: ConfigWatch,
-    /// The database.
     pub storage: Arc<dyn Storage>,
     /// Bound sessions.
     pub sessions: Arc<Sessions>,
     /// The account cache.
     pub cache: Arc<AccountCache>,
-    /// Rosters.
     pub rosters: Arc<Rosters>,
     /// Delivery to local accounts.
     pub delivery: Arc<LocalDelivery>,
@@ -151,22 +148,18 @@ pub struct RouterParts {
     pub pep: Arc<Pep>,
     /// Creates recipients who are in an account source.
     pub sourced: Arc<SourcedAccounts>,
-    /// Group chats.
     pub rooms: Rooms,
     /// Publish-subscribe services.
     pub pubsub: PubsubServices,
     /// Duplicate detection.
     pub resends: Arc<Resends>,
-    /// Metrics.
     pub metrics: Arc<Metrics>,
-    /// Access rules.
     pub policy: Arc<Policy>,
     /// Remote servers and external components.
     pub remote_domains: Arc<RemoteDomains>,
 }
 
 impl Router {
-    /// Creates a router.
     pub fn new(parts: RouterParts) -> Router {
         let pipeline = Pipeline::new(
             parts.sessions.clone(),
@@ -211,7 +204,6 @@ impl Router {
         &self.routes
     }
 
-    /// Group chats.
     pub fn rooms(&self) -> &Rooms {
         &self.rooms
     }
@@ -246,9 +238,10 @@ impl Router {
         }
         let is_to_pubsub = matches!(destination, Destination::Component(Component::Pubsub, _));
         if stanza.kind() == Kind::Iq || is_to_pubsub {
-            let stay = match turn.holds_slot(from, &to) {
-                true => Ok(Stay::default()),
-                false => self.sessions.peers.enter(&to),
+            let stay = if turn.holds_slot(from, &to) {
+                Ok(Stay::default())
+            } else {
+                self.sessions.peers.enter(&to)
             };
             return match stay {
                 Err(slot) => self.ask_remote_home(from, stanza, slot),
@@ -405,9 +398,10 @@ impl Router {
     fn over_bound(&self, message: &Message) -> Option<StanzaError> {
         message.over_bound.then(|| {
             let archived = message.rows.iter().any(|row| row.debt && row.archived);
-            self.metrics.refused(match archived {
-                true => "offline_archived_messages",
-                false => "offline_messages",
+            self.metrics.refused(if archived {
+                "offline_archived_messages"
+            } else {
+                "offline_messages"
             });
             StanzaError::new(StanzaCondition::ServiceUnavailable)
         })
@@ -538,10 +532,10 @@ fn may_send(
         let is_own = destination.host().is_some_and(|host| host.name == own.name);
         !is_own && !own.anonymous_domains.iter().any(|one| one == to.domain())
     });
-    match is_denied_remote || leaves_host {
-        true => Err(StanzaError::new(StanzaCondition::NotAllowed)),
-        false => Ok(()),
+    if is_denied_remote || leaves_host {
+        return Err(StanzaError::new(StanzaCondition::NotAllowed));
     }
+    Ok(())
 }
 
 /// Sends a reply, if there is one, to the session that made the request.

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::stream_management::{Sent, StreamManagement};
 
-/// Format written now; older ones are read by what they lack.
+/// The default format. Fields that older versions did not write get their defaults.
 const VERSION: u32 = 1;
 /// The format of a session with a privacy list or invisibility. An older release ends such a session, instead of revealing it.
 const VERSION_WITH_PRIVACY: u32 = 2;
@@ -56,13 +56,13 @@ pub struct Saved {
     pub(crate) queue: Vec<SavedDelivery>,
     #[serde(default)]
     pub(crate) seats: Seats,
-    /// Where its home has died and this is its mirror: what its account had acknowledged.
+    /// Set if this is a mirror whose home has failed: the debts that the account had acknowledged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) mirrored: Option<(i64, Vec<(i64, i64)>)>,
-    /// A home has died with it lately: its client may send again what that had stored and not counted.
+    /// Whether its home has recently failed, so that the client may resend messages that were stored but not counted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_unsure: bool,
-    /// That home held presence back for its sleeping client.
+    /// Whether the failed home held presence back for the inactive client.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_missed: bool,
     /// Set if the session's device has push notifications.
@@ -145,20 +145,20 @@ pub struct Restored {
     pub sent: (u64, u64),
     /// Debts that it had no room for, and whether another client has them.
     pub left: Vec<(i64, bool)>,
-    /// What its account had acknowledged, where it comes from its mirror.
+    /// The debts that its account had acknowledged, if it is restored from a mirror.
     pub mirrored: Option<Acknowledged>,
-    /// Where a home has died with it lately.
+    /// Set if its home has recently failed.
     pub orphaned: Option<Orphaned>,
     /// The part of its resumption time that has passed.
     pub waited: Duration,
 }
 
-/// What a session has to see to when its client is back after the death of its home.
+/// The state that a session needs when its client resumes after a failover.
 #[derive(Debug, Clone, Copy)]
 pub struct Orphaned {
-    /// The client cannot have had more stanzas, unless that home went on without its mirror.
+    /// The most stanzas that the client can have received, unless the failed home continued without its mirror.
     pub sent: u32,
-    /// That home held presence back for it.
+    /// Whether the failed home held presence back for the client.
     pub has_missed: bool,
 }
 
@@ -191,9 +191,10 @@ impl Saved {
             .restored_acknowledged_to
             .unwrap_or(Timestamp::from_system(handle.since));
         let mut saved = Saved {
-            version: match privacy.as_ref().is_some_and(is_private) {
-                true => VERSION_WITH_PRIVACY,
-                false => VERSION,
+            version: if privacy.as_ref().is_some_and(is_private) {
+                VERSION_WITH_PRIVACY
+            } else {
+                VERSION
             },
             jid: handle.full.as_str().to_owned(),
             mechanism: mechanism.to_owned(),
@@ -238,7 +239,7 @@ impl Saved {
         }
     }
 
-    /// As storage takes it; it waits for its client from now on.
+    /// Converts the session to its database record. Its remaining resumption time starts now.
     pub(crate) fn stored(&self, id: String, account: AccountId) -> Option<SavedSession> {
         let mut resume = Duration::from_secs(self.resume_seconds);
         if let Some(hibernation) = self.hibernation {
@@ -254,7 +255,7 @@ impl Saved {
     }
 }
 
-/// Reads a session back. `None` where it was not written by a version we know.
+/// Parses a saved session. `None` if its format is unknown.
 pub fn restore(
     (id, account): (&str, Option<AccountId>),
     state: &[u8],
@@ -340,7 +341,7 @@ fn stanza(text: &str) -> Option<Stanza> {
     Stanza::parse_stored(Bytes::copy_from_slice(text.as_bytes())).ok()
 }
 
-/// As it is saved.
+/// The saved form of an unacknowledged stanza.
 pub(crate) fn delivery(sent: &Sent) -> SavedDelivery {
     SavedDelivery {
         stanza: text(&sent.bytes),

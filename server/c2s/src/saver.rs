@@ -10,13 +10,13 @@ use eider_base::tasks;
 use eider_storage::{SavedSession, Storage};
 use tokio::sync::{mpsc, oneshot};
 
-/// Sessions written in one transaction.
+/// The most sessions in one transaction.
 const GROUP_SESSIONS_MAX: usize = 256;
-/// Bytes written in one transaction, where one session alone is not more.
+/// The most bytes in one transaction, unless a single session is larger.
 const GROUP_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// How often a group is tried: the database may be about to come back.
+/// The number of attempts for a batch, because the database may be about to recover.
 const TRIES: u32 = 3;
-/// Between two tries.
+/// The pause between attempts.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
 struct Job {
@@ -24,7 +24,7 @@ struct Job {
     done: oneshot::Sender<bool>,
 }
 
-/// The way in. Cheap to clone; the task ends with its last holder.
+/// A handle for saving sessions. Cheap to clone; the task ends when the last handle is dropped.
 #[derive(Clone)]
 pub struct Saver(mpsc::Sender<Job>);
 
@@ -72,7 +72,7 @@ async fn run(storage: Arc<dyn Storage>, mut jobs: mpsc::Receiver<Job>) {
         }
         let saved = write(storage.as_ref(), &sessions).await;
         for done in waiting {
-            // Who does not wait any more does not need to know.
+            // The session may have stopped waiting.
             let _ = done.send(saved);
         }
     }
@@ -80,7 +80,7 @@ async fn run(storage: Arc<dyn Storage>, mut jobs: mpsc::Receiver<Job>) {
 
 async fn write(storage: &dyn Storage, sessions: &[SavedSession]) -> bool {
     for attempt in 1..=TRIES {
-        // Saved twice is saved: an attempt of unknown outcome is simply made again.
+        // Saving is idempotent, so an attempt with an unknown outcome can be repeated.
         match storage.sessions_save(sessions).await {
             Ok(()) => return true,
             Err(error) => tracing::warn!(

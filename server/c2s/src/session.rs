@@ -55,7 +55,6 @@ use crate::stream_management::StreamManagement;
 
 /// The parts of the server that all sessions share.
 pub struct SessionParts {
-    /// The current configuration.
     pub config: ConfigWatch,
     /// Routes the client's stanzas.
     pub router: Arc<Router>,
@@ -65,7 +64,6 @@ pub struct SessionParts {
     pub resumables: Arc<Resumables>,
     /// Handles presence, for example when a session ends.
     pub presence: Arc<Presence>,
-    /// The database.
     pub storage: Arc<dyn Storage>,
     /// Makes the ids of archived messages.
     pub stanza_ids: Arc<eider_core::messages::stanza_ids::StanzaIds>,

@@ -14,17 +14,16 @@ use eider_xmpp::stanza::{Kind, Stanza};
 /// The client's `h` is beyond what was sent (XEP-0198 §4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HandledTooHigh {
-    /// What the client says.
+    /// The count that the client has reported.
     pub h: u32,
-    /// What was sent.
+    /// The number of stanzas sent.
     pub send_count: u32,
 }
 
-/// A stanza that the client has not acknowledged. Its bytes are what sending it again takes: of the
-/// stanza nothing else is kept.
+/// A stanza that the client has not acknowledged. Only its bytes are kept, because resending needs nothing else.
 #[derive(Debug, Clone)]
 pub struct Sent {
-    /// As it was written.
+    /// The stanza as it was written.
     pub bytes: Bytes,
     /// The position of the delivery debt that acknowledging this stanza clears, if any.
     pub debt: Option<i64>,
@@ -45,7 +44,7 @@ impl Sent {
         Some(with_delay(stanza, self.at, host))
     }
 
-    /// The stanza, where its client has not taken it; what was written reads again.
+    /// Parses the stanza again, for passing it on if the client never acknowledges it.
     pub fn into_delivery(self) -> Option<Delivery> {
         Some(Delivery {
             stanza: Stanza::parse_stored(self.bytes).ok()?,
@@ -171,7 +170,7 @@ impl StreamManagement {
         }
     }
 
-    /// The client has handled `h` stanzas: those it newly acknowledges leave the queue. The debts that it pays.
+    /// Removes the stanzas that the client's count `h` newly acknowledges, and returns the debts that this pays.
     ///
     /// # Errors
     /// [`HandledTooHigh`]; a smaller `h` than before counts as one, modulo 2³².
@@ -204,12 +203,12 @@ impl StreamManagement {
         &self.queue
     }
 
-    /// What they cost, without the answers among them.
+    /// The size of the unacknowledged stanzas, excluding answers.
     pub fn queue_bytes(&self) -> usize {
         self.queue_bytes
     }
 
-    /// What the answers among them cost.
+    /// The size of the unacknowledged answers.
     pub fn answer_bytes(&self) -> usize {
         self.answer_bytes
     }
@@ -226,19 +225,19 @@ impl StreamManagement {
         !self.requested && (self.unrequested >= stanzas || self.unrequested_bytes >= bytes)
     }
 
-    /// Whether anything is sent that no request asked about.
+    /// Whether no `<r/>` is pending, and stanzas were sent since the last one.
     pub fn unrequested(&self) -> bool {
         !self.requested && self.unrequested > 0
     }
 
-    /// A request was written.
+    /// Records that `<r/>` was sent.
     pub fn note_request(&mut self) {
         self.requested = true;
         self.unrequested = 0;
         self.unrequested_bytes = 0;
     }
 
-    /// The stream is another one: a request that was under way is lost.
+    /// Forgets a pending `<r/>`, because the session has a new stream.
     pub fn new_stream(&mut self) {
         self.requested = false;
         self.unrequested = u32::try_from(self.queue.len()).unwrap_or(u32::MAX);

@@ -58,7 +58,7 @@ impl Router {
         })
     }
 
-    /// XEP-0191 §3.3 and §3.5: an iq between accounts one of which blocks the other ends here.
+    /// XEP-0191 §3.3 and §3.5: stops an IQ between two accounts if one blocks the other.
     pub(super) fn blocked(
         &self,
         config: &Config,
@@ -69,7 +69,7 @@ impl Router {
         if to.bare_str() == from.bare.as_str() {
             return None;
         }
-        // Of people elsewhere nothing is stored.
+        // Remote users have no block list on this server.
         let known = |bare: &str, domain: &str| match config.host(domain) {
             Some(_) => self.cache.cached(bare),
             None => Some(None),
@@ -102,5 +102,5 @@ impl Router {
 }
 
 fn blocks(cache: Option<&CachedAccount>, jid: &Jid) -> bool {
-    cache.is_some_and(|cache| cache.blocks(jid))
+    cache.is_some_and(|cached| cached.blocks(jid))
 }

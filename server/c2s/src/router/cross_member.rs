@@ -149,9 +149,10 @@ impl Router {
             return receipt.answer(Verdict::Refused(error_reply(&message.stanza, &error)));
         }
         message.receipt = Some(receipt.accepting());
-        match message.is_stored() || is_behind {
-            true => drop(self.writer.submit(message, weight)),
-            false => self.delivery.deliver(&message, &[]),
+        if message.is_stored() || is_behind {
+            drop(self.writer.submit(message, weight));
+        } else {
+            self.delivery.deliver(&message, &[]);
         }
     }
 

@@ -33,7 +33,7 @@ fn managing<'c>(
 }
 
 impl Router {
-    /// Whether somebody else answers a request; then it is on its way there. Nobody waits for that but who asks.
+    /// Forwards a request if it is delegated, and returns whether it is. The answer is awaited in the background.
     pub(super) fn is_delegated(
         &self,
         config: &Config,
@@ -48,7 +48,7 @@ impl Router {
         let Some(component) = managing(config, to.domain(), payload) else {
             return false;
         };
-        // Its own requests are for this server, also those that it makes for accounts: whoever acts so has no resource.
+        // The server answers the component's own requests, and those that it makes for accounts, which have no resource.
         let is_acting = from.account.is_some() && from.full.resource().is_none();
         if is_acting || component.names().any(|name| name == from.bare.domain()) {
             return false;

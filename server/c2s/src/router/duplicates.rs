@@ -173,10 +173,11 @@ async fn is_stored(
 
 /// Waits for pending commits, because the last messages of a broken stream may not be stored yet.
 async fn settled(writer: &Writer) -> Result<(), eider_storage::Error> {
-    match writer.settled().await {
-        true => Ok(()),
-        false => Err(eider_storage::Error::Unavailable(
+    if writer.settled().await {
+        Ok(())
+    } else {
+        Err(eider_storage::Error::Unavailable(
             "pending commits did not finish in time".into(),
-        )),
+        ))
     }
 }

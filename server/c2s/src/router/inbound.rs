@@ -75,7 +75,7 @@ impl InboundRoute for Router {
                 None => Some(false),
             };
             if stored != Some(true) {
-                // As if the other server had said it: whoever sent it, a room too, has to know.
+                // Route it like an error from the remote server, so that it reaches any sender, including a room.
                 self.admit(reply).await;
             }
             stored.is_some()
@@ -114,19 +114,20 @@ impl Router {
         {
             return;
         }
-        // What a component says for an account begins at the home of that.
-        let said = is_for_account
+        // A message that a component sends for an account is handled at that account's home.
+        let wrapped = is_for_account
             .then(|| privilege::message(&stanza))
             .flatten();
-        let name = said.as_ref().and_then(Stanza::from).unwrap_or(to);
+        let name = wrapped.as_ref().and_then(Stanza::from).unwrap_or(to);
         let peers = &self.sessions.peers;
         // Only the keeper follows ban lists.
-        let entered = match self.rooms.ban_lists().is_notice(to, &stanza) {
-            true => peers.enter_slot(Slot::KEEPER),
-            false => peers.enter(name),
+        let entered = if self.rooms.ban_lists().is_notice(to, &stanza) {
+            peers.enter_slot(Slot::KEEPER)
+        } else {
+            peers.enter(name)
         };
         match entered {
-            // It stays here, in the lane: a stream at another member may be bringing the same message.
+            // Hold the slot and the lane, because a stream on another member may carry the same message.
             Ok(_stay) if may_be_kept(&stanza) => {
                 let _lane = peers.lane_of_arrivals(from).await;
                 self.resends.federation.untell(from);
@@ -153,7 +154,7 @@ impl Router {
         }
     }
 
-    /// A stanza that the run with its stream has passed on to the home of its addressee. Its parcel keeps the slot here.
+    /// Handles a stanza that the member with its stream has forwarded. The peer message keeps the addressee's slot here.
     pub async fn arrive_from_member(&self, stanza: Stanza, run: Run, doubt: Option<Doubt>) {
         let sides = stanza.from().zip(stanza.to());
         let Some((from, to)) = sides.filter(|_| may_be_kept(&stanza)) else {
@@ -165,13 +166,13 @@ impl Router {
             return self.arrive_locally(stanza, Turn::Admitted).await;
         }
         doubts.tell(from, run, doubt.as_ref());
-        // A stream here may bring the same, before or after it.
+        // A local stream may carry the same message, before or after this one.
         doubts.forget_of_streams(from, to);
         self.arrive_locally(stanza.clone(), Turn::Admitted).await;
         doubts.forget_of_streams(from, to);
     }
 
-    /// Whether a reply is one that somebody here has waited for.
+    /// Passes a reply to the local task that waits for it. Returns false if there is none.
     pub fn is_awaited(&self, reply: &Stanza) -> bool {
         self.remote_domains.answers().take(reply) || self.asks.is_answered(reply)
     }
@@ -188,7 +189,7 @@ impl Router {
         let destination = Destination::of(&config, to);
         if matches!(destination, Destination::Remote) {
             let has_component = |jid: &Jid| config.component(jid.domain()).is_some();
-            // Nobody sends through this server to a third one.
+            // This server does not relay between remote servers.
             if has_component(from) || has_component(to) {
                 Box::pin(self.pass_on(stanza)).await;
             }
@@ -261,7 +262,7 @@ impl Router {
         }
     }
 
-    /// Counts what somebody sends to an account that does not know him, for its user to read.
+    /// Applies the rate limits for strangers to a stanza that a user would read.
     async fn strangers(
         &self,
         config: &Config,
@@ -302,13 +303,13 @@ impl Router {
             Some(contacts) => Ok(contacts),
             None => Box::pin(self.presence.contacts(&account)).await,
         };
-        // Where the roster cannot be read, nothing can be stored either.
+        // If the roster cannot be read, nothing can be stored either.
         if contacts.is_ok_and(|contacts| contacts.find(from.bare_str()).is_some()) {
             return Ok(());
         }
-        // A room that it is in is no stranger; who is blocked uses up nothing that others need.
+        // A joined room is not a stranger, and blocked senders must not use up the limits of others.
         if self.presence.may_see(&account, &from.bare()) == Some(true)
-            || cache.is_some_and(|cache| cache.blocks(from))
+            || cache.is_some_and(|cached| cached.blocks(from))
         {
             return Ok(());
         }
@@ -318,7 +319,7 @@ impl Router {
             .count(limits, from.domain(), account, now)
     }
 
-    /// Handles a stanza of somebody who has no session of ours.
+    /// Routes a stanza whose sender has no local session, and waits until it is handled.
     pub(super) async fn take(&self, from: &Arc<SessionHandle>, stanza: &Stanza, turn: Turn) {
         loop {
             match self.route(from, stanza, turn) {
@@ -345,7 +346,7 @@ impl Router {
         }
     }
 
-    /// Between a component and whoever is not here either: nothing of it is stored here but what has to wait.
+    /// Relays a stanza between a component and another component or a remote server. Only the outbox may store it.
     async fn pass_on(&self, stanza: Stanza) {
         let is_kept = match stanza.kind() {
             Kind::Message => offline::storable(&stanza, stanza.message_type()),
@@ -354,19 +355,19 @@ impl Router {
                 .is_some_and(|kind| kind.contains("subscribe")),
             Kind::Iq => false,
         };
-        let passed = match is_kept {
-            true => self.remote_domains.keep(stanza.clone()).await,
-            false => self
-                .remote_domains
-                .deliver(Outbound::fleeting(stanza.clone())),
+        let passed = if is_kept {
+            self.remote_domains.keep(stanza.clone()).await
+        } else {
+            self.remote_domains
+                .deliver(Outbound::fleeting(stanza.clone()))
         };
         if let Err(error) = passed {
             self.delivery.bounce(&stanza, &error);
         }
     }
 
-    /// The sender of a message that was acknowledged learns that nobody gets it, also where it is away by now. False where it
-    /// has no account; `None` where the database fails.
+    /// Stores the error for an acknowledged but undeliverable message, so that even an offline sender gets it. Returns false if
+    /// the sender has no account, and `None` if the database fails.
     async fn keep_for_sender(&self, reply: &Stanza) -> Option<bool> {
         let peers = &self.sessions.peers;
         match peers.enter(reply.to()?) {
@@ -378,7 +379,7 @@ impl Router {
         }
     }
 
-    /// The same at the home of the sender.
+    /// Stores such an error at the sender's home.
     pub async fn keep_locally(&self, reply: &Stanza) -> Option<bool> {
         let (Some(from), Some(to)) = (reply.from(), reply.to()) else {
             return Some(false);

@@ -44,9 +44,10 @@ impl Router {
         }
         let account = to.bare();
         let source = self.sourced.source_to_ask(&account)?;
-        let sender = match from.account.is_some() && from.bare.domain() == to.domain() {
-            true => Sender::Colleague,
-            false => Sender::Stranger,
+        let sender = if from.account.is_some() && from.bare.domain() == to.domain() {
+            Sender::Colleague
+        } else {
+            Sender::Stranger
         };
         let (sourced, metrics) = (self.sourced.clone(), self.metrics.clone());
         let (from, stanza) = (from.clone(), stanza.clone());

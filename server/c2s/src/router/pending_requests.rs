@@ -12,16 +12,16 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-/// Requests of all together.
+/// The most pending requests in total.
 const PENDING_MAX: usize = 10_000;
-/// Requests of one account, or of one component.
-const OF_ONE_MAX: usize = 100;
+/// The most pending requests of one account or component.
+const PER_ASKER_MAX: usize = 100;
 /// How long an answer may take.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 struct Pending {
     asker: BareJid,
-    told: oneshot::Sender<Stanza>,
+    waiter: oneshot::Sender<Stanza>,
 }
 
 /// The unanswered requests by id, limited in total and for each requester.
@@ -29,26 +29,26 @@ struct Pending {
 pub struct PendingRequests(Mutex<HashMap<String, Pending, RandomState>>);
 
 impl PendingRequests {
-    /// An id for a request, and who is told of its answer. `None` where too many wait already, of all or of who asks.
+    /// Registers a request, and returns its id and the receiver of its answer. `None` if a limit is reached.
     pub fn expect(&self, asker: &BareJid) -> Option<(String, oneshot::Receiver<Stanza>)> {
         let mut pending = self.0.lock();
-        // Nobody waits any more for those whose time is over.
-        pending.retain(|_, one| !one.told.is_closed());
+        // Drop the requests that have timed out.
+        pending.retain(|_, one| !one.waiter.is_closed());
         let of_one = pending.values().filter(|one| one.asker == *asker).count();
-        if pending.len() >= PENDING_MAX || of_one >= OF_ONE_MAX {
+        if pending.len() >= PENDING_MAX || of_one >= PER_ASKER_MAX {
             return None;
         }
-        let (told, answer) = oneshot::channel();
+        let (waiter, answer) = oneshot::channel();
         let id = token();
         let asker = asker.clone();
-        pending.insert(id.clone(), Pending { asker, told });
+        pending.insert(id.clone(), Pending { asker, waiter });
         Some((id, answer))
     }
 
-    /// Whether a result or an error is such an answer.
+    /// Passes a response to the task that waits for it. Returns false if there is none.
     pub fn is_answered(&self, reply: &Stanza) -> bool {
         let pending = reply.id().and_then(|id| self.0.lock().remove(&*id));
-        pending.is_some_and(|pending| pending.told.send(reply.clone()).is_ok())
+        pending.is_some_and(|pending| pending.waiter.send(reply.clone()).is_ok())
     }
 
     /// Reports their number.
@@ -57,7 +57,7 @@ impl PendingRequests {
             .0
             .lock()
             .values()
-            .filter(|one| !one.told.is_closed())
+            .filter(|one| !one.waiter.is_closed())
             .count();
         metrics.limit("privileged_requests", waiting, PENDING_MAX);
     }

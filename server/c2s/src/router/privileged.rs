@@ -26,7 +26,7 @@ use parking_lot::Mutex;
 use super::pending_requests::within_time;
 use super::{Router, Turn};
 
-/// What somebody for whom a component acts is told at once: the component waits for it.
+/// Captures the immediate reply to a stanza that a component sends on somebody's behalf.
 #[derive(Default)]
 struct CapturedReply(Mutex<Option<Stanza>>);
 
@@ -59,7 +59,7 @@ pub(super) fn wraps_message(config: &Config, stanza: &Stanza) -> bool {
 }
 
 impl Router {
-    /// Whether a stanza of a component is one that only some may send. Then it is done, or on its way.
+    /// Handles a component's stanza if it needs a privilege, and returns whether it does.
     pub(super) async fn is_privileged(
         &self,
         config: &Config,
@@ -141,34 +141,34 @@ impl Router {
         self.presence.may_see(&account, &from.bare()) != Some(true)
     }
 
-    /// Somebody who acts for an account, or for a host.
+    /// Creates a handle that acts for an account or a host.
     async fn acting(
         &self,
         who: &BareJid,
-        heard: &Arc<CapturedReply>,
+        captured: &Arc<CapturedReply>,
     ) -> Result<Arc<SessionHandle>, StanzaError> {
         let account = match who.localpart() {
             None => None,
             Some(_) => {
-                let cache = self.cache.load(who).await;
-                let cache = cache.map_err(|error| storage_error(&error))?;
-                Some(cache.ok_or_else(forbidden)?.id)
+                let cached = self.cache.load(who).await;
+                let cached = cached.map_err(|error| storage_error(&error))?;
+                Some(cached.ok_or_else(forbidden)?.id)
             }
         };
-        let acting = SessionHandle::acting(who, account, heard.clone());
+        let acting = SessionHandle::acting(who, account, captured.clone());
         Ok(Arc::new(acting))
     }
 
-    /// §5.3: sent by the host `to`, or by one of its accounts.
+    /// §5.3: sends a message on behalf of the host `to` or one of its accounts.
     async fn message_for(&self, to: &Jid, message: &Stanza) -> Result<(), StanzaError> {
         let from = message.from().and_then(Jid::to_bare);
         let from = from.filter(|from| from.domain() == to.domain());
-        let heard = Arc::<CapturedReply>::default();
-        let acting = self.acting(&from.ok_or_else(forbidden)?, &heard).await?;
+        let captured = Arc::<CapturedReply>::default();
+        let acting = self.acting(&from.ok_or_else(forbidden)?, &captured).await?;
         // Its clients get a carbon copy.
         self.pace(&acting.full, message).await;
         self.take(&acting, message, Turn::Now).await;
-        let refused = heard.0.lock().take();
+        let refused = captured.0.lock().take();
         let error = refused.and_then(|refused| refused.child("error", ns::CLIENT));
         error.map_or(Ok(()), |error| Err(StanzaError::from_element(&error)))
     }
@@ -188,8 +188,8 @@ impl Router {
         let account = account.and_then(|account| BareJid::parse(account).ok());
         let account = account.filter(|account| account.domain() == host);
         let account = account.ok_or_else(|| refused(format!("upload files on {host}")))?;
-        let heard = Arc::<CapturedReply>::default();
-        let acting = self.acting(&account, &heard).await;
+        let captured = Arc::<CapturedReply>::default();
+        let acting = self.acting(&account, &captured).await;
         let acting = acting.map_err(|error| match error.condition {
             StanzaCondition::Forbidden => {
                 refused(format!("upload files as {account}, which does not exist"))
@@ -197,13 +197,13 @@ impl Router {
             _ => error,
         })?;
         self.take(&acting, request, Turn::Now).await;
-        let reply = heard.0.lock().take();
+        let reply = captured.0.lock().take();
         let reply = reply.ok_or_else(|| StanzaError::new(StanzaCondition::InternalServerError))?;
         self.remote_domains.tell(reply);
         Ok(())
     }
 
-    /// §4.3: the roster is asked as if its account did.
+    /// §4.3: makes a roster request on behalf of the account.
     async fn roster_for(
         &self,
         account: &BareJid,
@@ -211,7 +211,7 @@ impl Router {
         payload: Element,
     ) -> Result<(), StanzaError> {
         let payload = match request_kind(asked) {
-            // Whoever names a version is told changes one by one; a component keeps none.
+            // Drop the version, which would cause separate pushes. A component needs the whole roster.
             Some(false) => Element::new("query", ns::ROSTER),
             _ => payload,
         };
@@ -219,11 +219,11 @@ impl Router {
             .with_attr("type", asked.type_attr().unwrap_or_default())
             .with_attr("id", "roster")
             .with_child(payload);
-        let heard = Arc::<CapturedReply>::default();
-        let acting = self.acting(account, &heard).await?;
+        let captured = Arc::<CapturedReply>::default();
+        let acting = self.acting(account, &captured).await?;
         self.take(&acting, &Stanza::from_element(&request), Turn::Now)
             .await;
-        let reply = heard.0.lock().take();
+        let reply = captured.0.lock().take();
         let reply = reply.ok_or_else(|| StanzaError::new(StanzaCondition::InternalServerError))?;
         if let Some(error) = reply.child("error", ns::CLIENT) {
             return Err(StanzaError::from_element(&error));
@@ -233,21 +233,22 @@ impl Router {
         Ok(())
     }
 
-    /// §6.3: a request that somebody may answer who is not here. Nobody else waits for that.
+    /// §6.3: sends a request on behalf of an account. The answer may come from a remote server, so it is awaited in the
+    /// background.
     async fn request_for(
         &self,
         account: &BareJid,
         asked: &Stanza,
         request: &Stanza,
     ) -> Result<(), StanzaError> {
-        let heard = Arc::<CapturedReply>::default();
-        let acting = self.acting(account, &heard).await?;
+        let captured = Arc::<CapturedReply>::default();
+        let acting = self.acting(account, &captured).await?;
         let component = asked.from().map(Jid::bare).ok_or_else(forbidden)?;
         let too_many = || StanzaError::over("privileged_requests").kind(ErrorType::Wait);
         let (id, answered) = self.asks.expect(&component).ok_or_else(too_many)?;
         let sent = request.rewrite().id(&id).build();
         self.take(&acting, &sent, Turn::Now).await;
-        let at_once = heard.0.lock().take();
+        let at_once = captured.0.lock().take();
         let (asked, request) = (asked.clone(), request.clone());
         let (account, remote_domains) = (account.to_jid(), self.remote_domains.clone());
         let answering = async move {
@@ -284,10 +285,10 @@ impl Actor for Router {
     ) -> BoxFuture<'a, Result<(), StanzaError>> {
         Box::pin(async move {
             if stanza.kind() == Kind::Message && stanza.message_type() == MessageType::Groupchat {
-                let heard = Arc::<CapturedReply>::default();
-                let acting = self.acting(sender, &heard).await?;
+                let captured = Arc::<CapturedReply>::default();
+                let acting = self.acting(sender, &captured).await?;
                 self.rooms.post(&acting, stanza.clone()).await?;
-                let refusal = heard.0.lock().take();
+                let refusal = captured.0.lock().take();
                 let error = refusal.and_then(|refusal| refusal.child("error", ns::CLIENT));
                 return error.map_or(Ok(()), |error| Err(StanzaError::from_element(&error)));
             }
@@ -303,8 +304,8 @@ impl Actor for Router {
             };
             let stay = self.sessions.peers.enter(&sender.to_jid());
             let stay = stay.map_err(|_| busy("the account is moving to another member"))?;
-            let heard = Arc::<CapturedReply>::default();
-            let acting = self.acting(sender, &heard).await?;
+            let captured = Arc::<CapturedReply>::default();
+            let acting = self.acting(sender, &captured).await?;
             let answered = if stanza.kind() == Kind::Iq {
                 let expected = self.asks.expect(sender);
                 let (id, answered) =
@@ -317,7 +318,7 @@ impl Actor for Router {
                 None
             };
             drop(stay);
-            let at_once = heard.0.lock().take();
+            let at_once = captured.0.lock().take();
             let reply = match (at_once, answered) {
                 (None, Some(answered)) => {
                     Some(within_time(answered).await.ok_or_else(unconfirmed)?)

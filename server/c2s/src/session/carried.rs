@@ -57,9 +57,10 @@ impl Session {
     /// Detaches a stream that can be carried, and prepares the session for saving.
     pub(super) async fn detach_for_move(&mut self) -> Option<DetachedStream> {
         let onward = self.onward()?;
-        let time_limit = match self.wire.as_ref()?.goes_back() {
-            true => FORWARDED_FLUSH_TIMEOUT,
-            false => FLUSH_TIMEOUT,
+        let time_limit = if self.wire.as_ref()?.goes_back() {
+            FORWARDED_FLUSH_TIMEOUT
+        } else {
+            FLUSH_TIMEOUT
         };
         self.flush_and_pay(time_limit).await;
         let mut wire = self.wire.take()?;

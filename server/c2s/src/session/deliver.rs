@@ -216,9 +216,10 @@ impl Session {
     }
 
     pub(super) fn poll_write(&mut self, cx: &mut Context<'_>) -> Move {
-        match self.tell_mirror() {
-            true => Move::Some,
-            false => self.write(cx),
+        if self.tell_mirror() {
+            Move::Some
+        } else {
+            self.write(cx)
         }
     }
 

@@ -193,20 +193,21 @@ impl Session {
     fn mirror_news(&mut self, is_whole: bool) -> Option<MirrorNews> {
         let (mirrored, sm, handle) = (self.mirrored.as_mut()?, self.sm.as_ref()?, &self.handle);
         let queue = sm.unacknowledged();
-        let new = match is_whole {
-            true => queue.len(),
-            false => queue
+        let new = if is_whole {
+            queue.len()
+        } else {
+            queue
                 .len()
-                .min(sm.sent.wrapping_sub(mirrored.sent) as usize),
+                .min(sm.sent.wrapping_sub(mirrored.sent) as usize)
         };
         // The mirror notes when each stanza reaches it, which is too late for those in a full copy.
-        let sent = queue
-            .iter()
-            .skip(queue.len() - new)
-            .map(|one| match is_whole {
-                true => saved::delayed_delivery(one, handle.bare.domain()),
-                false => saved::delivery(one),
-            });
+        let sent = queue.iter().skip(queue.len() - new).map(|one| {
+            if is_whole {
+                saved::delayed_delivery(one, handle.bare.domain())
+            } else {
+                saved::delivery(one)
+            }
+        });
         let mut heard = Vec::new();
         // Read the version under the rooms' lock, because updates name each room by its index in the state.
         let version = handle.with_seats(|seats| {
