@@ -69,10 +69,10 @@ pub struct AccountSummary {
     pub status: AccountStatus,
 }
 
-/// Who may log in.
+/// Storage of accounts and their credentials.
 #[async_trait]
 pub trait Accounts: Sync {
-    /// Makes an account; `Conflict` where it exists.
+    /// Creates an account. Returns `Conflict` if it exists.
     async fn account_create(
         &self,
         host: &str,
@@ -97,17 +97,17 @@ pub trait Accounts: Sync {
         events: &[HookEvent],
     ) -> Result<AccountId, Error>;
 
-    /// The account as a session's start needs it, disabled ones too. One statement.
+    /// Reads the data needed to start a session, in one statement. Also returns disabled accounts.
     async fn account_login(
         &self,
         host: &str,
         localpart: &str,
     ) -> Result<Option<LoginRecord>, Error>;
 
-    /// The same by key, for `account/cache.rs`. One statement.
+    /// The same by id, for the account cache.
     async fn account_by_id(&self, id: AccountId) -> Result<Option<LoginRecord>, Error>;
 
-    /// The key alone: for delivery to an account that nobody uses now.
+    /// Reads only the id, for delivery to an offline account.
     async fn account_id(&self, host: &str, localpart: &str) -> Result<Option<AccountId>, Error>;
 
     /// Replaces all keys (a password change), and deletes the device passwords. False: no such account.
@@ -134,9 +134,9 @@ pub trait Accounts: Sync {
         events: &[HookEvent],
     ) -> Result<bool, Error>;
 
-    /// Removes the account and everything of it: roster, archive, debts, preferences, its PEP nodes, saved sessions.
-    /// False: no such account. The archive goes in bounded steps after the account itself is gone;
-    /// where that is interrupted, [`crate::Maintenance::sweep`] finishes it.
+    /// Removes the account and all its data: roster, archive, debts, preferences, its PEP nodes, saved sessions. False: no such
+    /// account. The archive is deleted in limited steps after the account itself is gone; if that is interrupted,
+    /// [`crate::Maintenance::sweep`] finishes it.
     async fn account_remove(&self, id: AccountId, events: &[HookEvent]) -> Result<bool, Error>;
 
     /// Accounts of a host in localpart order after `after`, those whose localpart contains `search` (plain text), at

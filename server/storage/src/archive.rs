@@ -63,8 +63,7 @@ impl RowFlags {
 pub struct NewMessage {
     /// The self-contained stanza.
     pub bytes: Bytes,
-    /// Its text, by which full-text search finds it in the archives of owners without bytes of their own; `None`: not
-    /// searchable.
+    /// The text for full-text search, or `None` if it is not searchable. It does not apply to rows with `own_bytes`.
     pub text: Option<String>,
 }
 
@@ -72,11 +71,11 @@ pub struct NewMessage {
 #[derive(Debug, Clone)]
 pub struct OwnerRow {
     pub owner: AccountId,
-    /// When it was received. Stored as the owner's previous row's time where that is later.
+    /// When it was received. If the owner's previous row has a later time, that time is stored instead.
     pub at: Timestamp,
     /// Index into [`Commit::messages`].
     pub message: usize,
-    /// Stored for this owner instead of the message's bytes (they differ for it).
+    /// This owner's version of the stanza, if it differs from the shared message.
     pub own_bytes: Option<Bytes>,
     /// Bare JID of the other side.
     pub peer: String,
@@ -84,7 +83,7 @@ pub struct OwnerRow {
     pub peer_resource: Option<String>,
     pub flags: RowFlags,
     pub kind: MessageKind,
-    /// How far the owner's watermark has come, which is stored with the row at no cost; 0: not known.
+    /// The owner's watermark, or 0 if unknown. Storing it with the row needs no extra write.
     pub acked_up_to: Position,
 }
 
@@ -109,7 +108,7 @@ impl Watermark {
     /// Ranges kept per account.
     pub const RANGES_MAX: usize = 256;
 
-    /// True where a row at `pos` is not owed any more.
+    /// Whether the row at `pos` has been acknowledged.
     pub fn covers(&self, pos: Position) -> bool {
         pos <= self.acked_up_to
             || self
@@ -119,7 +118,7 @@ impl Watermark {
     }
 }
 
-/// How a message that an account without an archive sent is recognised when sent again.
+/// Detects a resent message from an account that has no archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ResendKey {
     pub account: AccountId,
@@ -128,8 +127,7 @@ pub struct ResendKey {
     pub at: Timestamp,
 }
 
-/// What comes in the place of an owner's bytes at one position (XEP-0424 §4), where it has a row there; full text does not find
-/// that any more.
+/// Replaces the stanza of an owner's row, if that exists (XEP-0424 §4). Full-text search no longer finds the row.
 #[derive(Debug, Clone)]
 pub struct Tombstone {
     pub owner: AccountId,
@@ -146,13 +144,13 @@ pub struct Commit {
     /// New watermarks; an account's later entry wins. They never go back: a smaller `acked_up_to` is ignored.
     pub watermarks: Vec<(AccountId, Watermark)>,
     pub resend_keys: Vec<ResendKey>,
-    /// Messages that wait for other servers from now on.
+    /// Messages to queue for remote servers.
     pub outbox: Vec<OutboxRow>,
-    /// What other servers have. Of what was there before: what this commit adds stays.
+    /// Messages that remote servers have confirmed. Rows that this commit adds are not affected.
     pub outbox_cleared: Vec<OutboxCleared>,
-    /// Numbers of single messages that wait no more; those that are not there are ignored.
+    /// Sequence numbers of single messages to remove from the outbox. Unknown numbers are ignored.
     pub outbox_removed: Vec<i64>,
-    /// Of rows that were there before, each once.
+    /// Tombstones for rows of earlier commits, at most one per row.
     pub tombstones: Vec<Tombstone>,
     /// Devices that may have to be woken for these messages.
     pub push_due: Vec<PushDue>,
@@ -166,7 +164,7 @@ pub struct Commit {
 }
 
 impl Commit {
-    /// True where there is nothing to write.
+    /// True if there is nothing to write.
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
             && self.watermarks.is_empty()
@@ -189,10 +187,10 @@ pub struct Unknown {
 /// Why a commit did not simply succeed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum CommitError {
-    /// Surely nothing was stored.
+    /// Nothing was stored.
     #[error(transparent)]
     Failed(#[from] Error),
-    /// All or nothing was stored, not known which. Tell no sender anything before [`Archive::archive_resolve`] says.
+    /// The batch may or may not have been stored. Do not answer its senders before [`Archive::archive_resolve`] returns.
     #[error("outcome of a commit is unknown")]
     Unknown(Unknown),
 }
@@ -216,7 +214,7 @@ pub struct ArchiveFilter {
     pub text: Option<String>,
 }
 
-/// Which way a page is cut.
+/// The direction of paging.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Direction {
     /// The first rows after the anchor.
@@ -232,7 +230,7 @@ pub struct PageRequest {
     /// RSM's `after` or `before` by direction; exclusive.
     pub anchor: Option<Position>,
     pub limit: u32,
-    /// Bytes of all rows together, beyond the first.
+    /// The limit on the total size of the rows. The first row is always returned.
     pub bytes_max: u64,
     /// Count matching rows up to this many; 0: do not count.
     pub count_max: u32,
@@ -272,17 +270,17 @@ pub struct ArchiveMetadata {
 /// messages.
 pub const DEBT_SCAN_ROWS_MAX: u32 = 4096;
 
-/// Debts in order, and how far they were looked for.
+/// A page of delivery debts in order, and the end of the scanned range.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct DebtPage {
     pub rows: Vec<ArchivedRow>,
-    /// Every debt from where the page begins up to here is in `rows`: where the next page begins.
+    /// The last scanned position, after which the next page begins.
     pub up_to: Position,
     /// The owner had no row above `up_to`. What is committed later lies above it.
     pub complete: bool,
 }
 
-/// Size of what is owed of one kind.
+/// The number and size of the debts of one kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct DebtTotal {
     pub rows: u64,
@@ -297,7 +295,7 @@ pub struct DebtTotals {
 }
 
 impl DebtTotals {
-    /// One kind.
+    /// The total for archived or unarchived rows.
     pub fn of(&self, archived: bool) -> DebtTotal {
         if archived {
             self.archived
@@ -306,7 +304,7 @@ impl DebtTotals {
         }
     }
 
-    /// One kind, to count on.
+    /// The same, mutable.
     pub fn of_mut(&mut self, archived: bool) -> &mut DebtTotal {
         if archived {
             &mut self.archived
@@ -326,12 +324,12 @@ pub struct SentRow {
     pub bytes: Bytes,
 }
 
-/// What an archive may keep; `None`: no such bound.
+/// The retention limits of an archive. `None` means no limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Keep {
-    /// Rows before this time go.
+    /// Rows before this time are deleted.
     pub not_before: Option<Timestamp>,
-    /// The newest so many rows stay.
+    /// The number of newest rows to keep.
     pub rows_max: Option<u64>,
 }
 
@@ -354,16 +352,16 @@ pub struct Forgotten {
 /// The archive.
 #[async_trait]
 pub trait Archive {
-    /// Stores a whole batch durably in one transaction; answers each row's position, in the order of [`Commit::rows`].
+    /// Stores a whole batch durably in one transaction; returns each row's position, in the order of [`Commit::rows`].
     /// A row whose owner does not exist (any more) is left out and gets position 0; the rest of the batch is stored.
     ///
-    /// Calls are carried out one after another; callers gather while one is under way. After [`CommitError::Unknown`]
-    /// every later commit first learns the fate of the unknown one (it cannot be overtaken, nor its positions given again)
-    /// and gets `Failed(Unavailable)` while that cannot be learnt.
+    /// Commits run one at a time, and callers collect the next batch meanwhile. After [`CommitError::Unknown`], each later commit
+    /// first resolves the unknown one, so that it neither overtakes it nor reuses its positions. Until that succeeds, it returns
+    /// `Failed(Unavailable)`.
     async fn archive_commit(&self, commit: Commit) -> Result<Vec<Position>, CommitError>;
 
-    /// What became of a commit of unknown outcome: its rows' positions, or `None` where surely nothing was and will be
-    /// stored (write it again or refuse it). `Unavailable`: ask again later. The answer is kept until asked for once.
+    /// Resolves a commit of unknown outcome. Returns its rows' positions, or `None` if it was not and never will be stored (retry
+    /// or reject it). After `Unavailable`, call again later. The outcome is kept until it has been returned once.
     async fn archive_resolve(&self, unknown: &Unknown) -> Result<Option<Vec<Position>>, Error>;
 
     /// Debts after `after` in order, at most `limit` and, beyond the first, at most `bytes_max` together, among the next

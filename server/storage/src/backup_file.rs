@@ -42,7 +42,7 @@ pub struct BackupFile {
 }
 
 impl BackupFile {
-    /// For a `target` that does not exist. What an interrupted backup left under the other name goes.
+    /// Starts a backup to `target`, which must not exist. Removes the temporary file of an interrupted backup.
     pub fn new(target: &Path) -> Result<BackupFile, Error> {
         if target.exists() {
             return Err(Error::Conflict("the backup file already exists"));
@@ -57,12 +57,12 @@ impl BackupFile {
         Ok(file)
     }
 
-    /// Where to write.
+    /// The temporary path to write to.
     pub fn path(&self) -> &Path {
         &self.part
     }
 
-    /// Gives what is written its name; both are on the disk when this returns.
+    /// Renames the file to its final name. The data and the name are durable when this returns.
     pub fn finish(self) -> Result<(), Error> {
         let directory = match self.target.parent() {
             Some(parent) if !parent.as_os_str().is_empty() => parent,

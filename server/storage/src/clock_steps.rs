@@ -11,15 +11,15 @@ use crate::{Error, Timestamp, codec};
 pub(crate) const KEY: &str = "clock_steps";
 
 const VERSION: u8 = 1;
-/// Steps kept; of more the two nearest become one.
+/// The maximum number of steps. Beyond it, the two closest are merged.
 const STEPS_MAX: usize = 64;
 
-/// Ranges of times, in order and apart: those above the first and up to the last may lie at positions below earlier ones.
+/// Sorted, disjoint time ranges (start exclusive, end inclusive) in which time may decrease as the position increases.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct ClockSteps(Vec<(i64, i64)>);
 
 impl ClockSteps {
-    /// Of what `meta` has.
+    /// Decodes the value stored in `meta`.
     pub(crate) fn decode(stored: Option<&[u8]>) -> Result<ClockSteps, Error> {
         let Some(stored) = stored else {
             return Ok(ClockSteps::default());
@@ -33,14 +33,14 @@ impl ClockSteps {
         Ok(ClockSteps(steps.collect()))
     }
 
-    /// As `meta` gets it.
+    /// Encodes the value for `meta`.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let times = self.0.iter().flat_map(|(to, from)| [to, from]);
         let bytes = times.flat_map(|time| time.to_be_bytes());
         [VERSION].into_iter().chain(bytes).collect()
     }
 
-    /// Notes a step from one time back to another; false where it was known.
+    /// Records a backward step. Returns false if a known range already covers it.
     pub(crate) fn add(&mut self, step: SetBack) -> bool {
         let SetBack { from, to } = step;
         if self.0.iter().any(|known| known.0 <= to && from <= known.1) {
@@ -64,7 +64,7 @@ impl ClockSteps {
         true
     }
 
-    /// The nearest times, not after and not before this one, by which positions can be searched.
+    /// The nearest times at or before, and at or after, this one for which a search by position is valid.
     pub(crate) fn around(&self, at: Timestamp) -> (Timestamp, Timestamp) {
         let step = self.0.iter().find(|(to, from)| *to < at.0 && at.0 <= *from);
         step.map_or((at, at), |(to, from)| {

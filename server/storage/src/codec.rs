@@ -103,8 +103,8 @@ pub(crate) fn decode_watermark(acked_up_to: i64, ranges: &[u8]) -> Result<Waterm
     })
 }
 
-/// A row's flags, and above them how many positions its owner's watermark lies behind it, 0 where that is not known or
-/// more than fits: so each row brings its owner's watermark up to date, and no other row has to be written for that.
+/// Encodes a row's flags. The upper bits hold the distance to the owner's watermark, or 0 if that is unknown or too large. Each
+/// row thus updates the watermark without another write.
 pub(crate) fn encode_flags(row: &OwnerRow, pos: Position) -> i16 {
     let known = row.acked_up_to > Position(0);
     let behind = known.then(|| i16::try_from(pos.0 - row.acked_up_to.0).ok());
@@ -114,7 +114,7 @@ pub(crate) fn encode_flags(row: &OwnerRow, pos: Position) -> i16 {
     row.flags.bits() | behind.unwrap_or(0) << 3
 }
 
-/// The watermark that the newest row of `o.owner` tells (see [`encode_flags`]), or NULL.
+/// SQL for the watermark encoded in the newest row of `o.owner` (see [`encode_flags`]), or NULL.
 macro_rules! told_by_newest_row {
     () => {
         "(SELECT n.pos - nullif(n.flags >> 3, 0) FROM archive n WHERE n.owner = o.owner ORDER BY n.pos DESC LIMIT 1)"
@@ -186,8 +186,8 @@ pub(crate) fn owner_word(owner: AccountId) -> String {
     format!(":{owner}")
 }
 
-/// What the full-text index gets of each message of a batch: a word for each owner that may find it, and its text's.
-/// `places`: where each row goes; `None`: it is left out.
+/// The words to index for each message of a batch: those of its text, and one for each owner that may find it. `places` has the
+/// position of each row, or `None` if the row is skipped.
 pub(crate) fn searchable(
     batch: &Commit,
     places: &[Option<(Position, Timestamp)>],
@@ -210,7 +210,7 @@ pub(crate) fn searchable(
     contents
 }
 
-/// Adds JIDs to a sorted list; true where it changed.
+/// Adds JIDs to a sorted list; true if it changed.
 pub(crate) fn add_sorted(list: &mut Vec<String>, jids: &[String]) -> bool {
     let before = list.len();
     list.extend_from_slice(jids);

@@ -34,7 +34,7 @@ pub struct SqliteConfig {
     pub archive_readers: usize,
     /// Durability of a commit.
     pub synchronous: Synchronous,
-    /// After this long a call yields an error.
+    /// The timeout of each call.
     pub deadline: Duration,
 }
 
@@ -70,13 +70,13 @@ pub struct PostgresConfig {
     pub archive_connections: u32,
     /// Connections for the console, checks, backup and copy.
     pub console_connections: u32,
-    /// After this long a call yields an error.
+    /// The timeout of each call.
     pub deadline: Duration,
     /// Overrides `synchronous_commit` per connection. `None` raises anything weaker than `on` to `on`; tests that must
     /// see loss set `Some("off")`.
     pub synchronous_commit: Option<String>,
-    /// Whose connections these are in a cluster; `None`: a server of its own. Members share the database, and what a run
-    /// that was declared dead ([`Members::kill`](crate::Members::kill)) begins to write is refused.
+    /// The member's run in a cluster, or `None` for a standalone server. Members share the database, which refuses writes from a
+    /// run that was declared dead ([`Members::kill`](crate::Members::kill)).
     pub run: Option<Run>,
 }
 

@@ -18,7 +18,7 @@ use crate::tables::{Cell, TABLES, Table, row_digest};
 use crate::{Config, Error, Progress, SqliteConfig, Synchronous, TableCount};
 use left_out::LeftOut;
 
-/// Where the target remembers, until the copy is done, what it is a copy of. No server opens a database that has it.
+/// The key under which the target records the source of an unfinished copy. No server opens a database that has it.
 pub(crate) const MARK: &str = "copied_from";
 
 /// A server writes to these tables by itself. A target counts as empty nevertheless, and a copy replaces these rows.
@@ -29,13 +29,12 @@ const ERASURES: &str = "erasure";
 const READABLE: std::ops::RangeInclusive<i64> = 2..=postgres_migrate::NEWEST;
 const _: () = assert!(postgres_migrate::NEWEST == sqlite_migrate::NEWEST);
 
-/// How far a restored database skips ahead in what clients have seen, or to the time in microseconds where that is further,
-/// as positions on PostgreSQL go on there. After its backup the old database gave positions and roster versions of which
-/// this one knows nothing; they must not be given again for something else.
+/// How far a restore advances archive positions and roster versions, so that values issued to clients after the backup are not
+/// reused. They advance at least to the current time in microseconds, where positions on PostgreSQL continue.
 const SKIPPED: i64 = 1 << 32;
 
 /// Copies everything from one database to another, which must be empty or hold a part of this very copy. No server may
-/// use either. Answers what is in the target, after comparing counts and checksums of every table; rows that the target
+/// use either. Returns what is in the target, after comparing counts and checksums of every table; rows that the target
 /// cannot take are named there.
 pub async fn copy(
     from: &Config,
@@ -84,7 +83,7 @@ pub async fn restore(
         format!(
             "UPDATE account SET roster_version = roster_version + {SKIPPED}, roster_floor = roster_version + {SKIPPED}"
         ),
-        // What is further already was set by a clock that was ahead.
+        // A value that is already higher was set by a clock that was ahead.
         format!("UPDATE archive_owner SET pos_floor = {now} WHERE pos_floor < {now} + {SKIPPED}"),
     ];
     let from = Config::Sqlite(SqliteConfig::new(backup));
@@ -107,7 +106,7 @@ pub(crate) async fn to_file(
 ) -> Result<Vec<TableCount>, Error> {
     let backup = BackupFile::new(target)?;
     let mut config = SqliteConfig::new(backup.path());
-    // Nothing of it counts before it is whole, and then it is flushed at once.
+    // An incomplete backup is useless, so the file is flushed only once, at the end.
     config.synchronous = Synchronous::Off;
     let mut file = Side::target(&Config::Sqlite(config)).await?;
     // The rows are copied, and then counted on both sides.
@@ -375,7 +374,7 @@ fn mark_row(mark: &str) -> Vec<Cell> {
     ]
 }
 
-/// What is in a target that still has its mark, without it.
+/// Subtracts the row of the unfinished-copy mark from the target's counts.
 fn without_mark(mut counts: Vec<TableCount>, mark: &str) -> Vec<TableCount> {
     let meta = counts
         .iter_mut()
@@ -475,7 +474,7 @@ async fn copy_table(
     let mut rows = source.batch(table, None).await?;
     while let Some(last) = rows.last().cloned() {
         add_rows(&mut count, &rows);
-        // Also what an earlier, interrupted run has copied is looked at, for what it left out.
+        // Rows that an interrupted run has copied are checked too, to find those that it skipped.
         let doubtful = match target {
             Side::Postgres(_) => left_out.sift(table, &mut rows),
             Side::Sqlite(_) => Vec::new(),
@@ -484,15 +483,16 @@ async fn copy_table(
             rows.retain(|row| row[..table.key] > key[..]);
         }
         let writing = async {
-            match rows.is_empty() {
-                true => Ok(()),
-                false => target.write(table, rows).await,
+            if rows.is_empty() {
+                Ok(())
+            } else {
+                target.write(table, rows).await
             }
         };
         let (stored, next) = tokio::join!(writing, source.batch(table, Some(last)));
         stored?;
         rows = next?;
-        // Behind the others: a copy that was interrupted goes on after the greatest key, and looks again at these alone.
+        // Written last: an interrupted copy resumes after the greatest key, and rechecks only these rows.
         left_out.write(source, target, table, doubtful).await?;
         meter.report(table.name, count.rows);
     }

@@ -19,7 +19,7 @@ pub struct DevicePassword {
     pub credentials: Credentials,
 }
 
-/// No passwords are no bytes.
+/// An empty list is encoded as zero bytes.
 pub(crate) fn encode(passwords: &[DevicePassword]) -> Vec<u8> {
     let mut out = Vec::new();
     for password in passwords {

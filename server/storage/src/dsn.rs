@@ -6,7 +6,7 @@ const LISTS: [&str; 3] = ["host", "hostaddr", "port"];
 /// The address of each server that `dsn` names: `postgres://u@a,b:5433/db` is `postgres://u@a/db` and `postgres://u@b:5433/db`.
 ///
 /// # Errors
-/// What is wrong with it, and nothing of what it says: it holds a password.
+/// If the URL is invalid. The message never quotes the URL, which may contain a password.
 pub fn split_dsn(dsn: &str) -> Result<Vec<String>, &'static str> {
     let Some((scheme, rest)) = dsn.split_once("://") else {
         return Ok(vec![dsn.to_owned()]);
@@ -22,14 +22,15 @@ pub fn split_dsn(dsn: &str) -> Result<Vec<String>, &'static str> {
     let mut parameters = Vec::new();
     for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
         let (key, value) = parameter.split_once('=').unwrap_or((parameter, ""));
-        // Whoever writes looks for the primary in any case, and whoever only reads takes any.
+        // Not needed: writers always look for the primary, and readers accept any server.
         if key == "target_session_attrs" {
             continue;
         }
         let value = value.replace("%2C", ",").replace("%2c", ",");
-        let values: Vec<_> = match LISTS.contains(&key) {
-            true => value.split(',').map(str::to_owned).collect(),
-            false => vec![value],
+        let values: Vec<_> = if LISTS.contains(&key) {
+            value.split(',').map(str::to_owned).collect()
+        } else {
+            vec![value]
         };
         count = count.max(values.len());
         parameters.push((key, values));

@@ -8,9 +8,9 @@ use crate::{AccountId, Position, Timestamp};
 /// Owners held; the least recently used are forgotten and read again when needed.
 const OWNERS_MAX: usize = 200_000;
 
-/// A clock that was set back by less stands still instead, in microseconds.
-const STILL_US: i64 = 60_000_000;
-/// 2026 began. A clock that says less has not been set yet, and the newest time known is nearer to the truth.
+/// If the clock is set back by less than this many microseconds, rows keep the previous time instead.
+const CLOCK_TOLERANCE_US: i64 = 60_000_000;
+/// The start of 2026. A clock that shows an earlier time has not been set yet, so the newest known time is used.
 const UNSET_US: i64 = 1_767_225_600_000_000;
 
 /// An owner's newest row.
@@ -20,7 +20,7 @@ pub(crate) struct Head {
     pub at: i64,
 }
 
-/// Two generations: what was used since the last turn, and what was used before it.
+/// Two generations of entries: those used since the last rotation, and older ones.
 #[derive(Default)]
 pub(crate) struct Heads {
     recent: HashMap<AccountId, Head>,
@@ -68,7 +68,7 @@ impl Heads {
         let head = self.find(owner)?;
         head.pos += 1;
         let before = std::mem::replace(&mut head.at, at.0);
-        let is_set_back = at.0 < before.saturating_sub(STILL_US) && at.0 >= UNSET_US;
+        let is_set_back = at.0 < before.saturating_sub(CLOCK_TOLERANCE_US) && at.0 >= UNSET_US;
         if !is_set_back {
             head.at = at.0.max(before);
         }
@@ -86,7 +86,7 @@ impl Heads {
         Some(place)
     }
 
-    /// Whether the clock was set back since the last call: to be noted before the rows are there.
+    /// Takes the backward clock step since the last call, if any. It must be recorded before the rows are stored.
     pub(crate) fn take_set_back(&mut self) -> Option<SetBack> {
         self.set_back.take()
     }
@@ -96,7 +96,7 @@ impl Heads {
         self.older.remove(&owner);
     }
 
-    /// After a commit that failed: what was given in memory is not what is stored.
+    /// Clears the cache, which no longer matches the database after a failed commit.
     pub(crate) fn clear(&mut self) {
         self.recent.clear();
         self.older.clear();
@@ -126,7 +126,7 @@ mod tests {
 
     #[test]
     fn a_clock_that_was_set_back_is_followed_and_noted() {
-        let (mut heads, now) = (Heads::default(), UNSET_US + 1_000 * STILL_US);
+        let (mut heads, now) = (Heads::default(), UNSET_US + 1_000 * CLOCK_TOLERANCE_US);
         for owner in 1..=2 {
             heads.insert(
                 AccountId(owner),
@@ -141,9 +141,13 @@ mod tests {
                 .advance(AccountId(owner), Timestamp(at))
                 .map(|(_, at)| at.0)
         };
-        assert_eq!(time(1, now + 1 - STILL_US), Some(now + 1), "a nudge");
+        assert_eq!(
+            time(1, now + 1 - CLOCK_TOLERANCE_US),
+            Some(now + 1),
+            "a nudge"
+        );
         assert_eq!(time(1, 0), Some(now + 1), "not set yet");
-        let to = now - 2 * STILL_US;
+        let to = now - 2 * CLOCK_TOLERANCE_US;
         assert_eq!((time(1, to), time(2, to + 5)), (Some(to), Some(to + 5)));
         let set_back = SetBack { from: now + 2, to };
         assert_eq!(heads.take_set_back(), Some(set_back));

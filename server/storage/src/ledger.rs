@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use crate::{Error, Position};
 
-/// Tickets kept; a caller asks about each once, so that only callers that died leave any.
+/// The maximum number of tickets. Each is removed when it is queried, so only cancelled callers leave any behind.
 const TICKETS_MAX: usize = 4096;
 
 #[derive(Debug, Clone)]
@@ -14,7 +14,7 @@ enum Fate {
     Absent,
 }
 
-/// Fates by ticket.
+/// The outcomes of commits, by ticket.
 #[derive(Debug, Default)]
 pub(crate) struct CommitLedger {
     fates: HashMap<u64, Fate>,

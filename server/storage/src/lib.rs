@@ -224,7 +224,7 @@ pub async fn exists(config: &Config) -> Result<bool, Error> {
 /// Opens the database named by `config`, runs its migrations and starts its writer.
 ///
 /// # Errors
-/// [`Error::Unfinished`] where a copy into it was not finished.
+/// [`Error::Unfinished`] if a copy into it was not finished.
 pub async fn open(config: &Config) -> Result<Arc<dyn Storage>, Error> {
     let storage: Arc<dyn Storage> = match config {
         Config::Sqlite(config) => Arc::new(sqlite::Sqlite::open(config).await?),

@@ -20,7 +20,7 @@ pub(crate) const SWEEP_EXPIRED: [&str; 3] = [
      (SELECT account, jid FROM stranger WHERE at < $1 - 6 * 86400000000 LIMIT 500)",
 ];
 
-/// What `eider check` wants to know of a database.
+/// The details of a database that `eider check` reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Description {
     /// `sqlite` or `postgres`.
@@ -40,13 +40,13 @@ pub struct Description {
     /// True: the loss of the primary is covered by a synchronous standby.
     pub survives_primary: bool,
     pub read_only: bool,
-    /// The server's limit on connections; `None` where there is none.
+    /// The server's limit on connections; `None` if there is none.
     pub connections_max: Option<u32>,
     /// Connections that others have open now.
     pub connections_others: u32,
     /// Connections all pools of this process may open.
     pub connections_wanted: u32,
-    /// Whom the database knows this process as; empty where there are no roles.
+    /// The database role of this process; empty if the engine has no roles.
     pub role: String,
     /// Bytes on disk.
     pub size_bytes: u64,
@@ -64,7 +64,7 @@ pub struct Finding {
     pub problem: String,
     /// What users would notice.
     pub effect: String,
-    /// What to type.
+    /// How to fix it.
     pub remedy: String,
 }
 
@@ -91,24 +91,23 @@ pub struct TableCount {
     pub left_out: Vec<String>,
 }
 
-/// A round of upkeep, which ends with this value.
+/// The exclusive right to run maintenance. Dropping it releases the lock.
 #[must_use = "dropping this value ends the maintenance round"]
 pub struct UpkeepTurn {
-    /// The connection whose lock says so, where there are others.
+    /// In a cluster, the connection that holds the lock.
     pub(crate) _lock: Option<Box<dyn Send>>,
 }
 
-/// Told while a long work goes on: (table, rows done so far in it). Backups, restores and copies also report
-/// [`crate::PERMILLE`].
+/// A progress callback: (table, rows done so far in it). Backups, restores and copies also report [`crate::PERMILLE`].
 pub type Progress<'a> = &'a (dyn Fn(&str, u64) + Send + Sync);
 
-/// Everything that is not a user's.
+/// Server-wide values and operations on the whole database.
 #[async_trait]
 pub trait Maintenance {
     /// A value of the server itself.
     async fn meta_get(&self, key: &str) -> Result<Option<Vec<u8>>, Error>;
 
-    /// Stores `value` unless there is one already; answers what is stored now (secrets are made once, by whoever comes first).
+    /// Stores `value` unless the key exists, and returns the stored value. The first caller thus creates a secret for all.
     async fn meta_init(&self, key: &str, value: &[u8]) -> Result<Vec<u8>, Error>;
 
     /// Replaces a value.
@@ -123,7 +122,7 @@ pub trait Maintenance {
     /// One write-free round trip, in microseconds.
     ///
     /// # Errors
-    /// [`Error::InUse`] where another server has taken the database from this one.
+    /// [`Error::InUse`] if another server has taken the database from this one.
     async fn ping(&self) -> Result<u64, Error>;
 
     /// The database as `eider check` reports it.
@@ -132,20 +131,19 @@ pub trait Maintenance {
     /// Pools now, for the metrics.
     fn pools(&self) -> Vec<PoolState>;
 
-    /// Takes the database for this process, which serves from now on: at the start, and in a cluster whenever slots come to
-    /// this member: then all that memory says of archives is read anew. Members share it, and each writes the archives of its
-    /// own slots; one of a version that knows no slots has it alone.
+    /// Claims the database for this process, at startup and whenever a cluster member gains slots. Cached archive state is then
+    /// reloaded. Members share the database, and each writes the archives of its own slots; a version without slots needs it
+    /// exclusively.
     ///
     /// # Errors
-    /// [`Error::InUse`] where another server has it and keeps it.
+    /// [`Error::InUse`] if another server does not release the database.
     async fn claim(&self) -> Result<(), Error>;
 
-    /// Lets go of the database again, and of all that memory says of archives: another member of the cluster serves from now
-    /// on, and whoever claims it next, this one too, reads everything anew. Until then
-    /// a member's commits are refused.
+    /// Releases the database and drops cached archive state, so that another member can serve. A member's commits are refused
+    /// until it claims the database again.
     async fn release(&self) -> Result<(), Error>;
 
-    /// The turn to do upkeep, which in a cluster one member has at a time; `None`: another has it.
+    /// Takes the cluster's maintenance lock. Returns `None` if another member holds it.
     async fn upkeep_turn(&self) -> Result<Option<UpkeepTurn>, Error>;
 
     /// Creates what the next weeks need (PostgreSQL: the archive's partitions of this month and the next).
@@ -161,7 +159,7 @@ pub trait Maintenance {
     async fn account_ids(&self, after: AccountId, limit: u32) -> Result<Vec<AccountId>, Error>;
 
     /// Writes a consistent copy while the server runs: on SQLite a database file, on PostgreSQL a logical dump.
-    /// The file must not exist. Answers what is in it, read back from it.
+    /// The file must not exist. Returns what is in it, read back from it.
     async fn backup(&self, target: &Path, progress: Progress<'_>)
     -> Result<Vec<TableCount>, Error>;
 

@@ -16,9 +16,10 @@ impl MissingKeys {
     /// The same for an account that has the keys marked in `present`. An account without a password lacks nothing.
     pub fn from_present(present: [bool; 3]) -> MissingKeys {
         let [sha1, sha256, sha512] = present.map(|is_present| i16::from(!is_present));
-        match present.contains(&true) {
-            true => MissingKeys(sha1 | (sha256 << 1) | (sha512 << 2)),
-            false => MissingKeys(0),
+        if present.contains(&true) {
+            MissingKeys(sha1 | (sha256 << 1) | (sha512 << 2))
+        } else {
+            MissingKeys(0)
         }
     }
 

@@ -13,24 +13,23 @@ use crate::{Archive, CommitError, Error, Timestamp};
 /// A message to keep until another server has it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OutboxRow {
-    /// Its number, which no other row has. Who writes for a pair gives growing ones, and begins above
-    /// [`Outbox::outbox_last`].
+    /// A unique sequence number. Numbers must increase for each pair of domains, starting above [`Outbox::outbox_last`].
     pub seq: i64,
-    /// Our domain.
+    /// The local domain.
     pub from: String,
-    /// Theirs.
+    /// The remote domain.
     pub to: String,
     /// Index into [`Commit::messages`](crate::Commit::messages). The message needs no rows of owners.
     pub message: usize,
     pub at: Timestamp,
 }
 
-/// The other server has everything of this pair up to a number.
+/// The remote server has confirmed all messages of this pair of domains up to a sequence number.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OutboxCleared {
-    /// Our domain.
+    /// The local domain.
     pub from: String,
-    /// Theirs.
+    /// The remote domain.
     pub to: String,
     pub up_to: i64,
 }
@@ -50,8 +49,8 @@ pub trait Outbox: Archive + Sync {
     /// Pairs that have messages waiting: our domain and theirs.
     async fn outbox_pairs(&self) -> Result<Vec<(String, String)>, Error>;
 
-    /// What waits of a pair after the number `after`, in order, at most `limit` and, beyond the first, at most `bytes_max`
-    /// together.
+    /// The queued messages of a pair after the number `after`, in order, at most `limit` and, beyond the first, at most
+    /// `bytes_max` together.
     async fn outbox_read(
         &self,
         from: &str,
@@ -61,10 +60,10 @@ pub trait Outbox: Archive + Sync {
         bytes_max: u64,
     ) -> Result<Vec<OutboxKept>, Error>;
 
-    /// Clears up to numbers, and removes single rows, where no commit is due that could bring it along
-    /// ([`Commit::outbox_cleared`](crate::Commit::outbox_cleared)). After an error it may be done or not: do it again.
+    /// Clears ranges and removes single rows outside a message commit (see
+    /// [`Commit::outbox_cleared`](crate::Commit::outbox_cleared)). After an error the outcome is unknown, so retry.
     async fn outbox_clear(&self, cleared: &[OutboxCleared], removed: &[i64]) -> Result<(), Error> {
-        // By the one who writes the rows: two who delete the same ones could stop each other.
+        // Use the archive writer: two connections that delete the same rows could block each other.
         let commit = crate::Commit {
             outbox_cleared: cleared.to_vec(),
             outbox_removed: removed.to_vec(),
@@ -77,8 +76,8 @@ pub trait Outbox: Archive + Sync {
         }
     }
 
-    /// Where numbers go on: the highest that waits or, where that is further, the time in microseconds. Nobody remembers
-    /// what was cleared, and a database may have been set back under its server: so no number comes twice while they grow by
-    /// less than a million a second.
+    /// The number after which new rows start: the highest queued one, or the time in microseconds if that is greater. Cleared
+    /// numbers are not recorded, and the database may have been rolled back. Using the time prevents reuse as long as fewer than
+    /// a million numbers are issued per second.
     async fn outbox_last(&self) -> Result<i64, Error>;
 }

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 type Again = dyn Fn() -> Option<String> + Send + Sync;
 
-/// The password as it was last read, and how it is read anew. Clones share what is known.
+/// A cached password, and the function that reloads it. Clones share the cache.
 #[derive(Clone)]
 pub struct Password {
     known: Arc<Mutex<String>>,
@@ -21,7 +21,7 @@ impl fmt::Debug for Password {
 }
 
 impl Password {
-    /// One that `again` reads anew; it may take its time.
+    /// Creates a password that `again` reloads. That function may be slow.
     pub fn new(
         known: impl Into<String>,
         again: impl Fn() -> Option<String> + Send + Sync + 'static,
@@ -32,12 +32,12 @@ impl Password {
         }
     }
 
-    /// What is known now.
+    /// The cached password.
     pub(crate) fn known(&self) -> String {
         self.known.lock().clone()
     }
 
-    /// Another one than this, which the database refuses; `None` where there is none yet.
+    /// A replacement for a password that the database has refused, or `None` if there is none yet.
     pub(crate) async fn other_than(&self, refused: &str) -> Option<String> {
         let known = self.known();
         if known != refused {

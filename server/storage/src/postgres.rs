@@ -66,7 +66,6 @@ use replica::Replica;
 use word_index::Indexer;
 use writer::Writer;
 
-/// The engine behind `dyn Storage`.
 pub(crate) struct Postgres {
     config: PostgresConfig,
     /// Logins, rosters, and every small read and write.
@@ -75,7 +74,7 @@ pub(crate) struct Postgres {
     archive: Arc<Pool>,
     /// The same on a read replica.
     replica: Option<Arc<Replica>>,
-    /// What takes its time: counts, dumps, checks.
+    /// Long operations: counts, dumps and checks.
     console: Arc<Pool>,
     writer: Writer,
     indexer: Indexer,
@@ -101,10 +100,10 @@ impl Postgres {
             deadline,
         );
         // It may rewrite whole tables, or wait for another server that does.
-        let patience = Instant::now() + maintenance::CONSOLE_DEADLINE;
-        let mut lease = console.acquire_until(patience).await?;
+        let until = Instant::now() + maintenance::CONSOLE_DEADLINE;
+        let mut lease = console.acquire_until(until).await?;
         let writer = Writer::start(quick.clone(), deadline);
-        // Another server's tables are not changed under it, nor their locks taken: that it has the database is said first.
+        // Report that another server uses the database before changing or locking its tables.
         if migrate::is_due(&mut lease).await? {
             writer.claim().await?;
         }
@@ -143,7 +142,7 @@ impl Postgres {
             .await
     }
 
-    /// The same for a copy: with the lock of the one that writes, so that no server, on whatever machine, writes meanwhile.
+    /// The same for a copy. It holds the writer's lock, so that no server can write meanwhile.
     pub(crate) async fn console_alone(config: &PostgresConfig) -> Result<Lease, Error> {
         let mut lease = Self::console(config).await?;
         let began = Instant::now();
@@ -172,7 +171,7 @@ impl Postgres {
         self.login.acquire().await?.optional(statement).await
     }
 
-    /// Only the archive's writer has the lock of the one that writes. Where another server has it, nothing else writes either.
+    /// Fails if another server has the writer's lock. Only the archive writer holds that lock, but other writes must stop too.
     fn check_ours(&self) -> Result<(), Error> {
         let taken = |holder| format!("another server has taken the database ({holder})");
         match self.writer.taken_by() {
@@ -181,7 +180,7 @@ impl Postgres {
         }
     }
 
-    /// One statement that writes; answers what it returns.
+    /// One statement that writes; returns what it returns.
     async fn write(&self, statement: Statement<'_>) -> Result<Vec<PgRow>, Error> {
         self.check_ours()?;
         self.login.acquire().await?.write(statement).await
@@ -192,7 +191,7 @@ impl Postgres {
         self.begin_on(&self.login).await
     }
 
-    /// The same for upkeep, which may take its time.
+    /// The same for maintenance, which may take longer.
     async fn begin_upkeep(&self) -> Result<Lease, Error> {
         self.begin_on(&self.console).await
     }

@@ -54,7 +54,7 @@ pub trait Preferences {
     /// The block list.
     async fn blocking_list(&self, account: AccountId) -> Result<BlockList, Error>;
 
-    /// Adds JIDs; answers the new list. `Conflict` where it would exceed `blocked_max` or the account is gone.
+    /// Adds JIDs; returns the new list. `Conflict` if it would exceed `blocked_max` or the account is gone.
     async fn blocking_add(
         &self,
         account: AccountId,
@@ -62,7 +62,7 @@ pub trait Preferences {
         blocked_max: u32,
     ) -> Result<BlockList, Error>;
 
-    /// Removes JIDs, or all with `None`; answers the new list.
+    /// Removes JIDs, or all with `None`; returns the new list.
     async fn blocking_remove(
         &self,
         account: AccountId,
@@ -90,8 +90,7 @@ pub trait Preferences {
     /// All private XML of an account, by namespace and name. [`Preferences::private_set`] limits its size.
     async fn private_list(&self, account: AccountId) -> Result<Vec<String>, Error>;
 
-    /// Replaces private XML. `Full` where all of the account, with the names it is stored under, would come to more
-    /// than `bytes_max` and more than before.
+    /// Replaces private XML. Returns `Full` if the account's total size, including names, would grow beyond `bytes_max`.
     async fn private_set(
         &self,
         account: AccountId,

@@ -19,9 +19,9 @@ pub struct PubsubNode {
     /// Raised by each change of the configuration.
     pub version: i64,
     pub created_at: Timestamp,
-    /// How many there are to it, whatever their state.
+    /// The number of subscriptions, in any state.
     pub subscriptions: u64,
-    /// The number of the collection that it lies in.
+    /// The id of its parent collection.
     pub collection: Option<i64>,
 }
 
@@ -36,7 +36,7 @@ pub struct PubsubItem {
     pub at: Timestamp,
 }
 
-/// What there is of an item without its payload.
+/// An item's metadata, without its payload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PubsubItemHead {
     pub id: String,
@@ -56,7 +56,7 @@ pub struct PubsubRelation {
     pub state: String,
     /// Options, the engine's own versioned JSON; empty: none.
     pub options: Bytes,
-    /// When it ends by itself.
+    /// When it expires.
     pub ends_at: Option<Timestamp>,
 }
 
@@ -69,36 +69,36 @@ pub struct PublishOutcome {
     pub trimmed: Vec<String>,
 }
 
-/// What a node keeps of what is published.
+/// A node's retention limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PubsubKeep {
-    /// The newest so many items.
+    /// The maximum number of items, counted from the newest.
     pub items: u32,
-    /// Each for so long; `None`: for ever.
+    /// The maximum age of an item; `None` means no limit.
     pub seconds: Option<u32>,
 }
 
-/// On what terms an item is taken.
+/// The conditions for publishing an item.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PubsubTerms {
-    /// What the node keeps, by this version of its configuration. Whoever has changed that since has seen to the rest.
+    /// The retention limits in this version of the configuration. A later change of the configuration applies its own.
     pub keep: PubsubKeep,
     pub version: i64,
     /// Bytes of all items of the service; `u64::MAX`: they are not added up.
     pub service_bytes: u64,
-    /// Whether it may take the place of what somebody else has published.
+    /// Whether the item may replace one from another publisher.
     pub replaces_others: bool,
 }
 
-/// Makes the message that tells of the items of these ids that they are gone.
+/// Builds the retraction notification for these item ids.
 pub type Retraction = Arc<dyn Fn(&[String]) -> Bytes + Send + Sync>;
 
-/// What subscribers are told of a publication, by and by (see [`crate::PubsubEvents`]).
+/// The notifications to queue for a publication (see [`crate::PubsubEvents`]).
 #[derive(Clone)]
 pub struct PubsubNews {
     /// The message, without `to`.
     pub message: Bytes,
-    /// Where they are told of items that gave way to the new one.
+    /// Set if subscribers are notified of items that the new one evicts.
     pub retraction: Option<Retraction>,
 }
 
@@ -111,19 +111,19 @@ impl fmt::Debug for PubsubNews {
 /// What changes together with a node's configuration.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct PubsubAlong<'a> {
-    /// What subscribers of the node are to be told.
+    /// The notification for the node's subscribers.
     pub news: Option<&'a [u8]>,
     /// Nodes that come into collections, and leave them.
     pub moves: &'a [PubsubMove],
 }
 
-/// `service` is a bare JID: an account's, or the domain of a service of its own. A node is read by its name, and changed by its
-/// number: whoever may change it may not change another that has got its name meanwhile. `news` is what subscribers of the
-/// node are to be told of a change, stored with it: a message without `to`. An empty one tells nothing, but has each
-/// subscription looked at. `None` where nobody is told in this way. `Full` where too much waits to be told already.
+/// Storage of pubsub nodes. `service` is an account's bare JID or a service's domain. Nodes are read by name but changed by id,
+/// so that a change never affects a new node with the same name. `news` is an optional notification (a message without `to`) that
+/// is stored with the change. An empty one sends nothing, but causes each subscription to be rechecked. The result is `Full` if
+/// too many notifications are pending.
 #[async_trait]
 pub trait Pubsub {
-    /// Makes a node; `Conflict` where it exists or the service has `nodes_max` already.
+    /// Makes a node; `Conflict` if it exists or the service has `nodes_max` already.
     async fn pubsub_create(
         &self,
         service: &str,
@@ -133,8 +133,8 @@ pub trait Pubsub {
         now: Timestamp,
     ) -> Result<(), Error>;
 
-    /// The same with its first owner, who has made fewer than `nodes_max` nodes of the service until then: else `Full`.
-    /// Those that it has given away count, and those that are deleted and not gone yet.
+    /// The same with a first owner. Returns `Full` if that owner has already created `nodes_max` nodes of the service, including
+    /// transferred nodes and those whose deletion is unfinished.
     async fn pubsub_create_for(
         &self,
         service: &str,
@@ -159,10 +159,10 @@ pub trait Pubsub {
     /// The name of the node with this number.
     async fn pubsub_name(&self, service: &str, node: i64) -> Result<Option<String>, Error>;
 
-    /// Replaces the configuration where its version is still `version`, else `Conflict`; trims to what is kept from now on.
-    /// Answers the ids trimmed. Never `Full` for its news: what waits has each subscription looked at by the new configuration
-    /// too. `Conflict` also where a node that moves is not where it was; `Impossible` and `Full` as the tree of collections
-    /// allows ([`crate::COLLECTIONS_ABOVE_MAX`], [`crate::COLLECTION_NODES_MAX`]).
+    /// Replaces the configuration, applies its retention limits, and returns the ids of the deleted items. A full notification
+    /// queue is no error, because pending events also recheck each subscription against the new configuration. Returns `Conflict`
+    /// if the version is no longer `version` or a moved node has another parent, and `Impossible` or `Full` beyond
+    /// [`crate::COLLECTIONS_ABOVE_MAX`] or [`crate::COLLECTION_NODES_MAX`].
     async fn pubsub_configure(
         &self,
         service: &str,
@@ -173,8 +173,8 @@ pub trait Pubsub {
         along: PubsubAlong<'_>,
     ) -> Result<Vec<String>, Error>;
 
-    /// Deletes a node; false where there was none. What hangs on it goes once subscribers have been told everything, and
-    /// of a large one by and by ([`crate::Maintenance::sweep`]).
+    /// Deletes a node, and returns whether it existed. Its data is deleted once all notifications are sent, in steps if it is
+    /// large ([`crate::Maintenance::sweep`]).
     async fn pubsub_delete(
         &self,
         service: &str,
@@ -183,8 +183,8 @@ pub trait Pubsub {
     ) -> Result<bool, Error>;
 
     /// Stores an item (an equal id is replaced and becomes the newest) and trims to what the node keeps in the same
-    /// transaction. `None`: no such node. `Full` where the service's items would come to more bytes than they may
-    /// and more than before. `Conflict` where the id is that of another publisher's item, which stays.
+    /// transaction. `None`: no such node. `Full` if the service's items would come to more bytes than they may
+    /// and more than before. `Conflict` if the id is that of another publisher's item, which stays.
     async fn pubsub_publish(
         &self,
         service: &str,
@@ -194,7 +194,7 @@ pub trait Pubsub {
         news: Option<&PubsubNews>,
     ) -> Result<Option<PublishOutcome>, Error>;
 
-    /// Only tells subscribers of a node; false where there is none.
+    /// Queues a notification without changing the node. Returns false if the node does not exist.
     async fn pubsub_tell(&self, service: &str, node: i64, news: &[u8]) -> Result<bool, Error>;
 
     /// Bytes of all items of a service.
@@ -203,7 +203,7 @@ pub trait Pubsub {
     /// Nodes that keep their items for a time, in the order of their numbers above `after`, at most `limit`.
     async fn pubsub_expiring(&self, after: i64, limit: u32) -> Result<Vec<i64>, Error>;
 
-    /// Deletes items that have been at a node for longer than it keeps them, the oldest first, at most `limit`; answers how
+    /// Deletes items that have been at a node for longer than it keeps them, the oldest first, at most `limit`; returns how
     /// many.
     async fn pubsub_expire(&self, node: i64, limit: u32, now: Timestamp) -> Result<u64, Error>;
 
@@ -244,7 +244,7 @@ pub trait Pubsub {
         nodes: &[String],
     ) -> Result<Vec<(String, PubsubItem)>, Error>;
 
-    /// Retracts items; answers the ids that were there.
+    /// Retracts items; returns the ids that were there.
     async fn pubsub_retract(
         &self,
         service: &str,
@@ -253,7 +253,7 @@ pub trait Pubsub {
         news: Option<&[u8]>,
     ) -> Result<Vec<String>, Error>;
 
-    /// Removes all items; answers how many.
+    /// Removes all items; returns how many.
     async fn pubsub_purge(
         &self,
         service: &str,
@@ -271,7 +271,7 @@ pub trait Pubsub {
         subscriptions_max: u32,
     ) -> Result<(), Error>;
 
-    /// Changes a subscription whose state is still `state`; false where there is none.
+    /// Changes a subscription whose state is still `state`; false if there is none.
     async fn pubsub_resubscribe(
         &self,
         service: &str,
@@ -280,7 +280,7 @@ pub trait Pubsub {
         state: &str,
     ) -> Result<bool, Error>;
 
-    /// Deletes subscriptions whose time is over, at most `limit`; answers how many.
+    /// Deletes subscriptions whose time is over, at most `limit`; returns how many.
     async fn pubsub_end_subscriptions(&self, now: Timestamp, limit: u32) -> Result<u64, Error>;
 
     /// Subscriptions of an account and its resources, as [`Pubsub::pubsub_subscriptions`].
@@ -291,7 +291,7 @@ pub trait Pubsub {
         bare: &str,
     ) -> Result<Vec<PubsubRelation>, Error>;
 
-    /// Removes a subscription (all of the JID's where `subid` is `None`); false where there was none.
+    /// Removes a subscription (all of the JID's where `subid` is `None`); false if there was none.
     async fn pubsub_unsubscribe(
         &self,
         service: &str,
@@ -316,8 +316,8 @@ pub trait Pubsub {
         affiliations: &[PubsubRelation],
     ) -> Result<(), Error>;
 
-    /// Takes a removed account out of all nodes, whichever service they are of, as its removal does. Where somebody has its
-    /// name anew, nothing happens: what is there may be theirs.
+    /// Removes a deleted account from the nodes of all services. Does nothing if the name has been registered again, because the
+    /// rows may belong to the new account.
     async fn pubsub_forget(&self, account: &str) -> Result<(), Error>;
 
     /// Affiliations of a node (`None`: of all nodes), of a JID (`None`: of all).

@@ -4,9 +4,9 @@ use async_trait::async_trait;
 
 use crate::{Error, PubsubNode};
 
-/// Collections above a node, at most: so deep is the tree.
+/// The maximum number of collections above a node.
 pub const COLLECTIONS_ABOVE_MAX: u32 = 5;
-/// Nodes in one collection, at most: its configuration names them all.
+/// The maximum number of nodes in a collection, whose configuration lists them all.
 pub const COLLECTION_NODES_MAX: u32 = 250;
 
 /// A node that comes into a collection, or leaves one.
@@ -14,9 +14,9 @@ pub const COLLECTION_NODES_MAX: u32 = 250;
 pub struct PubsubMove {
     /// Its number.
     pub node: i64,
-    /// The collection where it is, and what subscribers of that are told.
+    /// The old parent, and the notification for its subscribers.
     pub from: Option<(i64, Vec<u8>)>,
-    /// The collection where it will be, and the same.
+    /// The new parent, and the notification for its subscribers.
     pub to: Option<(i64, Vec<u8>)>,
 }
 
@@ -26,19 +26,20 @@ pub trait PubsubCollections {
     /// The collections above a node, the nearest first: number and name.
     async fn pubsub_above(&self, node: i64) -> Result<Vec<(i64, String)>, Error>;
 
-    /// What lies in a collection, in name order.
+    /// The children of a collection, in name order.
     async fn pubsub_children(&self, node: i64) -> Result<Vec<PubsubNode>, Error>;
 }
 
-/// `Impossible` where a collection would be in itself or too deep, which looks the same; `Full` where it has too many nodes.
+/// Returns `Impossible` if the tree is too deep, which includes cycles, and `Full` if a collection has too many nodes.
 pub(crate) fn check_tree((above, below): (u32, u32), children: u32) -> Result<(), Error> {
     if above + below > COLLECTIONS_ABOVE_MAX {
         return Err(Error::Impossible(
             "pubsub collections would form a cycle or be nested too deeply",
         ));
     }
-    match children > COLLECTION_NODES_MAX {
-        true => Err(Error::Full("nodes of the pubsub collection")),
-        false => Ok(()),
+    if children > COLLECTION_NODES_MAX {
+        Err(Error::Full("nodes of the pubsub collection"))
+    } else {
+        Ok(())
     }
 }

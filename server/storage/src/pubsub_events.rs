@@ -8,24 +8,25 @@ use bytes::Bytes;
 
 use crate::{Error, PubsubNode, PubsubRelation};
 
-/// Events of one node that wait for the end of those before them, and their bytes.
+/// The limits on the number and size of a node's pending events.
 const WAITING_MAX: i64 = 1_000;
 const WAITING_BYTES_MAX: i64 = 8 * 1024 * 1024;
 
-/// `Full` where a node with so much to tell gets no further event.
+/// Returns `Full` if a node's pending events have reached a limit.
 pub(crate) fn check_waiting((events, bytes): (i64, i64)) -> Result<(), Error> {
-    match events < WAITING_MAX && bytes < WAITING_BYTES_MAX {
-        true => Ok(()),
-        false => Err(Error::Full(
+    if events < WAITING_MAX && bytes < WAITING_BYTES_MAX {
+        Ok(())
+    } else {
+        Err(Error::Full(
             "too many notifications of earlier changes are still pending",
-        )),
+        ))
     }
 }
 
-/// The next thing that subscribers of a node are told.
+/// A node's next pending notification.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PubsubEvent {
-    /// Its place among what happens at the node.
+    /// Its sequence number within the node.
     pub seq: i64,
     /// As subscribers get it, without `to`; empty: see [`crate::Pubsub`].
     pub message: Bytes,
@@ -54,8 +55,8 @@ pub struct PubsubUntold {
 /// one.
 #[async_trait]
 pub trait PubsubEvents {
-    /// Nodes with events in the order of their numbers above `after`, at most `limit`. A node whose name another had before
-    /// waits until all have heard that that one is gone.
+    /// Nodes with events in the order of their numbers above `after`, at most `limit`. A node that reuses a deleted node's name
+    /// waits until that node's notifications are sent.
     async fn pubsub_untold(&self, after: i64, limit: u32) -> Result<Vec<PubsubUntold>, Error>;
 
     /// The oldest event of a node.

@@ -7,18 +7,18 @@ use crate::{Error, HookEvent, Timestamp};
 /// One report.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Report {
-    /// Given by who stores it: no other report has it.
+    /// Unique, and chosen by the caller.
     pub id: String,
     /// The host whose administrators see it.
     pub host: String,
     pub at: Timestamp,
     /// A bare JID, or the domain of the server that has forwarded it.
     pub reporter: String,
-    /// Whom it has blocked.
+    /// The reported address.
     pub reported: String,
     /// As XEP-0377 names it, `urn:xmpp:reporting:spam`.
     pub reason: String,
-    /// In the words of who reports; empty: none.
+    /// The reporter's comment, which may be empty.
     pub text: String,
     /// Stanza-ids of the messages that it is about, in the account's archive.
     pub messages: Vec<String>,

@@ -36,11 +36,10 @@ pub struct RoomAffiliation {
     pub jid: String,
     /// As XEP-0045 spells it; `none` takes the relation away.
     pub affiliation: String,
-    /// The nick that nobody else may have.
+    /// The reserved nickname.
     pub nick: Option<String>,
     pub reason: Option<String>,
-    /// XEP-0317: the room's own text of what it wears; empty: nothing. Who wears something is kept also with the affiliation
-    /// `none`.
+    /// XEP-0317: the user's hats in the room's encoding, or empty. A row with hats is kept even with the affiliation `none`.
     pub hats: String,
 }
 
@@ -51,7 +50,7 @@ impl RoomAffiliation {
     }
 }
 
-/// A client that was inside when the server ended, and whose session may be resumed.
+/// An occupant at the time the server stopped, whose session may be resumed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RoomOccupant {
     /// Its full JID.
@@ -61,17 +60,17 @@ pub struct RoomOccupant {
     pub role: String,
     /// The presence it sent last.
     pub presence: Bytes,
-    /// Up to this position of the room's archive it has been told everything.
+    /// It was sent all messages up to this position of the room's archive.
     pub heard: Position,
-    /// Whether it was told of all who came and went, too.
+    /// Whether it was also sent all joins and leaves.
     pub live: bool,
 }
 
-/// The name of a destroyed room, which nobody may take for a while.
+/// The temporarily reserved name of a destroyed room.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RoomGone {
     pub until: Timestamp,
-    /// Where people go instead.
+    /// The address of the replacement room.
     pub address: Option<String>,
     pub reason: Option<String>,
     /// The bare JID of the owner who destroyed the room, and who may use the name again. `None` if an operator did.
@@ -101,7 +100,7 @@ impl RoomGone {
     }
 }
 
-/// What there is under an address.
+/// The result of looking up a room.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RoomFound {
     /// A room, its affiliations in the order of JIDs, and who was inside.
@@ -115,14 +114,14 @@ pub enum RoomFound {
 pub enum RoomsListed {
     All,
     Public,
-    /// Those that go with their last occupant.
+    /// Rooms that are destroyed when their last occupant leaves.
     Temporary,
 }
 
 /// Rooms are keyed by (service, name): the domain and the localpart of their address.
 #[async_trait]
 pub trait Rooms {
-    /// A room, or what has become of it; `None` where its name is free.
+    /// A room, or what has become of it; `None` if its name is free.
     async fn room_find(
         &self,
         service: &str,
@@ -130,7 +129,7 @@ pub trait Rooms {
         now: Timestamp,
     ) -> Result<Option<RoomFound>, Error>;
 
-    /// Makes a room with its first owner, also where the name is held for a destroyed one. `Conflict` where it exists, `Full`
+    /// Makes a room with its first owner, also where the name is held for a destroyed one. `Conflict` if it exists, `Full`
     /// where the owner has `rooms_max` rooms of the service already.
     async fn room_create(
         &self,
@@ -142,7 +141,7 @@ pub trait Rooms {
         now: Timestamp,
     ) -> Result<AccountId, Error>;
 
-    /// Changes settings, affiliations or both, all or nothing. `Conflict` where the room is gone.
+    /// Changes settings, affiliations or both, all or nothing. `Conflict` if the room is gone.
     async fn room_change(
         &self,
         room: AccountId,
@@ -153,7 +152,7 @@ pub trait Rooms {
     /// XEP-0054: the card of a room, with its picture.
     async fn room_vcard(&self, room: AccountId) -> Result<Option<String>, Error>;
 
-    /// Another card, together with what the settings say of it. `Conflict` where the room is gone.
+    /// Replaces the vCard together with the settings. Returns `Conflict` if the room no longer exists.
     async fn room_vcard_set(
         &self,
         room: AccountId,
@@ -161,10 +160,10 @@ pub trait Rooms {
         settings: &RoomSettings,
     ) -> Result<(), Error>;
 
-    /// Deletes a room with all that hangs on it; its name is held as `gone` says. False where there was none.
+    /// Deletes a room and its data, and reserves its name according to `gone`. Returns whether it existed.
     async fn room_destroy(&self, room: AccountId, gone: Option<&RoomGone>) -> Result<bool, Error>;
 
-    /// Notes who is inside, in the place of who was.
+    /// Replaces the stored occupants.
     async fn room_occupants_set(
         &self,
         room: AccountId,

@@ -77,7 +77,7 @@ impl RosterChange {
 /// What must hold for a write to happen: rosters are changed by several tasks (each session, each contact's stanza).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Expect {
-    /// Write whatever is there.
+    /// Write unconditionally.
     Any,
     /// There is no item.
     Absent,
@@ -113,7 +113,7 @@ pub trait Roster {
         since: i64,
     ) -> Result<Option<Vec<RosterChange>>, Error>;
 
-    /// Writes an item; answers the new roster version, which is the item's. `Conflict` where `expect` does not hold, where
+    /// Writes an item; returns the new roster version, which is the item's. `Conflict` if `expect` does not hold, where
     /// the roster would exceed `items_max`, or where the account is gone.
     async fn roster_put(
         &self,
@@ -123,7 +123,7 @@ pub trait Roster {
         items_max: u32,
     ) -> Result<i64, Error>;
 
-    /// Removes an item; `None` where there was none.
+    /// Removes an item; `None` if there was none.
     async fn roster_remove(&self, account: AccountId, jid: &str) -> Result<Option<i64>, Error>;
 
     /// Writes and removes many items in one transaction, without checking the roster's size. Each change gets its own version,
@@ -150,7 +150,7 @@ pub trait Roster {
     /// Whether a request of this sender waits.
     async fn pending_has(&self, account: AccountId, from: &str) -> Result<bool, Error>;
 
-    /// Drops a request; false where there was none.
+    /// Drops a request; false if there was none.
     async fn pending_remove(&self, account: AccountId, from: &str) -> Result<bool, Error>;
 }
 

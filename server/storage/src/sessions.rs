@@ -16,15 +16,15 @@ pub struct SavedSession {
     pub expires_at: Timestamp,
 }
 
-/// A session that somebody of another server sees as available: who takes over after a crash has to say that it is gone.
+/// A session that a federated user sees as available. After a crash, the successor must send its unavailable presence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SessionRecord {
-    /// With the resource its key.
+    /// The account and the resource form the key.
     pub account: AccountId,
     pub resource: String,
     /// The account's JID, which may be another one's by the time this is read.
     pub bare: String,
-    /// Whom it has shown itself to beside its contacts, rooms among them.
+    /// The recipients of its directed presence, including rooms.
     pub directed: Vec<String>,
 }
 
@@ -46,8 +46,8 @@ pub trait SavedSessions {
     /// The ids of all, each with the bare JID of its account.
     async fn sessions_saved(&self) -> Result<Vec<(String, String)>, Error>;
 
-    /// Gives out the sessions of these ids, each exactly once, deleting them in the same transaction; with each what its account
-    /// has acknowledged.
+    /// Deletes and returns these sessions in one transaction, so that each is taken only once. Each comes with its account's
+    /// watermark.
     async fn sessions_take(&self, ids: &[String]) -> Result<Vec<(SavedSession, Watermark)>, Error>;
 
     /// Writes some records and removes others, in one transaction; each is named once.

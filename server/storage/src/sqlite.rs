@@ -47,7 +47,6 @@ use crate::ledger::CommitLedger;
 use crate::{Error, SqliteConfig, Synchronous};
 use worker::{Outcome, Readers, Writer};
 
-/// The engine behind `dyn Storage`.
 pub(crate) struct Sqlite {
     config: SqliteConfig,
     writer: Writer,
@@ -115,15 +114,15 @@ impl Sqlite {
 pub(crate) enum Use {
     /// Every change.
     Write,
-    /// Short reads: logins, rosters, facts.
+    /// Short reads: logins, rosters, the account cache.
     Login,
     /// Pages of archives.
     Archive,
 }
 
 impl Use {
-    /// Pages of the file that the connection keeps; the system keeps all of them. What short reads have in
-    /// common are the upper pages of a few trees, while their rows are read once.
+    /// The size of the connection's page cache, in addition to the operating system's. Short reads need little: they share only
+    /// the upper pages of a few B-trees.
     fn cache_kib(self) -> u32 {
         match self {
             Use::Write | Use::Archive => 8_000,
@@ -160,8 +159,7 @@ pub(crate) fn connect(config: &SqliteConfig, connection_use: Use) -> Result<Conn
     Ok(connection)
 }
 
-/// What SQLite says, in this crate's classes. SQLite leaves nothing half done; a commit of unknown outcome ends the process
-/// (`worker.rs`).
+/// Classifies an SQLite error. SQLite leaves nothing half done; a commit of unknown outcome ends the process (`worker.rs`).
 pub(crate) fn error(error: rusqlite::Error) -> Error {
     use rusqlite::ErrorCode as Code;
     match error.sqlite_error_code() {
@@ -179,7 +177,7 @@ pub(crate) fn error(error: rusqlite::Error) -> Error {
     }
 }
 
-/// The same at a start: a file that is another user's, or whose directory is, does not become ours by waiting for it.
+/// The same at startup, where a permission error on the file or its directory is permanent.
 pub(crate) fn open_error(failure: rusqlite::Error) -> Error {
     use rusqlite::ErrorCode as Code;
     match failure.sqlite_error_code() {

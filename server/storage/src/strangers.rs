@@ -181,12 +181,12 @@ impl Approach {
             return (Approached::Again, Write::Nothing);
         }
         if counts.state > Some(REFUSED) {
-            return match self.is_message {
-                false => (Approached::Again, Write::Nothing),
-                true if is_full(counts.messages.unwrap_or(0), self.messages_max) => {
-                    (Approached::TooManyMessages, Write::Nothing)
-                }
-                true => (Approached::Again, Write::AddMessage),
+            return if !self.is_message {
+                (Approached::Again, Write::Nothing)
+            } else if is_full(counts.messages.unwrap_or(0), self.messages_max) {
+                (Approached::TooManyMessages, Write::Nothing)
+            } else {
+                (Approached::Again, Write::AddMessage)
             };
         }
         if counts.state.is_none() && is_full(counts.of_account, self.strangers_max) {

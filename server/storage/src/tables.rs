@@ -37,14 +37,14 @@ pub(crate) enum Cell {
 /// Rows read and written at once.
 pub(crate) const BATCH_ROWS: usize = 2000;
 
-/// Bytes of their texts and bytes together, beyond the last row: a stanza may be large.
+/// The size at which a batch ends, because stanzas may be large. The last row may exceed it.
 pub(crate) const BATCH_BYTES: usize = 8 << 20;
 
 /// Bytes of all texts in one key that clients choose. An entry of PostgreSQL's indexes has at most 2704 bytes; the bound is
 /// the same on both engines, so that each takes what the other has.
 pub(crate) const KEY_BYTES_MAX: usize = 2600;
 
-/// `TooLong` where no index entry holds these texts together.
+/// `TooLong` if no index entry holds these texts together.
 pub(crate) fn check_key(what: &'static str, texts: &[&str]) -> Result<(), Error> {
     match texts.iter().map(|text| text.len()).sum::<usize>() {
         0..=KEY_BYTES_MAX => Ok(()),
@@ -55,7 +55,6 @@ pub(crate) fn check_key(what: &'static str, texts: &[&str]) -> Result<(), Error>
 /// Tables whose ids are never given again.
 pub(crate) const SEQUENCES: [&str; 3] = ["account", "pubsub_node", "room"];
 
-/// A table's columns, as in a SELECT.
 pub(crate) fn names(table: &Table) -> String {
     table
         .columns
@@ -90,8 +89,7 @@ const ADDED: &[(&str, &str, &str)] = &[
     ("shared_group", "entry_id", "NULL"),
 ];
 
-/// A table's columns, as in a SELECT from what may be an older version's table with these alone. `bytes` is the engine's type
-/// for binary data.
+/// The SELECT list for a table that has only the given columns, as in an older schema. `bytes` is the engine's binary type.
 pub(crate) fn names_among(table: &Table, there: &[String], bytes: &str) -> String {
     let column = |(name, kind): &(&str, ColumnType)| {
         let mut added = ADDED.iter();
@@ -108,7 +106,7 @@ pub(crate) fn names_among(table: &Table, there: &[String], bytes: &str) -> Strin
     columns.join(", ")
 }
 
-/// The same of its primary key.
+/// The columns of a table's primary key.
 pub(crate) fn key_names(table: &Table) -> String {
     table
         .columns

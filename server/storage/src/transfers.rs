@@ -194,9 +194,12 @@ pub(crate) const SWEEP: [&str; 2] = [
 impl TransferFilter {
     /// The query of [`Transfers::transfer_list`]. With `OR` for the host and the account, it could not use their indexes.
     pub(crate) fn query(&self) -> String {
-        let matches = |is_set: bool, column: &str, number: u8| match is_set {
-            true => format!("{column} = ${number}"),
-            false => format!("CAST(${number} AS text) IS NULL"),
+        let matches = |is_set: bool, column: &str, number: u8| {
+            if is_set {
+                format!("{column} = ${number}")
+            } else {
+                format!("CAST(${number} AS text) IS NULL")
+            }
         };
         format!(
             "SELECT id, host, account, peer, month, started_at, updated_at, bytes, outcome FROM transfer

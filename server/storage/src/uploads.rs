@@ -4,7 +4,7 @@ use async_trait::async_trait;
 
 use crate::{AccountId, Error, Timestamp};
 
-/// For so long after it was made a row takes up the room of its file, though that has not come.
+/// How long an upload slot counts towards the quota before its file arrives.
 pub const UPLOAD_SLOT_SECONDS: u64 = 300;
 
 /// The text of [`Error::Full`] if a file would exceed its host's quota.
@@ -19,16 +19,16 @@ pub enum UploadPurpose {
     Permanent = 3,
 }
 
-/// A file, or one that may come.
+/// An uploaded file, or a slot for one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Upload {
-    /// The part of its address that nobody guesses.
+    /// The unguessable part of its URL.
     pub id: String,
     pub account: AccountId,
     /// The host of the account.
     pub host: String,
     pub name: String,
-    /// `None`: nobody has said.
+    /// `None` if the client gave none.
     pub content_type: Option<String>,
     pub size: u64,
     pub purpose: UploadPurpose,
@@ -45,25 +45,25 @@ pub struct UploadLimits {
     pub per_day: u32,
     /// Bytes of all files.
     pub bytes_max: u64,
-    /// Bytes of those for profiles and for good: they make no room for others.
+    /// The total size of profile and permanent files, which are never evicted.
     pub lasting_bytes_max: u64,
     /// Bytes of all files of the account's host.
     pub host_bytes_max: Option<u64>,
 }
 
-/// What became of a request to upload.
+/// The result of a request for an upload slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reserved {
     Yes,
-    /// The account has uploaded enough for a day, and may go on then.
+    /// The account has reached its daily limit, and may retry at this time.
     NotBefore(Timestamp),
 }
 
 /// Files of users.
 #[async_trait]
 pub trait Uploads {
-    /// Notes a file that may come. `Full` where there is no room that older files could make, `Conflict` where the
-    /// account is gone.
+    /// Reserves an upload slot. Returns `Full` if evicting older files cannot free enough space, and `Conflict` if the account no
+    /// longer exists.
     async fn upload_reserve(
         &self,
         upload: &Upload,
@@ -76,8 +76,8 @@ pub trait Uploads {
     /// A file by its id.
     async fn upload_get(&self, id: &str) -> Result<Option<Upload>, Error>;
 
-    /// Notes that a file has come, of this type where nobody had said one. The oldest files of the account that make room end
-    /// where all would come to more than `bytes_max`. False: no file may come any more, or one has come already.
+    /// Records that a file has arrived, and its type if the slot had none. The account's oldest evictable files expire if the
+    /// total exceeds `bytes_max`. Returns false if the slot is no longer valid or was already used.
     async fn upload_store(
         &self,
         id: &str,
@@ -106,20 +106,20 @@ pub trait Uploads {
     /// Ids of files that are to be removed, for their age at `now` or whatever time it is.
     async fn upload_ended(&self, now: Timestamp, limit: u32) -> Result<Vec<String>, Error>;
 
-    /// Notes that these files are gone. Their rows count for a day's uploads until they were made before `day_before`; then
-    /// they go, as do those whose file has never come.
+    /// Records that these files were deleted. Their rows still count towards the daily limit. Rows of deleted files and unused
+    /// slots are removed if they were created before `day_before`.
     async fn upload_removed(&self, ids: &[String], day_before: Timestamp) -> Result<(), Error>;
 
-    /// Ids that begin so, and since when their files are there.
+    /// The ids with this prefix, each with the time at which its file was stored.
     async fn upload_ids(&self, beginning: &str) -> Result<Vec<(String, Option<Timestamp>)>, Error>;
 }
 
 /// Microseconds of 24 hours.
 pub(crate) const DAY: i64 = 24 * 60 * 60 * 1_000_000;
-/// Rows deleted at once that say nothing any more.
+/// The number of obsolete rows deleted in one step.
 pub(crate) const STEP_ROWS: u32 = 1000;
 
-/// The same on both engines: in bytes, what is bound now and what is for good, before this file comes.
+/// Checks the account's quotas. Without this file, `bound` bytes cannot be evicted now, and `lasting` bytes never can.
 pub(crate) fn check_room(
     upload: &Upload,
     limits: UploadLimits,

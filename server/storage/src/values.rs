@@ -60,7 +60,7 @@ pub struct Run {
     pub incarnation: u64,
 }
 
-/// Stanza-ids or JIDs as one value: none has a line's end in it.
+/// Joins stanza-ids or JIDs with newlines, which they cannot contain.
 pub(crate) fn joined(names: &[String]) -> String {
     names.join("\n")
 }

@@ -12,10 +12,10 @@ use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfc_quick};
 /// Words kept of one text, and their bytes: PostgreSQL indexes 1 MiB of them at most, their owners included.
 const WORDS_MAX: usize = 4000;
 const BYTES_MAX: usize = 960 << 10;
-/// Characters kept of one word, and of what has no spaces.
+/// The maximum characters kept of a word, and of a run in a script without spaces.
 const WORD_CHARS_MAX: usize = 64;
 const UNSPACED_CHARS_MAX: usize = 500;
-/// Beside the words of a text without spaces: they have their marks. No text has such a word, and no owner.
+/// A pseudo-word indexed with unspaced text to show that its combining marks were kept. No text or owner produces it.
 pub(crate) const MARKED: &str = ":m";
 
 /// Letters of scripts that put no spaces between words, or write particles together with them: Thai, Lao, Tibetan, Burmese,
@@ -31,12 +31,12 @@ fn is_of_run(letter: char) -> bool {
     letter.is_alphanumeric() || (is_unspaced(letter) && is_combining_mark(letter))
 }
 
-/// Whether any of it is unspaced. Most texts are ASCII: that is seen at a fraction of the cost here and below.
+/// Whether a run contains an unspaced script. Most texts are ASCII, which has a fast path here and below.
 fn has_unspaced(run: &str) -> bool {
     !run.is_ascii() && run.chars().any(is_unspaced)
 }
 
-/// Letters that were typed apart from their marks, put together.
+/// Normalises text to NFC.
 fn composed(text: &str) -> Cow<'_, str> {
     if text.is_ascii() {
         return text.into();
@@ -47,15 +47,16 @@ fn composed(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// Runs of what belongs to them, in lower case.
+/// The runs of characters that satisfy `belongs`, in lower case.
 fn runs(text: &str, belongs: fn(char) -> bool) -> impl Iterator<Item = String> {
     let run = move |run: &str| {
         if run.is_ascii() {
             return run[..run.len().min(WORD_CHARS_MAX)].to_ascii_lowercase();
         }
-        let chars_max = match run.chars().any(is_unspaced) {
-            true => UNSPACED_CHARS_MAX,
-            false => WORD_CHARS_MAX,
+        let chars_max = if run.chars().any(is_unspaced) {
+            UNSPACED_CHARS_MAX
+        } else {
+            WORD_CHARS_MAX
         };
         run.chars()
             .take(chars_max)
@@ -114,12 +115,12 @@ pub(crate) struct Wanted {
     pub words: Vec<String>,
     /// Parts of runs without spaces, in which no index knows where a word begins.
     pub parts: Vec<String>,
-    /// Of what has not [`MARKED`] beside it.
+    /// Whether this applies only to texts indexed without [`MARKED`].
     pub is_unmarked: bool,
 }
 
 impl Wanted {
-    /// What a text is found by, one or the other: as it is stored today, and as earlier versions did.
+    /// The alternative searches for a text: in the current index format, and in that of earlier versions.
     pub(crate) fn new(text: &str) -> Vec<Wanted> {
         let today = Wanted::of(runs(&composed(text), is_of_run));
         let mut earlier = Wanted::of(runs(text, char::is_alphanumeric));

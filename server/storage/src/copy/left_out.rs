@@ -7,10 +7,9 @@ use crate::postgres::tables as postgres_tables;
 use crate::tables::{Cell, TABLES, Table, is_doubtful, row_digest};
 use crate::{Error, TableCount};
 
-/// Characters of a text that a row's name shows.
+/// The maximum characters of a text in a row's description.
 const SHOWN_CHARS: usize = 60;
 
-/// What is missing in one table.
 #[derive(Debug, Default)]
 struct Missing {
     rows: u64,
@@ -18,16 +17,15 @@ struct Missing {
     names: Vec<String>,
 }
 
-/// What was left out so far.
 #[derive(Debug, Default)]
 pub(super) struct LeftOut {
     tables: BTreeMap<&'static str, Missing>,
-    /// Pubsub nodes among them: what hangs on one has no place without it.
+    /// The skipped pubsub nodes. Rows that refer to them must be skipped too.
     nodes: HashSet<i64>,
 }
 
 impl LeftOut {
-    /// Takes the doubtful ones out of the rows, and those that have lost their node.
+    /// Removes from `rows` those that the target may reject, and those whose node was skipped.
     pub(super) fn sift(&mut self, table: &Table, rows: &mut Vec<Vec<Cell>>) -> Vec<Vec<Cell>> {
         rows.retain(|row| {
             let lost = self.has_lost_its_node(table, row);
@@ -39,7 +37,7 @@ impl LeftOut {
         rows.extract_if(.., |row| is_doubtful(table, row)).collect()
     }
 
-    /// Writes each doubtful row by itself, or notes why it cannot be there.
+    /// Writes each doubtful row separately, or records why the target rejects it.
     pub(super) async fn write(
         &mut self,
         source: &mut Side,
@@ -74,7 +72,7 @@ impl LeftOut {
         missing.names.extend(name);
     }
 
-    /// What the target has to have of what the source has.
+    /// Subtracts the skipped rows from the source's counts.
     pub(super) fn without(&self, mut counts: Vec<TableCount>) -> Vec<TableCount> {
         for count in &mut counts {
             if let Some(missing) = self.tables.get(count.table.as_str()) {
@@ -96,7 +94,7 @@ impl LeftOut {
     }
 }
 
-/// Writes a row that is not there yet; why it cannot be there.
+/// Writes a row unless it exists. Returns the reason if the target rejects it.
 async fn refusal(
     target: &mut Side,
     table: &'static Table,
@@ -114,7 +112,7 @@ async fn refusal(
     }
 }
 
-/// A row as its owner would look for it: the table, whose it is, and its key.
+/// Describes a row by its table, owner and key.
 async fn name(source: &mut Side, table: &'static Table, row: &[Cell]) -> Result<String, Error> {
     let mut words = vec![table.name.to_owned()];
     let parent = match table.columns[0].0 {

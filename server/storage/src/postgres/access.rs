@@ -42,9 +42,10 @@ impl AdminAccess for Postgres {
             .bind(&token.created_by)
             .bind(token.created_at.0)
             .bind(token.expires_at.0);
-        match self.write(statement).await?.is_empty() {
-            true => Err(NAME_TAKEN),
-            false => Ok(()),
+        if self.write(statement).await?.is_empty() {
+            Err(NAME_TAKEN)
+        } else {
+            Ok(())
         }
     }
 

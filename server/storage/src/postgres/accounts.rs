@@ -200,7 +200,7 @@ impl Accounts for Postgres {
         let removed = hooks::end_with(&mut lease, result, events).await?;
         drop(lease);
         if removed {
-            // Until here the writer may have given positions to an account that was going: the steps take those rows too.
+            // The writer may have assigned positions to the account until now. The following steps delete those rows too.
             self.writer.forget(id).await?;
             loop {
                 let mut lease = self.begin().await?;
@@ -358,7 +358,7 @@ async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {
     Ok(true)
 }
 
-/// Deletes some of a removed account's archive; 0: nothing is left, and its mark is gone.
+/// Deletes a part of a removed account's archive. Returns 0 once nothing is left and its removal mark is deleted.
 pub(super) async fn remove_step(lease: &mut Lease, id: AccountId) -> Result<u64, Error> {
     let (mut gone, _) = delete_rows(lease, id, "true", 0, &[], REMOVE_STEP_ROWS).await?;
     for sql in crate::imports::ON_REMOVAL {
@@ -374,7 +374,7 @@ pub(super) async fn remove_step(lease: &mut Lease, id: AccountId) -> Result<u64,
 }
 
 /// Deletes an owner's oldest rows under a condition over `$2` and the ranges `$3` to `$4`, releasing their messages, at
-/// most `limit`; answers how many and the last position.
+/// most `limit`; returns how many and the last position.
 pub(super) async fn delete_rows(
     lease: &mut Lease,
     owner: AccountId,

@@ -16,7 +16,7 @@ use crate::{
 pub(super) const LAST_POSITION: &str = "SELECT greatest(pos_floor, acked_up_to,
     (SELECT max(pos) FROM archive WHERE owner = $1)) FROM archive_owner WHERE owner = $1";
 
-/// Accounts looked at in one step of forgetting what is paid.
+/// The number of accounts scanned in one step of deleting acknowledged rows.
 const FORGET_STEP_ACCOUNTS: usize = 64;
 
 impl Postgres {
@@ -265,7 +265,7 @@ async fn retain(
     keep: Keep,
     limit: u32,
 ) -> Result<Retained, Error> {
-    // Rows below `end` go; within a step of the clock each by its own time.
+    // Rows below `end` are deleted. Within a backward clock step, each row's own time decides.
     let (mut end, mut step_end) = (0, 0);
     let not_before = keep.not_before.unwrap_or_default();
     if keep.not_before.is_some() {

@@ -19,7 +19,6 @@ const COLUMNS: &str = "a.pos, a.at, a.flags, a.kind, a.peer, a.peer_resource, co
 const SIZE: &str = "coalesce(a.unpacked_size, octet_length(coalesce(a.own_bytes, m.bytes, '')))";
 const TABLES: &str = "archive a LEFT JOIN message m ON m.id = a.message AND m.month = a.month";
 
-/// The columns of [`COLUMNS`].
 fn archived_row(row: &PgRow) -> Result<ArchivedRow, Error> {
     Ok(ArchivedRow {
         pos: Position(get(row, 0)?),
@@ -32,7 +31,7 @@ fn archived_row(row: &PgRow) -> Result<ArchivedRow, Error> {
     })
 }
 
-/// Where the clock was set back.
+/// Reads the recorded backward steps of the clock.
 pub(super) async fn clock_steps(lease: &mut Lease) -> Result<ClockSteps, Error> {
     let sql = "SELECT value FROM meta WHERE key = $1";
     let row = lease
@@ -41,7 +40,7 @@ pub(super) async fn clock_steps(lease: &mut Lease) -> Result<ClockSteps, Error> 
     ClockSteps::decode(scalar::<Vec<u8>>(row)?.as_deref())
 }
 
-/// The first position whose row is not before `at`; one past the end where there is none. Not for times within a step of
+/// The first position whose row is not before `at`; one past the end if there is none. Not for times within a step of
 /// the clock.
 pub(super) async fn first_at_or_after(
     lease: &mut Lease,
@@ -102,7 +101,7 @@ impl Condition {
         for value in [owner.0, low, high] {
             condition.add(value)?;
         }
-        // Bounds are enough, but within a step of the clock.
+        // The position bounds suffice, except within a backward clock step.
         if let Some(start) = filter.start {
             condition.and("a.at >=", start.0)?;
         }
@@ -254,7 +253,7 @@ pub(super) async fn watermark(lease: &mut Lease, owner: AccountId) -> Result<Wat
 }
 
 /// The next rows of `$1` after `$2`, of which the debts are read.
-fn looked(rows: u32) -> String {
+fn scan_clause(rows: u32) -> String {
     format!(
         "looked AS MATERIALIZED (SELECT pos, month, at, flags, kind, peer, peer_resource, message, unpacked_size,
          CASE WHEN flags & 2 = 2 THEN own_bytes END AS own_bytes FROM archive WHERE owner = $1 AND pos > $2 ORDER BY pos LIMIT {rows})"
@@ -318,7 +317,7 @@ pub(super) async fn debts(
          SELECT {COLUMNS}, a.candidates, l.looked, l.up_to
          FROM (SELECT count(*) AS looked, max(pos) AS up_to FROM looked) l LEFT JOIN
          (fitting a LEFT JOIN message m ON m.id = a.message AND m.month = a.month) ON true ORDER BY a.pos",
-        looked(DEBT_SCAN_ROWS_MAX)
+        scan_clause(DEBT_SCAN_ROWS_MAX)
     );
     let found = lease
         .all(sqlx::query_with(AssertSqlSafe(sql), arguments))
@@ -328,7 +327,7 @@ pub(super) async fn debts(
     for row in &found {
         page.up_to = get::<Option<i64>>(row, 10)?.map_or(after, Position);
         page.complete = get::<i64>(row, 9)? < i64::from(DEBT_SCAN_ROWS_MAX);
-        // Without a debt one row says how far the look went.
+        // If there are no debts, a single row reports the end of the scan.
         if get::<Option<i64>>(row, 0)?.is_some() {
             page.rows.push(archived_row(row)?);
             candidates = get(row, 8)?;
@@ -353,7 +352,7 @@ pub(super) async fn debt_total(
          count(*) FILTER (WHERE NOT s.archived), coalesce(sum(s.size) FILTER (WHERE NOT s.archived), 0)::bigint FROM
          (SELECT {SIZE} AS size, a.flags & 1 = 1 AS archived
          FROM {LOOKED_TABLES} WHERE {OWED} ORDER BY a.pos LIMIT {rows_max}) s",
-        looked(rows_max.saturating_add(DEBT_SCAN_ROWS_MAX))
+        scan_clause(rows_max.saturating_add(DEBT_SCAN_ROWS_MAX))
     );
     let rows = lease
         .all(sqlx::query_with(AssertSqlSafe(sql), arguments))

@@ -31,9 +31,10 @@ impl Search<'_> {
     pub(super) async fn positions(&self, lease: &mut Lease) -> Result<Vec<i64>, Error> {
         let ways = Wanted::new(self.text);
         // The other way is for rows of earlier versions.
-        let mut found = match ways[0].is_empty() {
-            true => Vec::new(),
-            false => self.in_compact_rows(lease, &ways[0]).await?,
+        let mut found = if ways[0].is_empty() {
+            Vec::new()
+        } else {
+            self.in_compact_rows(lease, &ways[0]).await?
         };
         // PostgreSQL may look for a common word row by row, and should not go on beyond a full page.
         let bounds = match (found.get(self.limit - 1), self.direction) {
@@ -222,7 +223,7 @@ fn message_has(
 /// All the words, each quoted; they are letters and digits, so that nothing in them is tsquery syntax. Every text carries
 /// its owners as words that no text can have.
 fn matching(owner: AccountId, words: &[String]) -> String {
-    // Nothing to look for finds nothing.
+    // An empty search matches nothing.
     if words.is_empty() {
         return "':none'".into();
     }

@@ -16,15 +16,15 @@ use crate::{Error, PostgresConfig};
 /// Prepared statements kept per connection.
 const STATEMENTS_MAX: usize = 250;
 
-/// Time-outs that a role, a database or the server's configuration may bring along. They would end connections that are
-/// idle for a good reason, the writer's and its lock among them, or work that may take long; how long a statement may
-/// take, each pool says itself. Not every version has all of them.
+/// Disables timeouts inherited from the role, the database or the server. They would abort long operations, or close idle
+/// connections such as the one that holds the writer's lock. Each pool sets its own statement timeout. Not every PostgreSQL
+/// version has all of these settings.
 const TIMEOUTS_OFF: &str = "SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN
      ('idle_session_timeout', 'idle_in_transaction_session_timeout', 'lock_timeout', 'transaction_timeout');";
 
 const IS_STANDBY: &str = "SELECT pg_is_in_recovery()";
 
-/// What is wrong where statements of one connection meet different backends, or several connections one backend.
+/// The error for a pooler that moves a connection between backends, or shares a backend between connections.
 pub(crate) const POOLED: &str = "the database is behind a connection pooler in transaction mode; \
      connect directly, or use session mode";
 
@@ -32,7 +32,7 @@ pub(crate) const POOLED: &str = "the database is behind a connection pooler in t
 pub(crate) const MUST_OWN: &str =
     ": the connecting role must own the database (ALTER DATABASE … OWNER TO …)";
 
-/// What a pooler says under the code of a broken connection (08P01), and goes on saying until somebody changes something.
+/// Permanent errors that poolers report with the code of a broken connection (08P01).
 const REFUSALS: [&str; 7] = [
     "unsupported",
     "no such",
@@ -51,7 +51,7 @@ pub(crate) struct Setup {
     settings: String,
     /// Refuse a server that is in recovery: a demoted primary, or a standby behind a moving address.
     primary: bool,
-    /// `None`: a server of its own, or a connection that only reads.
+    /// `None`: a standalone server, or a connection that only reads.
     membership: Option<Membership>,
     /// For logging in to a server that is the only one.
     pub(super) login_timeout: Duration,
@@ -105,12 +105,11 @@ impl Setup {
         })
     }
 
-    /// The same for a member of a cluster.
     pub(super) fn of(self, membership: Option<Membership>) -> Setup {
         Setup { membership, ..self }
     }
 
-    /// The same, with what `other` knows of the servers of one address.
+    /// Shares the state of the database hosts with `other`, which must use the same URL.
     pub(super) fn beside(self, other: &Setup) -> Setup {
         let hosts = other.hosts.clone();
         Setup { hosts, ..self }
@@ -121,7 +120,6 @@ impl Setup {
         self.hosts.may_move()
     }
 
-    /// The round-trip time to the server.
     pub(super) fn latency(&self) -> &Latency {
         &self.hosts.latency
     }
@@ -135,13 +133,13 @@ impl Setup {
         self.membership.is_some()
     }
 
-    /// `Fenced` where the member is known to have been declared dead.
+    /// `Fenced` if the member is known to have been declared dead.
     pub(super) fn check_fence(&self) -> Result<(), Error> {
         self.membership.as_ref().map_or(Ok(()), Membership::check)
     }
 
-    /// Connects and sets up; the connection is of use as long as its place is. Each step has a timeout. On a slow network all
-    /// of them together take longer than a request may, so a request that gives up must not cancel this.
+    /// Connects and sets up; the connection is usable while its `Place` is current. Each step has a timeout. On a slow network
+    /// all of them together take longer than a request may, so a request that gives up must not cancel this.
     pub(crate) fn connect(&self) -> BoxFuture<'_, Result<(PgConnection, Place), Error>> {
         Box::pin(async move {
             self.check_fence()?;
@@ -176,7 +174,7 @@ impl Setup {
         Ok(())
     }
 
-    /// True where a connection that was idle is still what it was made for.
+    /// Whether an idle connection is still usable.
     pub(crate) async fn check(&self, connection: &mut PgConnection) -> bool {
         if self.primary {
             check_primary(connection).await.is_ok()
@@ -186,7 +184,7 @@ impl Setup {
     }
 }
 
-/// The process of PostgreSQL that a connection has.
+/// The process id of a connection's backend.
 pub(super) async fn backend_id(connection: &mut PgConnection) -> Result<i32, Error> {
     let row = sqlx::query("SELECT pg_backend_pid()")
         .fetch_one(connection)
@@ -223,8 +221,8 @@ fn refuse_standby(rows: &[PgRow]) -> Result<(), Error> {
     Ok(())
 }
 
-/// What a failure says. sqlx adds the line of PostgreSQL's own source, which reads like one of ours or of a file.
-fn said(failure: &sqlx::Error) -> String {
+/// The message of an error, without the misleading line number in PostgreSQL's source that sqlx adds.
+fn error_text(failure: &sqlx::Error) -> String {
     match failure {
         sqlx::Error::Database(database) => {
             format!("error returned from database: {}", database.message())
@@ -233,10 +231,10 @@ fn said(failure: &sqlx::Error) -> String {
     }
 }
 
-/// A failure to connect: what waiting does not mend is told apart from a server that is away.
+/// Classifies a connection failure as permanent or transient.
 pub(super) fn connect_error(failure: sqlx::Error) -> Error {
     use std::io::ErrorKind::{InvalidData, InvalidInput, PermissionDenied};
-    let text = said(&failure);
+    let text = error_text(&failure);
     let refused = match &failure {
         sqlx::Error::Database(database) if database.code().as_deref() == Some("08P01") => {
             REFUSALS.iter().any(|refusal| text.contains(refusal))
@@ -255,9 +253,9 @@ pub(super) fn connect_error(failure: sqlx::Error) -> Error {
     }
 }
 
-/// A failure before the commit was sent, in this crate's classes.
+/// Classifies a failure that occurred before the commit was sent.
 pub(crate) fn error(error: sqlx::Error) -> Error {
-    let text = said(&error);
+    let text = error_text(&error);
     match &error {
         sqlx::Error::Database(database) => match database.code().as_deref() {
             Some("25006") => Error::Unavailable(format!("the server is read-only: {text}")),
@@ -280,15 +278,15 @@ pub(crate) fn error(error: sqlx::Error) -> Error {
     }
 }
 
-/// A failure of a statement that commits: only a server that answered "no" and goes on surely did not do it.
+/// Classifies a failed commit. It certainly had no effect only if the server rejected it and kept running.
 pub(crate) fn commit_error(failure: sqlx::Error) -> Error {
     let answered = match &failure {
         sqlx::Error::Database(database) => {
             let severity = database
                 .try_downcast_ref::<PgDatabaseError>()
                 .map(PgDatabaseError::severity);
-            // What ends the backend (FATAL) or all of them (PANIC) may come after the commit was written: while it waits
-            // for its standby, or when the log's disk fails. A pooler's error says nothing of the server behind it.
+            // A FATAL or PANIC error may come after the commit was written: while it waits for its standby, or when the log's
+            // disk fails. A pooler's error says nothing of the server behind it.
             let code = database.code().unwrap_or_default();
             severity == Some(PgSeverity::Error)
                 && !["08", "57P", "40003"]
@@ -301,7 +299,7 @@ pub(crate) fn commit_error(failure: sqlx::Error) -> Error {
     if answered {
         error(failure)
     } else {
-        Error::Unknown(said(&failure))
+        Error::Unknown(error_text(&failure))
     }
 }
 

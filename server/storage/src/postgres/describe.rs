@@ -4,7 +4,7 @@ use super::pool::Lease;
 use super::{Postgres, get, migrate};
 use crate::{Description, Error, Finding};
 
-/// Settings that decide what survives.
+/// The settings that affect durability.
 const DURABILITY: [&str; 4] = [
     "fsync",
     "synchronous_commit",
@@ -108,7 +108,7 @@ fn findings(about: &Description, version: i32) -> Vec<Finding> {
     found
 }
 
-/// What our role may not do: make tables, as each month needs one and each upgrade may; and open all its connections.
+/// Checks that the role may open all its connections and create tables, which monthly partitions and upgrades need.
 async fn permission_findings(lease: &mut Lease, wanted: u32) -> Result<Vec<Finding>, Error> {
     let sql = "SELECT quote_ident(r.rolname), quote_ident(d.datname),
                coalesce(has_schema_privilege(current_schema(), 'CREATE'), false),

@@ -43,7 +43,7 @@ struct View {
     timeline: u32,
     /// How often another server became the primary.
     moves: u64,
-    /// All have been looked at.
+    /// Whether all hosts have been polled.
     complete: bool,
 }
 
@@ -51,7 +51,7 @@ struct View {
 pub(super) struct Hosts {
     all: Vec<PgConnectOptions>,
     view: watch::Sender<View>,
-    /// Another one may become the primary while this process is connected: there are several, or a name may lead elsewhere.
+    /// Whether the primary can change: there are several hosts, or a DNS name that may resolve differently later.
     moves: bool,
     watched: AtomicBool,
     password: Option<Password>,
@@ -69,7 +69,7 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// False where another server is the primary now.
+    /// False if another server is the primary now.
     pub(super) fn is_current(&self) -> bool {
         let newest = self.view.as_ref().map(|view| view.borrow().moves);
         newest.is_none_or(|moves| moves == self.moves)
@@ -81,7 +81,7 @@ impl Place {
             return std::future::pending().await;
         };
         while self.is_current() {
-            // The other side is there as long as the pool whose connection this is.
+            // The sender lives as long as this connection's pool.
             if view.changed().await.is_err() {
                 return std::future::pending().await;
             }
@@ -97,7 +97,7 @@ impl Place {
         answer.map_err(|silence| Error::Unavailable(silence.into()))?
     }
 
-    /// What a server answers until the deadline, and while it is the primary.
+    /// Waits for a response until the deadline, or until another server becomes the primary.
     pub(super) async fn answer<T>(
         &self,
         deadline: Instant,
@@ -139,7 +139,7 @@ impl Hosts {
         }))
     }
 
-    /// Connects to one server. A password that it refuses is read again: some change by themselves.
+    /// Connects to one server. A refused password is reloaded, because it may have been rotated.
     async fn dial(&self, host: &PgConnectOptions) -> Result<PgConnection, sqlx::Error> {
         let Some(password) = &self.password else {
             return host.connect().await;
@@ -197,9 +197,10 @@ impl Hosts {
         };
         let preparing = Box::pin(async {
             setup.prepare(&mut connection).await?;
-            match self.moves {
-                true => self.note(index, timeline(&mut connection).await, true),
-                false => Ok(Place::default()),
+            if self.moves {
+                self.note(index, timeline(&mut connection).await, true)
+            } else {
+                Ok(Place::default())
             }
         });
         let place = before.set_up(preparing).await?;
@@ -219,7 +220,6 @@ impl Hosts {
         dialled.map_err(connect_error)
     }
 
-    /// The primary as it is known now.
     fn place(&self) -> Place {
         let view = self.view.subscribe();
         let moves = view.borrow().moves;
@@ -255,11 +255,10 @@ impl Hosts {
         Ok(self.place())
     }
 
-    /// Begins to look at the servers, and waits for the first look where there are several: of two that take writes the
-    /// first may be the wrong one.
+    /// Starts polling the hosts. With several, waits for the first poll: if two accept writes, the first may be an old primary.
     async fn watch(self: &Arc<Hosts>) {
         if !self.watched.swap(true, Ordering::Relaxed) {
-            tokio::spawn(look_on(Arc::downgrade(self)));
+            tokio::spawn(poll_until_dropped(Arc::downgrade(self)));
         }
         if self.all.len() > 1 {
             // The sender is in `self`.
@@ -269,8 +268,8 @@ impl Hosts {
         }
     }
 
-    /// Looks at every server but the one that worked last, and at that where its name leads elsewhere than `before`.
-    async fn look(&self, before: &mut Vec<SocketAddr>) {
+    /// Polls the hosts. After the first poll, the current one is included only if its name no longer resolves to `before`.
+    async fn poll_all(&self, before: &mut Vec<SocketAddr>) {
         let View {
             current, complete, ..
         } = *self.view.borrow();
@@ -286,43 +285,42 @@ impl Hosts {
             addresses.extend(found);
             addresses.sort_unstable();
         }
-        let leads_elsewhere = !addresses.is_empty() && addresses != *before;
-        if leads_elsewhere {
+        let addresses_changed = !addresses.is_empty() && addresses != *before;
+        if addresses_changed {
             *before = addresses;
         }
-        let looked_at = |index: &usize| *index != current || !complete || leads_elsewhere;
-        let looks = (0..self.all.len()).filter(looked_at);
-        let looks: Vec<BoxFuture<'_, ()>> = looks
-            .map(|index| Box::pin(self.look_at(index)) as BoxFuture<'_, ()>)
+        let needs_poll = |index: &usize| *index != current || !complete || addresses_changed;
+        let polls = (0..self.all.len()).filter(needs_poll);
+        let polls: Vec<BoxFuture<'_, ()>> = polls
+            .map(|index| Box::pin(self.poll_host(index)) as BoxFuture<'_, ()>)
             .collect();
-        join_all(looks).await;
+        join_all(polls).await;
     }
 
     /// The timeline of a server that takes writes.
-    async fn ask(&self, index: usize) -> Result<u32, Error> {
+    async fn query_timeline(&self, index: usize) -> Result<u32, Error> {
         let mut connection = self.dial(&self.all[index]).await.map_err(connect_error)?;
         check_primary(&mut connection).await?;
         let timeline = timeline(&mut connection).await;
-        // It is gone in any case.
         let _gone = connection.close().await;
         Ok(timeline)
     }
 
-    async fn look_at(&self, index: usize) {
+    async fn poll_host(&self, index: usize) {
         let limit = HOST_TIMEOUT + self.latency.extension(POLL_ROUND_TRIPS);
-        let asked = timeout(limit, self.ask(index)).await;
+        let asked = timeout(limit, self.query_timeline(index)).await;
         if let Ok(Ok(timeline)) = asked {
-            // An old one is no news.
+            // The error for an old primary is expected here.
             let _known = self.note(index, timeline, false);
         }
     }
 }
 
-/// Looks until nobody uses the address any more.
-async fn look_on(hosts: Weak<Hosts>) {
+/// Polls the hosts until they are dropped.
+async fn poll_until_dropped(hosts: Weak<Hosts>) {
     let mut addresses = Vec::new();
     while let Some(hosts) = hosts.upgrade() {
-        hosts.look(&mut addresses).await;
+        hosts.poll_all(&mut addresses).await;
         hosts
             .view
             .send_if_modified(|view| !std::mem::replace(&mut view.complete, true));
@@ -331,7 +329,7 @@ async fn look_on(hosts: Weak<Hosts>) {
     }
 }
 
-/// Whether the server knows the user by another password (SQLSTATE 28P01).
+/// Whether the password was rejected (SQLSTATE 28P01).
 fn is_wrong_password(failure: &sqlx::Error) -> bool {
     let code = failure.as_database_error().and_then(|error| error.code());
     code.as_deref() == Some("28P01")
@@ -348,7 +346,7 @@ async fn timeline(connection: &mut PgConnection) -> u32 {
         .unwrap_or(0)
 }
 
-/// Whether a server is found by a name that may come to lead elsewhere.
+/// Whether the host is a DNS name, whose address can change.
 fn has_name(host: &PgConnectOptions) -> bool {
     let name = host.get_host();
     host.get_socket().is_none()
@@ -364,7 +362,7 @@ fn address(host: &PgConnectOptions) -> String {
     }
 }
 
-/// Why none of several will do. Waiting may help where it does for one of them.
+/// Combines the errors of all hosts. The result is transient if any of them is.
 fn summary(failures: &[(String, Error)]) -> Error {
     let text = |(address, failure): &(String, Error)| match failure {
         Error::Unavailable(text) | Error::Other(text) => format!("{address}: {text}"),
@@ -372,8 +370,9 @@ fn summary(failures: &[(String, Error)]) -> Error {
     };
     let texts: Vec<_> = failures.iter().map(text).collect();
     let texts = texts.join("; ");
-    match failures.iter().any(|(_, failure)| failure.is_transient()) {
-        true => Error::Unavailable(texts),
-        false => Error::Other(texts),
+    if failures.iter().any(|(_, failure)| failure.is_transient()) {
+        Error::Unavailable(texts)
+    } else {
+        Error::Other(texts)
     }
 }

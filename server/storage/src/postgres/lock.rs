@@ -8,16 +8,16 @@ use super::pool::Lease;
 use super::{get, scalar};
 use crate::{Error, Run};
 
-/// The first key of all but those of runs ("eidw").
+/// The first key of all locks except those of runs ("eidw").
 const CLASS: i32 = 0x6569_6477;
-/// The second key: the database. A server of its own has it alone, the members of a cluster share it.
+/// The second key of the database lock. It is exclusive for a standalone server, and shared among cluster members.
 pub(super) const DATABASE: i32 = 0;
-/// The archives, where members share the database: all who write them share it. Versions without slots take it alone.
+/// The lock that a cluster's archive writers share. Versions without slots take it exclusively.
 pub(super) const ARCHIVES: i32 = 1;
-/// A round of upkeep, where members share the database.
+/// A cluster's maintenance lock.
 pub(super) const UPKEEP: i32 = 2;
 
-/// The one connection by which this run of a member writes archives.
+/// The lock of a run's single archive writer.
 pub(super) fn writer(run: Run) -> i32 {
     (run.incarnation as i32 & 0x3fff_ffff) | 0x4000_0000
 }
@@ -32,7 +32,7 @@ const SHARED: &str = "l.locktype = 'advisory' AND l.granted AND l.mode = 'ShareL
      AND l.classid = ($1::bigint >> 32 & 4294967295)::oid AND l.objid = ($1::bigint & 4294967295)::oid
      AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())";
 
-/// Takes a lock where nobody has it; the process id of the backend that holds it then.
+/// Tries to take an exclusive lock. On success, returns the backend's process id.
 pub(super) async fn take(connection: &mut PgConnection, lock: i32) -> Result<Option<i32>, Error> {
     let row = sqlx::query("SELECT pg_try_advisory_lock($1, $2), pg_backend_pid()")
         .bind(CLASS)
@@ -44,7 +44,7 @@ pub(super) async fn take(connection: &mut PgConnection, lock: i32) -> Result<Opt
     taken.then(|| row.try_get(1).map_err(error)).transpose()
 }
 
-/// Takes a lock beside others that share it; false: somebody has it alone.
+/// Tries to take a shared lock. Returns false if it is held exclusively.
 pub(super) async fn share(connection: &mut PgConnection, lock: i32) -> Result<bool, Error> {
     is_true(script(connection, share_sql(lock)).await?.first())
 }
@@ -61,7 +61,7 @@ pub(super) fn share_run_sql(key: i64) -> String {
 
 /// Whether no connection has a run's lock.
 pub(super) async fn is_free(lease: &mut Lease, key: i64) -> Result<bool, Error> {
-    // Held until the statement ends: whoever asked and then froze would keep the run's lock from nobody.
+    // Held only until the statement ends, so that a caller that freezes blocks nobody.
     let statement = sqlx::query("SELECT pg_try_advisory_xact_lock($1)").bind(key);
     Ok(scalar(lease.optional(statement).await?)? == Some(true))
 }
@@ -73,7 +73,7 @@ pub(super) async fn end_sharers(lease: &mut Lease, key: i64) -> Result<(), Error
     lease.all(statement).await.map(drop)
 }
 
-/// For how many seconds all connections that share a run's lock have been silent; `None` where there are none.
+/// For how many seconds all connections that share a run's lock have been silent; `None` if there are none.
 pub(super) async fn silence(lease: &mut Lease, key: i64) -> Result<Option<f64>, Error> {
     // Where the server does not keep track of what connections do, none counts as silent.
     let sql = format!(
@@ -85,7 +85,7 @@ pub(super) async fn silence(lease: &mut Lease, key: i64) -> Result<Option<f64>, 
     Ok(scalar(lease.optional(statement).await?)?.flatten())
 }
 
-/// From where connections come that share a lock whose key begins with `tag`.
+/// The client addresses of the connections that share a lock whose key begins with `tag`.
 pub(super) async fn sharers(lease: &mut Lease, tag: i64) -> Result<Vec<String>, Error> {
     let sql = "SELECT DISTINCT coalesce(host(a.client_addr), 'this machine')
          FROM pg_locks l JOIN pg_stat_activity a ON a.pid = l.pid
@@ -113,7 +113,7 @@ pub(super) async fn end_holder(
         .map(drop)
 }
 
-/// What the server knows of whoever holds the lock; `None`: nobody does.
+/// Describes the lock's holder, if there is one.
 pub(super) async fn holder(
     connection: &mut PgConnection,
     lock: i32,

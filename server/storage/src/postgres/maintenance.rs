@@ -29,7 +29,7 @@ impl Postgres {
         let config = &self.config;
         let archive = if self.replica.is_some() { 2 } else { 1 } * config.archive_connections;
         let members = config.run.map_or(0, |_| members::CONNECTIONS + 1);
-        // The writer's, and one for a backup; a member's own, and one for its turn of upkeep.
+        // The writer's, and one for a backup; a member's own, and one for its maintenance lock.
         config.login_connections + archive + config.console_connections + 2 + members
     }
 }
@@ -116,7 +116,7 @@ impl Maintenance for Postgres {
         if self.config.run.is_none() {
             return Ok(Some(UpkeepTurn { _lock: None }));
         }
-        // Not one of the pool's: upkeep itself needs those, and there may be one.
+        // Use a separate connection: maintenance itself needs the pool, which may have only one.
         let mut connection = self.console.connect_apart().await?;
         let taken = lock::take(&mut connection, lock::UPKEEP).await?;
         Ok(taken.map(|_| UpkeepTurn {
@@ -178,7 +178,7 @@ impl Maintenance for Postgres {
 }
 
 impl Postgres {
-    /// Rows of a month that nobody prepared lie in the default partition; that month then stays there.
+    /// Creates a month's partition. A month that already has rows in the default partition stays there.
     async fn make_partition(&self, table: &'static str, month: i32) -> Result<(), Error> {
         let name = format!("{table}_{:04}_{:02}", month / 12, month % 12 + 1);
         let there = "SELECT to_regclass($1) IS NOT NULL

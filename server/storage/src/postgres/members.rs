@@ -13,28 +13,28 @@ use super::pool::{Lease, Pool, Statement};
 use super::{NOW_US, get, migrate};
 use crate::{Error, PostgresConfig, Run, Timestamp};
 
-/// Connections: a call that waits for a lock keeps no other waiting.
+/// The pool size. A call that waits for a lock must not block other calls.
 pub(super) const CONNECTIONS: u32 = 2;
-/// Between two tries.
+/// The delay between attempts.
 const PAUSE: Duration = Duration::from_millis(50);
-/// An address is given for so long after it was last announced.
+/// How long an address is listed after its last announcement.
 const LATELY: &str = "2 minutes";
 /// Whoever announced itself is among so many of the last.
 const NEWEST: i64 = 100;
 /// The schema of the oldest version that can run beside this one.
 const OLDEST_RUNNING_SCHEMA: i64 = 32;
 
-/// The members' own records in a database of PostgreSQL: which cluster it is, who lives, where they are.
+/// The cluster's records in PostgreSQL: its identity, its live runs and its members' addresses.
 ///
-/// Every call ends within the configured deadline, and until then connects again and tries again where that is safe. While
-/// this lives no server of its own takes the database. A failover to a standby that was not synchronous may lose the newest
+/// Every call ends within the configured deadline, and until then reconnects and retries if that is safe. While this value
+/// exists, no standalone server can take the database. A failover to a standby that was not synchronous may lose the newest
 /// records, as it may lose messages.
 pub struct Members {
     pool: Arc<Pool>,
     deadline: Duration,
 }
 
-/// What became of [`Members::found`].
+/// The result of [`Members::found`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Founded {
     /// The row was not there and is now.
@@ -54,8 +54,8 @@ impl Members {
     /// Connects, and brings the tables up to date. Members of an older version go on meanwhile.
     ///
     /// # Errors
-    /// [`Error::InUse`] where a server of its own has the database, and [`Error::UnsupportedMember`] beside a member that is
-    /// too old.
+    /// [`Error::InUse`] if a standalone server has the database, and [`Error::UnsupportedMember`] beside a member that is too
+    /// old.
     pub async fn open(config: &PostgresConfig) -> Result<Members, Error> {
         migrate_beside_others(config).await?;
         let setup = Setup::new(config, &config.url, config.deadline, true)?;
@@ -74,7 +74,7 @@ impl Members {
     /// Notes a run that begins, before it opens its storage; see [`Members::runs`].
     ///
     /// # Errors
-    /// [`Error::Fenced`] where it was declared dead already.
+    /// [`Error::Fenced`] if it was declared dead already.
     pub async fn register(&self, run: Run) -> Result<(), Error> {
         let deadline = Instant::now() + self.deadline;
         loop {
@@ -88,8 +88,7 @@ impl Members {
         }
     }
 
-    /// Runs that registered and were not declared dead, of whatever cluster: those that have ended among them are to be
-    /// killed by whoever takes over.
+    /// The registered runs of any cluster that were not declared dead. A successor must fence those that have exited.
     pub async fn runs(&self) -> Result<Vec<Run>, Error> {
         let sql = "SELECT cluster, run FROM member_fence WHERE NOT dead ORDER BY cluster, run";
         let rows = self.rows(Repeat::Always, || sqlx::query(sql)).await?;
@@ -102,8 +101,8 @@ impl Members {
         rows.iter().map(run).collect()
     }
 
-    /// Declares a run dead, for good. When this has returned, nothing that it began can be stored any more, and all that it
-    /// has stored is there to be read and durable. After an error call it again: the run may be dead and still write.
+    /// Fences a run permanently. On success, the run can commit nothing more, and all its commits are visible and durable. Retry
+    /// after an error: the run may be marked dead and still be writing.
     pub async fn kill(&self, run: Run) -> Result<(), Error> {
         let deadline = Instant::now() + self.deadline;
         loop {
@@ -126,15 +125,15 @@ impl Members {
         Ok(())
     }
 
-    /// From where runs are connected that may write, of whatever cluster.
+    /// The client addresses of all runs, of any cluster, that have writable connections.
     pub async fn connected(&self) -> Result<Vec<String>, Error> {
         let deadline = Instant::now() + self.deadline;
         let mut lease = self.pool.acquire_until(deadline).await?;
         fence::connected(&mut lease).await
     }
 
-    /// For how long the database has heard nothing of a run on the connections on which that may write; `None`: it has none,
-    /// being dead or cut off. One that is cut off keeps them until the system gives them up.
+    /// How long a run's writable connections have been idle, or `None` if it has none. The connections of an unreachable run
+    /// remain until the operating system drops them.
     pub async fn silence(&self, run: Run) -> Result<Option<Duration>, Error> {
         let deadline = Instant::now() + self.deadline;
         let mut lease = self.pool.acquire_until(deadline).await?;
@@ -149,10 +148,10 @@ impl Members {
         rows.first().map(founding).transpose()
     }
 
-    /// Makes that row if there is none. Of many who ask at once one creates it.
+    /// Creates the founding record if there is none. Only one of several concurrent callers creates it.
     ///
     /// # Errors
-    /// [`Error::Unknown`]: it may be there now, or come yet. With any other nothing has happened.
+    /// After [`Error::Unknown`], the row may exist or still appear. After any other error, nothing was written.
     pub async fn found(&self, cluster: [u8; 16], founder: u64) -> Result<Founded, Error> {
         let sql =
             "INSERT INTO cluster_founding (cluster, founder) VALUES ($1, $2) ON CONFLICT DO NOTHING
@@ -185,7 +184,7 @@ impl Members {
         Ok(!replaced.is_empty())
     }
 
-    /// Says where a member is, for two minutes, and of whose log it has some.
+    /// Publishes a member's address for two minutes, with the cluster whose log it holds.
     pub async fn announce(
         &self,
         member: u64,
@@ -220,7 +219,7 @@ impl Members {
         rows.iter().map(|row| get(row, 0)).collect()
     }
 
-    /// Where members of whatever cluster have last said that they are, and when: one that lives says so again and again.
+    /// The last announced address and time of the members of any cluster. Running members announce themselves regularly.
     pub async fn announced(&self) -> Result<Vec<(String, Timestamp)>, Error> {
         let sql =
             "SELECT address, (extract(epoch FROM seen_at) * 1000000)::bigint FROM member_address
@@ -231,7 +230,7 @@ impl Members {
         rows.iter().map(announced).collect()
     }
 
-    /// What the database's clock shows: the one that all members can look at.
+    /// The database's time, which is a common reference for all members.
     pub async fn clock(&self) -> Result<Timestamp, Error> {
         let sql = format!("SELECT {NOW_US}");
         let select = || sqlx::query(sqlx::AssertSqlSafe(sql.clone()));
@@ -253,7 +252,7 @@ impl Members {
         self.pool.close().await;
     }
 
-    /// What one statement answers that is a transaction by itself.
+    /// Runs one statement as its own transaction, and returns its rows.
     async fn rows<'q>(
         &self,
         repeat: Repeat,
@@ -293,7 +292,7 @@ fn uuid(row: &PgRow, index: usize) -> Result<[u8; 16], Error> {
         .map_err(|_| Error::Corrupt("a cluster's UUID has 16 bytes".into()))
 }
 
-/// Members keep each other from nothing: those of an older version serve while a newer one brings the tables up to date.
+/// Migrates the schema while members of an older version keep serving.
 pub(super) async fn migrate_beside_others(config: &PostgresConfig) -> Result<(), Error> {
     let setup = Setup::new(config, &config.url, Duration::ZERO, true)?;
     let setup = setup.of(Some(Membership::new(None)));
@@ -317,11 +316,11 @@ async fn refuse_unsupported(lease: &mut Lease) -> Result<(), Error> {
 }
 
 /// A connection for long work. A server that was ended a moment ago may still have the database.
-async fn enter(pool: &Arc<Pool>, patience: Duration) -> Result<Lease, Error> {
+async fn enter(pool: &Arc<Pool>, timeout: Duration) -> Result<Lease, Error> {
     let began = Instant::now();
     loop {
         match pool.acquire_until(began + CONSOLE_DEADLINE).await {
-            Err(Error::InUse(_)) if began.elapsed() < patience => tokio::time::sleep(PAUSE).await,
+            Err(Error::InUse(_)) if began.elapsed() < timeout => tokio::time::sleep(PAUSE).await,
             entered => return entered,
         }
     }

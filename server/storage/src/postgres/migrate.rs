@@ -42,7 +42,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0033_group_entries.sql"),
 ];
 
-/// What migrations lock that members of an older version use meanwhile, in the order in which these do.
+/// The locks that migrations need on tables in use by older members, in the order in which those members take them.
 const LOCKS: &[(i64, &str)] = &[
     (
         10,
@@ -79,7 +79,6 @@ const LOCKS: &[(i64, &str)] = &[
     (33, "LOCK TABLE shared_group IN ACCESS EXCLUSIVE MODE;"),
 ];
 
-/// The newest migration known.
 pub(crate) const NEWEST: i64 = MIGRATIONS.len() as i64;
 
 /// Servers that start together migrate one after another ("eider", then 1).
@@ -91,7 +90,7 @@ pub(crate) async fn is_due(lease: &mut Lease) -> Result<bool, Error> {
     Ok(version > 0 && version < NEWEST)
 }
 
-/// Runs what has not run yet.
+/// Runs the pending migrations.
 pub(crate) async fn run(lease: &mut Lease) -> Result<(), Error> {
     if usable_version(lease).await? >= NEWEST {
         return Ok(());
@@ -115,7 +114,9 @@ async fn step(lease: &mut Lease, version_made: i64, sql: &'static str) -> Result
         return Ok(());
     }
     if let Some((_, locks)) = LOCKS.iter().find(|(of, _)| *of == version_made) {
-        lease.script(AssertSqlSafe(patiently(locks))).await?;
+        lease
+            .script(AssertSqlSafe(lock_with_retries(locks)))
+            .await?;
     }
     lease.script(AssertSqlSafe(sql.to_owned())).await?;
     lease
@@ -126,9 +127,9 @@ async fn step(lease: &mut Lease, version_made: i64, sql: &'static str) -> Result
     Ok(())
 }
 
-/// Takes these locks, all or none, and tries again after a pause: while one is not free, others wait behind it, and shall not
-/// for long. PostgreSQL takes a second to end a vacuum that is in the way.
-fn patiently(locks: &str) -> String {
+/// SQL that takes all of these locks or none, with retries. Each wait is short, because other statements queue behind it.
+/// PostgreSQL needs a second to cancel a conflicting vacuum.
+fn lock_with_retries(locks: &str) -> String {
     format!(
         "SET LOCAL lock_timeout = 1500;
          DO $$ BEGIN

@@ -12,12 +12,12 @@ use crate::{Commit, Error, Outbox, OutboxCleared, OutboxKept, Timestamp};
 /// Pairs remembered.
 const PAIRS_MAX: usize = 10_000;
 
-/// Up to where pairs have been cleared: there the next clearing begins. While somebody reads an old snapshot, as a backup may
-/// for hours, PostgreSQL goes over all that was deleted since.
+/// The last cleared number of each pair, at which the next deletion starts. Otherwise PostgreSQL would rescan all rows deleted
+/// since the oldest open snapshot, which a backup can hold for hours.
 #[derive(Default)]
 pub(super) struct Cleared {
     pairs: HashMap<(String, String), i64>,
-    /// The highest number given: what comes lies above it, whatever number a pair is cleared up to.
+    /// The highest number issued. Later rows are above it, even if a pair was cleared up to a higher number.
     given: i64,
 }
 
@@ -27,7 +27,7 @@ impl Cleared {
         known.copied().unwrap_or(0)
     }
 
-    /// The batch is stored.
+    /// Records a committed batch.
     pub(super) fn note(&mut self, batch: &Commit) {
         for pair in &batch.outbox_cleared {
             if self.pairs.len() >= PAIRS_MAX {
@@ -42,7 +42,7 @@ impl Cleared {
     }
 }
 
-/// A batch's part of it, in the batch's statement.
+/// Adds a batch's outbox changes to its statement.
 pub(super) fn add(builder: &mut Builder, batch: &Commit, known: &Cleared) -> Result<(), Error> {
     if !batch.outbox_cleared.is_empty() {
         let cleared = &batch.outbox_cleared;
@@ -98,7 +98,7 @@ fn add_rows(builder: &mut Builder, batch: &Commit) -> Result<(), Error> {
 #[async_trait]
 impl Outbox for Postgres {
     async fn outbox_pairs(&self) -> Result<Vec<(String, String)>, Error> {
-        // From one to the next: a pair may have many rows.
+        // Skip from pair to pair, because a pair may have many rows.
         let sql = "WITH RECURSIVE pair AS
                    ((SELECT host, domain FROM outbox ORDER BY host, domain LIMIT 1) UNION ALL
                     SELECT next.* FROM pair, LATERAL (SELECT o.host, o.domain FROM outbox o

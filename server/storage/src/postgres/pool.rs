@@ -16,11 +16,11 @@ use super::connection::{Setup, commit_error, error};
 use super::hosts::{LEFT, Place, SILENT};
 use crate::{Error, PoolState};
 
-/// A connection idle for longer is asked before it is used.
+/// A connection that was idle for longer is checked before use.
 const TRUSTED_IDLE: Duration = Duration::from_secs(1);
 /// With a distant server a connection is trusted for this many round trips longer, so that checks take a small share of the time.
 const TRUSTED_ROUND_TRIPS: u32 = 20;
-/// How long an idle connection may take to show that it lives. A server that is gone without a word never answers.
+/// The timeout of that check. A server that has vanished never answers.
 const PING_TIMEOUT: Duration = Duration::from_secs(1);
 /// Round trips of logging in and setting up a connection.
 const CONNECT_ROUND_TRIPS: u32 = 24;
@@ -30,7 +30,6 @@ const STATEMENT_ROUND_TRIPS: u32 = 2;
 /// How often idle connections to a server that is not the primary any more are looked for.
 const OLD_PRIMARY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A statement with its values.
 pub(crate) type Statement<'q> = Query<'q, Postgres, PgArguments>;
 
 struct Idle {
@@ -149,7 +148,7 @@ impl Pool {
             if trusted || self.lives(&mut idle.connection).await {
                 return Ok(self.lend(idle.connection, idle.place, permit));
             }
-            // What is wrong with one is wrong with all that were made before.
+            // All older connections are probably broken too.
             self.generation.fetch_add(1, Ordering::Relaxed);
         }
         // If the caller gives up, the lease is dropped when it is ready, and the next caller finds an idle connection.
@@ -180,7 +179,7 @@ impl Pool {
         }
     }
 
-    /// Closes what is idle at a server that is not the primary any more.
+    /// Closes idle connections to a former primary.
     fn drop_old(&self) {
         let mut idle = self.idle.lock();
         let before = idle.len();
@@ -207,13 +206,13 @@ impl Pool {
         self.permits.close();
         let idle = std::mem::take(&mut *self.idle.lock());
         for idle in idle {
-            // A server that does not answer must not keep ours from ending.
+            // An unresponsive database must not block shutdown.
             drop(tokio::time::timeout(Duration::from_secs(1), idle.connection.close()).await);
         }
     }
 }
 
-/// Leaves an old primary also where nobody asks for a connection.
+/// Closes connections to a former primary even while the pool is unused.
 async fn leave_old(pool: Weak<Pool>) {
     while let Some(pool) = pool.upgrade() {
         pool.drop_old();
@@ -222,7 +221,7 @@ async fn leave_old(pool: Weak<Pool>) {
     }
 }
 
-/// A connection on loan.
+/// A connection borrowed from the pool.
 pub(crate) struct Lease {
     connection: Option<PgConnection>,
     place: Place,
@@ -230,7 +229,7 @@ pub(crate) struct Lease {
     _permit: OwnedSemaphorePermit,
     deadline: Instant,
     generation: u64,
-    /// A statement is under way, or the last one failed in a way that says nothing good of the connection.
+    /// Set while a statement runs, and after a failure that may have broken the connection.
     dirty: bool,
     in_transaction: bool,
 }
@@ -266,7 +265,7 @@ impl Lease {
             Err(silence) => Err(Error::Unavailable(silence.into())),
         };
         match &result {
-            // Also a server that turned read-only: elsewhere there may be one that is not.
+            // This includes a server that became read-only, because another host may be writable.
             Err(Error::Unavailable(_) | Error::Unknown(_)) => {
                 self.pool.generation.fetch_add(1, Ordering::Relaxed);
             }
@@ -311,7 +310,6 @@ impl Lease {
         .await
     }
 
-    /// Starts a transaction.
     pub(crate) async fn begin(&mut self) -> Result<(), Error> {
         self.execute(sqlx::query("BEGIN")).await?;
         self.in_transaction = true;
@@ -337,7 +335,7 @@ impl Lease {
         Ok(())
     }
 
-    /// Commits what went well, rolls back the rest.
+    /// Commits if `result` is `Ok`, and otherwise rolls back.
     pub(crate) async fn end<T>(&mut self, result: Result<T, Error>) -> Result<T, Error> {
         match result {
             Ok(value) => {

@@ -8,7 +8,7 @@ use crate::codec::{add_sorted, decode_strings, encode_archive_preferences, encod
 use crate::tables::check_key;
 use crate::{AccountId, ArchivePreferences, BlockList, Error, Preferences, VCard};
 
-/// The list, its account locked.
+/// Locks the account and reads its block list.
 async fn block_list(lease: &mut Lease, account: AccountId) -> Result<Option<BlockList>, Error> {
     let sql = "SELECT blocked_version, blocked FROM account WHERE id = $1 FOR UPDATE";
     let row = lease.optional(sqlx::query(sql).bind(account.0)).await?;
@@ -176,9 +176,10 @@ impl Preferences for Postgres {
             .bind(name)
             .bind(xml)
             .bind(i64::try_from(bytes_max).unwrap_or(i64::MAX));
-        match self.write(statement).await?.is_empty() {
-            true => Err(Error::Full("private XML, or the account no longer exists")),
-            false => Ok(()),
+        if self.write(statement).await?.is_empty() {
+            Err(Error::Full("private XML, or the account no longer exists"))
+        } else {
+            Ok(())
         }
     }
 

@@ -16,14 +16,13 @@ use crate::{
     PubsubNode, PubsubRelation, PubsubTerms, Timestamp,
 };
 
-/// What [`node`] reads.
 pub(super) const NODE: &str = "n.id, n.node, n.config, n.version, n.created_at,
      coalesce((SELECT size.subscriptions FROM pubsub_size size WHERE size.node = n.id), 0),
      (SELECT child.collection FROM pubsub_child child WHERE child.node = n.id)";
 /// What [`relation`] reads of a subscription.
 const SUBSCRIPTION: &str = "n.node, s.jid, s.subid, s.state, s.options, s.ends_at";
 
-/// The condition that leaves a JID's own, or everybody's, as $3: apart, so that a plan kept for one does not serve the other.
+/// The optional filter on the JID `$3`. The two cases use different SQL, so that they do not share a cached plan.
 fn whose(column: &str, jid: Option<&str>) -> String {
     match jid {
         Some(_) => format!("{column} = $3"),
@@ -340,7 +339,7 @@ impl Pubsub for Postgres {
     }
 
     async fn pubsub_end_subscriptions(&self, now: Timestamp, limit: u32) -> Result<u64, Error> {
-        // Of a row that somebody changes meanwhile only the outer condition is looked at again.
+        // PostgreSQL rechecks only the outer condition for a concurrently updated row.
         let sql = "DELETE FROM pubsub_subscription WHERE (node, jid, subid) IN
                    (SELECT node, jid, subid FROM pubsub_subscription WHERE ends_at <= $1 LIMIT $2)
                    AND ends_at <= $1";

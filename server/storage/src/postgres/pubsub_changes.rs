@@ -14,14 +14,14 @@ use crate::{
 /// Subscriptions, and items, of a deleted node that go in one transaction.
 const REMOVE_STEP_ROWS: i64 = 500;
 
-/// Locks the node with this number, where the service has it: what hangs on it is changed by one at a time.
+/// Locks a node of the service, if it exists, to serialise changes to its data.
 pub(super) async fn lock_node(lease: &mut Lease, service: &str, node: i64) -> Result<bool, Error> {
     let sql = "SELECT 1 FROM pubsub_node WHERE id = $1 AND service = $2 FOR UPDATE";
     let found = lease.optional(sqlx::query(sql).bind(node).bind(service));
     Ok(found.await?.is_some())
 }
 
-/// Deletes all but the newest `items_max`; answers their ids, oldest first.
+/// Deletes all but the newest `items_max`; returns their ids, oldest first.
 async fn trim(lease: &mut Lease, key: i64, items_max: u32) -> Result<Vec<String>, Error> {
     let sql = "SELECT id, seq FROM pubsub_item WHERE node = $1 ORDER BY seq DESC OFFSET $2";
     let mut going = lease
@@ -36,7 +36,7 @@ async fn trim(lease: &mut Lease, key: i64, items_max: u32) -> Result<Vec<String>
     going.iter().map(|row| get(row, 0)).collect()
 }
 
-/// Two that create for one service, or one owner, or move its nodes, must not both pass the count.
+/// Serialises the creation and moving of nodes per service or owner, so that concurrent calls cannot exceed a limit.
 async fn lock_count(lease: &mut Lease, whose: &str) -> Result<(), Error> {
     let lock = "SELECT pg_advisory_xact_lock(hashtextextended($1, 0))";
     lease.execute(sqlx::query(lock).bind(whose)).await.map(drop)
@@ -137,7 +137,6 @@ pub(super) async fn configure(
     trim(lease, node, keep.items).await
 }
 
-/// Bytes of all items of a service.
 pub(super) async fn stored_bytes(lease: &mut Lease, service: &str) -> Result<u64, Error> {
     let sql = "SELECT coalesce(sum(bytes), 0)::bigint FROM pubsub_node WHERE service = $1";
     let row = lease.optional(sqlx::query(sql).bind(service)).await?;
@@ -154,7 +153,7 @@ pub(super) async fn delete(
         return Ok(false);
     }
     if let Some(news) = news {
-        // However much waits: nothing follows it.
+        // The queue limit does not apply to a node's last event.
         add_event(lease, node, news).await?;
     }
     for sql in [
@@ -168,8 +167,8 @@ pub(super) async fn delete(
     Ok(true)
 }
 
-/// Deletes some of a deleted node, this one or any, where all have heard that it is gone; with what is left, if that is not
-/// much, the node. How many rows.
+/// Deletes some rows of a deleted node (the given one, or any) whose subscribers have all been notified. Once few rows remain,
+/// deletes the node too. Returns the number of rows.
 pub(super) async fn remove_node_step(lease: &mut Lease, node: Option<i64>) -> Result<u64, Error> {
     let sql = "SELECT g.node FROM pubsub_gone g WHERE ($1::bigint IS NULL OR g.node = $1)
                AND NOT EXISTS (SELECT 1 FROM pubsub_event e WHERE e.node = g.node) LIMIT 1";
@@ -201,9 +200,10 @@ pub(super) async fn publish_within(
     news: Option<&PubsubNews>,
 ) -> Result<Option<PublishOutcome>, Error> {
     let is_bounded = terms.service_bytes < u64::MAX;
-    let before = match is_bounded {
-        true => stored_bytes(lease, service).await?,
-        false => 0,
+    let before = if is_bounded {
+        stored_bytes(lease, service).await?
+    } else {
+        0
     };
     let Some(outcome) = publish(lease, (service, node), item, terms).await? else {
         return Ok(None);
@@ -272,7 +272,6 @@ async fn publish(
     Ok(Some(PublishOutcome { replaced, trimmed }))
 }
 
-/// Notes for how long a node keeps its items.
 async fn expire_after(lease: &mut Lease, key: i64, seconds: Option<u32>) -> Result<(), Error> {
     let statement = match seconds {
         Some(seconds) => {
@@ -342,7 +341,7 @@ pub(super) async fn purge(
     lease.execute(sqlx::query(sql).bind(node)).await
 }
 
-/// A statement about the subscription ($1 to $3) that gives it what else it has ($4 to $6).
+/// Binds a subscription's key ($1 to $3) and its other columns ($4 to $6).
 fn about<'q>(sql: &'static str, node: i64, new: &'q PubsubRelation) -> Statement<'q> {
     sqlx::query(sql)
         .bind(node)
@@ -421,7 +420,6 @@ pub(super) async fn affiliate(
     Ok(())
 }
 
-/// Whether the node names any owner.
 async fn has_owner(lease: &mut Lease, key: i64) -> Result<bool, Error> {
     let sql = "SELECT 1 FROM pubsub_affiliation WHERE node = $1 AND state = 'owner' LIMIT 1";
     Ok(lease.optional(sqlx::query(sql).bind(key)).await?.is_some())

@@ -10,13 +10,13 @@ use super::{Postgres, get, scalar};
 use crate::pubsub_collections::check_tree;
 use crate::{COLLECTIONS_ABOVE_MAX, Error, PubsubCollections, PubsubMove, PubsubNode};
 
-/// One more than there may be: so a circle ends.
+/// Finds a node's ancestors. It stops one level beyond the depth limit, so that a cycle terminates.
 const ABOVE: &str = "WITH RECURSIVE up (node, steps) AS (
         SELECT collection, 1 FROM pubsub_child WHERE node = $1 UNION ALL
         SELECT c.collection, up.steps + 1 FROM up JOIN pubsub_child c ON c.node = up.node WHERE up.steps <= $2)
     SELECT n.id, n.node FROM up JOIN pubsub_node n ON n.id = up.node ORDER BY up.steps";
 
-/// Moves all of these, or none where one cannot. By one at a time: two together could make a circle.
+/// Applies all moves or none. Calls are serialised, because concurrent moves could create a cycle.
 pub(super) async fn rearrange(
     lease: &mut Lease,
     service: &str,

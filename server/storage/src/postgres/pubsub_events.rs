@@ -10,7 +10,7 @@ use super::{Postgres, get, scalar};
 use crate::pubsub_events::check_waiting;
 use crate::{Error, PubsubEvent, PubsubEvents, PubsubRelation, PubsubUntold};
 
-/// Puts news behind what else subscribers of the node are to be told; `Full` where that is too much.
+/// Queues a notification for the node's subscribers. Returns `Full` if the queue is full.
 pub(super) async fn tell(lease: &mut Lease, node: i64, message: &[u8]) -> Result<(), Error> {
     let sql = "SELECT count(*), coalesce(sum(octet_length(message)), 0)::bigint FROM pubsub_event WHERE node = $1";
     if let Some(row) = lease.optional(sqlx::query(sql).bind(node)).await? {
@@ -19,7 +19,7 @@ pub(super) async fn tell(lease: &mut Lease, node: i64, message: &[u8]) -> Result
     add_event(lease, node, message).await
 }
 
-/// The same where there is room for it: a change of what is told matters more than that it is told.
+/// The same, but drops the notification if the queue is full: the change matters more than its notification.
 pub(super) async fn tell_if_it_fits(
     lease: &mut Lease,
     node: i64,
@@ -31,7 +31,7 @@ pub(super) async fn tell_if_it_fits(
     }
 }
 
-/// The same however much waits, where the node has subscribers, or may have them by the collection that it lies in.
+/// Queues a notification regardless of the limit, if the node has subscribers or is in a collection.
 pub(super) async fn add_event(lease: &mut Lease, node: i64, message: &[u8]) -> Result<(), Error> {
     let sql = "UPDATE pubsub_node SET item_seq = item_seq + 1
                WHERE id = $1 AND (EXISTS (SELECT 1 FROM pubsub_size WHERE node = $1)
@@ -45,7 +45,7 @@ pub(super) async fn add_event(lease: &mut Lease, node: i64, message: &[u8]) -> R
     Ok(())
 }
 
-async fn told(lease: &mut Lease, node: i64, seq: i64) -> Result<(), Error> {
+async fn complete_event(lease: &mut Lease, node: i64, seq: i64) -> Result<(), Error> {
     let sql = "DELETE FROM pubsub_event WHERE node = $1 AND seq = $2";
     lease.execute(sqlx::query(sql).bind(node).bind(seq)).await?;
     remove_node_step(lease, Some(node)).await.map(drop)
@@ -120,7 +120,7 @@ impl PubsubEvents for Postgres {
     async fn pubsub_told(&self, node: i64, seq: i64, up_to: Option<&str>) -> Result<(), Error> {
         let Some(jid) = up_to else {
             let mut lease = self.begin().await?;
-            let result = told(&mut lease, node, seq).await;
+            let result = complete_event(&mut lease, node, seq).await;
             return lease.end(result).await;
         };
         let sql = "UPDATE pubsub_event SET told = $3 WHERE node = $1 AND seq = $2 RETURNING 1";

@@ -241,7 +241,7 @@ async fn put(
 }
 
 async fn remove(lease: &mut Lease, account: AccountId, jid: &str) -> Result<Option<i64>, Error> {
-    // First the account's row, as put does: two that took their locks crosswise would wait for each other.
+    // Lock the account's row first, as `put` does, to avoid a deadlock.
     let lock = "SELECT 1 FROM account WHERE id = $1 FOR UPDATE";
     lease.execute(sqlx::query(lock).bind(account.0)).await?;
     let sql = "DELETE FROM roster WHERE account = $1 AND jid = $2";
@@ -321,7 +321,7 @@ async fn write_all(
     Ok(first)
 }
 
-/// Keeps the newest removals; versions older than a forgotten one cannot be told what changed.
+/// Keeps only the newest removals. A client with a version before a dropped one needs the whole roster.
 async fn forget_removals(lease: &mut Lease, account: AccountId) -> Result<(), Error> {
     let sql = "SELECT version FROM roster_removed WHERE account = $1 ORDER BY version DESC LIMIT 1 OFFSET $2";
     let row = lease

@@ -27,7 +27,7 @@ pub(super) struct Builder {
 }
 
 impl Builder {
-    /// Encodes a value; answers its place, `$n`.
+    /// Encodes a value; returns its place, `$n`.
     pub(super) fn add<'v, T>(&mut self, value: T) -> Result<String, Error>
     where
         T: sqlx::Encode<'v, sqlx::Postgres> + sqlx::Type<sqlx::Postgres> + 'v,
@@ -162,9 +162,10 @@ fn add_rows(builder: &mut Builder, batch: &Commit, places: &Places) -> Result<()
     // below rows that the search index already covers.
     let first = places.rows.iter().flatten().next();
     let is_history = first.is_some_and(|(pos, _)| pos.is_imported());
-    let packed = match batch.is_compact && !is_history {
-        true => pack_messages(batch),
-        false => Vec::new(),
+    let packed = if batch.is_compact && !is_history {
+        pack_messages(batch)
+    } else {
+        Vec::new()
     };
     let rows = columns(batch, places, &packed)?;
     if rows.owner.is_empty() {
@@ -206,9 +207,10 @@ fn add_rows(builder: &mut Builder, batch: &Commit, places: &Places) -> Result<()
     builder.parts.push(format!(
         "a AS (INSERT INTO archive ({names}, month) SELECT unnest({source}), {month})"
     ));
-    match packed.is_empty() {
-        true => add_texts(builder, batch, places),
-        false => Ok(()),
+    if packed.is_empty() {
+        add_texts(builder, batch, places)
+    } else {
+        Ok(())
     }
 }
 

@@ -11,7 +11,7 @@ use crate::clock_steps::{self, ClockSteps};
 use crate::heads::{Head, Heads, SetBack};
 use crate::{AccountId, Commit, Error, Position};
 
-/// The clock was set back: searches by time have to know, from before the rows are there.
+/// Records a backward clock step for searches by time. This must happen before the rows are stored.
 pub(super) async fn note_step(connection: &mut PgConnection, step: SetBack) -> Result<(), Error> {
     let stored = sqlx::query("SELECT value FROM meta WHERE key = $1")
         .bind(clock_steps::KEY)
@@ -57,12 +57,11 @@ pub(super) async fn note_compact(
     Ok(())
 }
 
-/// Positions of an owner go on at the time where that is further, if the database is `claimed`: it may have been set back
-/// since it was last read, as by a restore or by a failover that lost something, and what clients were given then must
-/// not be given again.
+/// Loads the newest positions of owners. If the database is `claimed`, positions advance at least to the current time: a restore
+/// or a lossy failover may have rolled it back, and positions that clients have seen must not be reused.
 ///
-/// What only an owner's newest row tells of its watermark is noted here: the rows that follow may not know it, as where the
-/// owner is away since a crash.
+/// The watermark in an owner's newest row is saved here, because later rows may not carry it, for example if the owner has been
+/// offline since a crash.
 ///
 /// An owner without a search index gets an empty first block, which says that no compact rows are below it. That need not wait
 /// for the disk, because the commit of the owner's next row follows it in the log. The statement must therefore stay a
@@ -116,14 +115,14 @@ pub(super) async fn load_heads(
         .await
         .map_err(error)?;
     }
-    // Only now: an owner whose head is known is not looked at again.
+    // Cache the heads last, because a cached owner is not loaded again.
     for (owner, head) in known {
         heads.insert(owner, head);
     }
     Ok(())
 }
 
-/// A row of a commit, which tells whether all of it is there.
+/// A row whose existence shows that its whole commit was stored.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Probe {
     Archive(AccountId, Position),
@@ -139,7 +138,7 @@ impl Probe {
     }
 }
 
-/// True where the row is there, and durable as any commit now is.
+/// True if the row is there, and durable as any commit now is.
 pub(super) async fn look_up(connection: &mut PgConnection, probe: Probe) -> Result<bool, Error> {
     let found = match probe {
         Probe::Archive(owner, pos) => {

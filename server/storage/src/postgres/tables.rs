@@ -11,7 +11,7 @@ use crate::tables::{
 };
 use crate::{Error, Progress, TableCount};
 
-/// Messages that come from elsewhere have no month: they lie in a partition of their own.
+/// Copied messages have no month, and are stored in a separate partition.
 const COPIED_MONTH: i32 = 0;
 
 fn cells(row: &PgRow, table: &Table, count: usize) -> Result<Vec<Cell>, Error> {
@@ -51,8 +51,7 @@ fn selected(table: &Table, count: usize) -> String {
         .join(", ")
 }
 
-/// The next rows in key order after the row that begins with the key `after`; none: the table's end, or what an older
-/// version stored, which did not have the table.
+/// The next rows in key order after the key `after`. Empty at the end of the table, or if an older schema lacks the table.
 pub(crate) async fn batch(
     lease: &mut Lease,
     table: &Table,
@@ -108,7 +107,7 @@ pub(crate) async fn has(lease: &mut Lease, table: &Table, row: &[Cell]) -> Resul
     let mut arguments = PgArguments::default();
     let mut places = Vec::new();
     for cell in &row[..table.key] {
-        // Where PostgreSQL takes no such text, it has none.
+        // PostgreSQL cannot store NUL in text, so no such row exists.
         if matches!(cell, Cell::Text(text) if text.contains('\0')) {
             return Ok(false);
         }
@@ -234,7 +233,7 @@ pub(crate) async fn sequences(lease: &mut Lease) -> Result<Vec<i64>, Error> {
 /// Ids from now on are above these, and above those of the messages and hook events that are there.
 pub(crate) async fn set_sequences(lease: &mut Lease, greatest: &[i64]) -> Result<(), Error> {
     for (table, greatest) in SEQUENCES.iter().zip(greatest) {
-        // Not below where they begin: numbers of rooms do above those of accounts.
+        // Never go below a sequence's start: room ids start above account ids.
         let sql = format!(
             "SELECT setval('{table}_id_seq', greatest(last_value, $1), is_called OR $1 >= last_value) FROM {table}_id_seq"
         );
@@ -251,7 +250,6 @@ pub(crate) async fn set_sequences(lease: &mut Lease, greatest: &[i64]) -> Result
         .map(drop)
 }
 
-/// The number of rows in all tables.
 pub(crate) async fn row_total(lease: &mut Lease) -> Result<u64, Error> {
     let mut total = 0;
     for table in TABLES {
@@ -265,7 +263,6 @@ pub(crate) async fn row_total(lease: &mut Lease) -> Result<u64, Error> {
     Ok(total)
 }
 
-/// Counts and checksums of all tables.
 pub(crate) async fn counts(
     lease: &mut Lease,
     progress: Progress<'_>,

@@ -27,7 +27,7 @@ fn upload(row: &PgRow) -> Result<Upload, Error> {
     })
 }
 
-/// Uploads of an account follow one another: each counts those before it. False: it is gone.
+/// Locks the account, so that each upload counts the previous ones. Returns false if the account does not exist.
 async fn lock(lease: &mut Lease, account: i64) -> Result<bool, Error> {
     let sql = "SELECT 1 FROM account WHERE id = $1 FOR NO KEY UPDATE";
     let found = lease.optional(sqlx::query(sql).bind(account)).await?;
@@ -50,9 +50,10 @@ async fn check_host_quota(lease: &mut Lease, upload: &Upload, max: u64) -> Resul
             .optional(host_bytes(&upload.host, upload.made_at))
             .await?,
     )?;
-    match used.unwrap_or(0).unsigned_abs().saturating_add(upload.size) > max {
-        true => Err(Error::Full(HOST_UPLOADS)),
-        false => Ok(()),
+    if used.unwrap_or(0).unsigned_abs().saturating_add(upload.size) > max {
+        Err(Error::Full(HOST_UPLOADS))
+    } else {
+        Ok(())
     }
 }
 
@@ -123,7 +124,7 @@ async fn store(
     if lease.execute(statement).await? == 0 {
         return Ok(false);
     }
-    // The new one stays in any case: it stands before all others that make room.
+    // The new file is never evicted, and counts before all other evictable files.
     let sql = "UPDATE upload SET expires_at = 0 WHERE id IN (SELECT id FROM
                (SELECT id, sum(size) OVER (ORDER BY purpose IN (1, 3) DESC, id = $2 DESC, made_at DESC, id) AS total,
                 purpose FROM upload WHERE account = $1 AND stored_at IS NOT NULL AND expires_at > $4) s

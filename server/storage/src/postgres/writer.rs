@@ -91,9 +91,10 @@ impl Writer {
         let (connected, waiting) = (Arc::<AtomicU32>::default(), Arc::<AtomicU32>::default());
         let (taken_by, problem) = (TakenBy::default(), Problem::default());
         let task = Task {
-            lock: match setup.is_members() {
-                true => setup.run().map_or(lock::ARCHIVES, lock::writer),
-                false => lock::DATABASE,
+            lock: if setup.is_members() {
+                setup.run().map_or(lock::ARCHIVES, lock::writer)
+            } else {
+                lock::DATABASE
             },
             setup: setup.clone(),
             ledger: ledger.clone(),

@@ -367,7 +367,7 @@ fn remove(connection: &Connection, id: AccountId) -> Result<bool, Error> {
     Ok(true)
 }
 
-/// Deletes some of a removed account's archive; 0: nothing is left, and its mark is gone.
+/// Deletes a part of a removed account's archive. Returns 0 once nothing is left and its removal mark is deleted.
 pub(super) fn remove_step(connection: &Connection, id: AccountId) -> Result<u64, Error> {
     let rows = all(
         connection,

@@ -20,7 +20,7 @@ use crate::{
     Timestamp, Unknown, Watermark,
 };
 
-/// Accounts looked at in one step of forgetting what is paid.
+/// The number of accounts scanned in one step of deleting acknowledged rows.
 const FORGET_STEP_ACCOUNTS: usize = 64;
 
 #[async_trait]
@@ -43,9 +43,9 @@ impl Archive for Sqlite {
         if let Ok(answer) = tokio::time::timeout(self.config.deadline, &mut answered).await {
             return Ok(answer.map_err(|_| Error::Unavailable("database is closed".into()))??);
         }
-        let told = withdraw(&stage);
-        if !matches!(told, Error::Unknown(_)) {
-            return Err(told.into());
+        let failure = withdraw(&stage);
+        if !matches!(failure, Error::Unknown(_)) {
+            return Err(failure.into());
         }
         self.ledger.lock().open(ticket);
         // Once closed, the writer's answer goes to the ledger; what came before that is here.
@@ -238,7 +238,7 @@ fn retain(
     keep: Keep,
     limit: u32,
 ) -> Result<Retained, Error> {
-    // Rows below `end` go; within a step of the clock each by its own time.
+    // Rows below `end` are deleted. Within a backward clock step, each row's own time decides.
     let (mut end, mut step_end) = (0, 0);
     let not_before = keep.not_before.unwrap_or_default();
     if keep.not_before.is_some() {

@@ -135,12 +135,12 @@ fn load_head(connection: &Connection, owner: AccountId) -> Result<Option<Head>, 
         [owner.0],
         |row| Ok((Head { pos: row.get(0)?, at: row.get(1)? }, row.get::<_, Option<i64>>(2)?)),
     )?;
-    let Some((head, told)) = found else {
+    let Some((head, row_watermark)) = found else {
         return Ok(None);
     };
-    if let Some(told) = told {
+    if let Some(row_watermark) = row_watermark {
         let sql = "UPDATE archive_owner SET acked_up_to = ?2 WHERE owner = ?1";
-        execute(connection, sql, [owner.0, told])?;
+        execute(connection, sql, [owner.0, row_watermark])?;
     }
     Ok(Some(head))
 }

@@ -15,7 +15,6 @@ use crate::{
 
 const COLUMNS: &str = "a.pos, a.at, a.flags, a.kind, a.peer, a.peer_resource, coalesce(a.own_bytes, m.bytes), a.unpacked_size";
 
-/// The columns of [`COLUMNS`].
 fn archived_row(row: &Row<'_>) -> rusqlite::Result<Result<ArchivedRow, Error>> {
     let kind = decode_kind(row.get(3)?);
     let stanza = stanza_of(blob(row, 6)?, row.get(7)?);
@@ -37,14 +36,14 @@ fn archived_row(row: &Row<'_>) -> rusqlite::Result<Result<ArchivedRow, Error>> {
     }))
 }
 
-/// Where the clock was set back.
+/// Reads the recorded backward steps of the clock.
 pub(super) fn clock_steps(connection: &Connection) -> Result<ClockSteps, Error> {
     let sql = "SELECT value FROM meta WHERE key = ?1";
     let stored = optional(connection, sql, [clock_steps::KEY], |row| blob(row, 0))?;
     ClockSteps::decode(stored.as_deref())
 }
 
-/// The first position whose row is not before `at`; one past the end where there is none. Not for times within a step of
+/// The first position whose row is not before `at`; one past the end if there is none. Not for times within a step of
 /// the clock: others never fall with the position, so the primary key is enough.
 pub(super) fn first_at_or_after(
     connection: &Connection,
@@ -112,7 +111,7 @@ fn conditions(
         values.push(value);
         sql.push_str(&text.replace("?N", &format!("?{}", values.len() + 3)));
     };
-    // Bounds are enough, but within a step of the clock.
+    // The position bounds suffice, except within a backward clock step.
     if let Some(start) = filter.start {
         add(" AND a.at >= ?N", start.0.into());
     }
@@ -174,7 +173,7 @@ fn has_words(owner: AccountId, wanted: Wanted, values: &mut Vec<Value>) -> Strin
     }
     if !wanted.words.is_empty() || wanted.is_empty() {
         let mut words = wanted.words;
-        // Nothing to look for finds nothing: this is nobody's word.
+        // An empty search matches nothing, because no owner has this word.
         words.push(if words.is_empty() {
             ":".into()
         } else {

@@ -76,10 +76,11 @@ impl Imports for Sqlite {
         let marks = marks.to_vec();
         self.write(move |connection| {
             for ImportMark { key, digest } in marks {
-                match digest.is_empty() {
-                    true => execute(connection, remove, params![owner.0, key])?,
-                    false => execute(connection, put, params![owner.0, key, digest, pass])?,
-                };
+                if digest.is_empty() {
+                    execute(connection, remove, params![owner.0, key])?;
+                } else {
+                    execute(connection, put, params![owner.0, key, digest, pass])?;
+                }
             }
             Ok(())
         })

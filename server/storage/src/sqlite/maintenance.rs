@@ -104,7 +104,7 @@ impl Maintenance for Sqlite {
         ]
     }
 
-    /// A file in the data directory belongs to whoever holds that.
+    /// The lock on the data directory already protects the file.
     async fn claim(&self) -> Result<(), Error> {
         Ok(())
     }
@@ -318,11 +318,11 @@ async fn blocking<T: Send + 'static>(
     progress: Progress<'_>,
     work: impl FnOnce(Progress<'_>) -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
-    let (sender, mut told) = tokio::sync::mpsc::unbounded_channel();
+    let (sender, mut receiver) = tokio::sync::mpsc::unbounded_channel();
     let done = tokio::task::spawn_blocking(move || {
         work(&move |table: &str, rows| drop(sender.send((table.to_owned(), rows))))
     });
-    while let Some((table, rows)) = told.recv().await {
+    while let Some((table, rows)) = receiver.recv().await {
         progress(&table, rows);
     }
     done.await.map_err(|e| Error::Other(e.to_string()))?

@@ -41,7 +41,6 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0033_group_entries.sql"),
 ];
 
-/// The newest migration known.
 pub(crate) const NEWEST: i64 = MIGRATIONS.len() as i64;
 
 /// Runs what has not run yet. The lock is SQLite's own: one writer.

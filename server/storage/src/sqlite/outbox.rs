@@ -6,7 +6,7 @@ use rusqlite::{Connection, params};
 use super::{Sqlite, all, error, execute, optional};
 use crate::{Commit, Error, Outbox, OutboxKept, Timestamp};
 
-/// A batch's part of it, inside the batch's transaction.
+/// Writes a batch's outbox changes in its transaction.
 pub(super) fn write(connection: &Connection, batch: &Commit) -> Result<(), Error> {
     for cleared in &batch.outbox_cleared {
         let sql = "DELETE FROM outbox WHERE host = ?1 AND domain = ?2 AND seq <= ?3";
@@ -36,7 +36,7 @@ pub(super) fn write(connection: &Connection, batch: &Commit) -> Result<(), Error
 #[async_trait]
 impl Outbox for Sqlite {
     async fn outbox_pairs(&self) -> Result<Vec<(String, String)>, Error> {
-        // From one to the next: a pair may have many rows.
+        // Skip from pair to pair, because a pair may have many rows.
         let sql = "SELECT host, domain FROM outbox WHERE (host, domain) > (?1, ?2) ORDER BY host, domain LIMIT 1";
         self.read(move |connection| {
             let mut pairs = Vec::<(String, String)>::new();

@@ -16,7 +16,6 @@ use crate::{
     PubsubNode, PubsubRelation, PubsubTerms, Timestamp,
 };
 
-/// What [`node`] reads.
 pub(super) const NODE: &str = "n.id, n.node, n.config, n.version, n.created_at, n.subscriptions,
      (SELECT child.collection FROM pubsub_child child WHERE child.node = n.id)";
 /// What [`relation`] reads of a subscription.
@@ -55,11 +54,12 @@ pub(super) fn relation(row: &Row<'_>) -> rusqlite::Result<PubsubRelation> {
     })
 }
 
-/// Nodes (`n`) with what hangs on them, the shorter list first: a JID's own, or those of a node.
+/// Joins nodes (`n`) with a dependent table, starting from the smaller side: the rows of one JID, or of one node.
 fn joined(table: &str, alias: &str, by_jid: bool) -> String {
-    match by_jid {
-        true => format!("{table} CROSS JOIN pubsub_node n ON n.id = {alias}.node"),
-        false => format!("pubsub_node n CROSS JOIN {table} ON {alias}.node = n.id"),
+    if by_jid {
+        format!("{table} CROSS JOIN pubsub_node n ON n.id = {alias}.node")
+    } else {
+        format!("pubsub_node n CROSS JOIN {table} ON {alias}.node = n.id")
     }
 }
 
@@ -194,7 +194,7 @@ impl Pubsub for Sqlite {
                 return Ok(false);
             }
             if let Some(news) = news {
-                // However much waits: nothing follows it.
+                // The queue limit does not apply to a node's last event.
                 add_event(connection, node, &news)?;
             }
             delete(connection, node)?;
@@ -218,9 +218,12 @@ impl Pubsub for Sqlite {
                 return Ok(None);
             }
             let is_bounded = terms.service_bytes < u64::MAX;
-            let stored = || match is_bounded {
-                true => stored_bytes(connection, &service),
-                false => Ok(0),
+            let stored = || {
+                if is_bounded {
+                    stored_bytes(connection, &service)
+                } else {
+                    Ok(0)
+                }
             };
             let before = stored()?;
             let outcome = publish(connection, node, &item, terms)?;

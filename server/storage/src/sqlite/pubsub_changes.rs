@@ -20,14 +20,13 @@ pub(super) fn node_key(
     optional(connection, sql, [service, node], |row| row.get(0))
 }
 
-/// Whether the service has the node with this number.
 pub(super) fn is_there(connection: &Connection, service: &str, node: i64) -> Result<bool, Error> {
     let sql = "SELECT 1 FROM pubsub_node WHERE id = ?1 AND service = ?2";
     let found: Option<i64> = optional(connection, sql, params![node, service], |row| row.get(0))?;
     Ok(found.is_some())
 }
 
-/// Takes its name from a node; what hangs on it goes now or later.
+/// Frees a node's name. Its data is deleted now or later.
 pub(super) fn delete(connection: &Connection, node: i64) -> Result<(), Error> {
     for sql in [
         "UPDATE pubsub_node SET service = service || '/' || id WHERE id = ?1",
@@ -39,8 +38,8 @@ pub(super) fn delete(connection: &Connection, node: i64) -> Result<(), Error> {
     remove_node_step(connection, Some(node)).map(drop)
 }
 
-/// Deletes some of a deleted node, this one or any, where all have heard that it is gone; with what is left, if that is not
-/// much, the node. How many rows.
+/// Deletes some rows of a deleted node (the given one, or any) whose subscribers have all been notified. Once few rows remain,
+/// deletes the node too. Returns the number of rows.
 pub(super) fn remove_node_step(connection: &Connection, node: Option<i64>) -> Result<u64, Error> {
     let sql = "SELECT g.node FROM pubsub_gone g WHERE (?1 IS NULL OR g.node = ?1)
                AND NOT EXISTS (SELECT 1 FROM pubsub_event e WHERE e.node = g.node) LIMIT 1";
@@ -60,7 +59,7 @@ pub(super) fn remove_node_step(connection: &Connection, node: Option<i64>) -> Re
     Ok(gone + execute(connection, "DELETE FROM pubsub_node WHERE id = ?1", [node])? as u64)
 }
 
-/// Deletes all but the newest `items_max`; answers their ids, oldest first.
+/// Deletes all but the newest `items_max`; returns their ids, oldest first.
 pub(super) fn trim(
     connection: &Connection,
     key: i64,
@@ -95,14 +94,13 @@ pub(super) fn create(
     key.ok_or(Error::Conflict("the pubsub node already exists"))
 }
 
-/// How many nodes of a service an account has made.
 pub(super) fn made_by(connection: &Connection, maker: &str, service: &str) -> Result<u32, Error> {
     let sql = "SELECT count(*) FROM pubsub_maker WHERE maker = ?1 AND service = ?2";
     let made: Option<u32> = optional(connection, sql, [maker, service], |row| row.get(0))?;
     Ok(made.unwrap_or(0))
 }
 
-/// Takes an account out of all nodes where nobody has its name anew.
+/// Removes an account from all nodes, unless its name has been registered again.
 pub(super) fn forget(connection: &Connection, account: &str) -> Result<(), Error> {
     let (localpart, host) = account.split_once('@').unwrap_or_default();
     let sql = "SELECT 1 FROM account WHERE host = ?1 AND localpart = ?2";
@@ -122,7 +120,6 @@ pub(super) fn forget(connection: &Connection, account: &str) -> Result<(), Error
     Ok(())
 }
 
-/// Notes for how long a node keeps its items.
 pub(super) fn expire_after(
     connection: &Connection,
     key: i64,
@@ -138,7 +135,6 @@ pub(super) fn expire_after(
     execute(connection, sql, params![key, seconds]).map(drop)
 }
 
-/// Sets an affiliation; `none` removes it.
 pub(super) fn affiliate(
     connection: &Connection,
     key: i64,
@@ -157,14 +153,12 @@ pub(super) fn affiliate(
     .map(drop)
 }
 
-/// Whether the node names any owner.
 pub(super) fn has_owner(connection: &Connection, key: i64) -> Result<bool, Error> {
     let sql = "SELECT 1 FROM pubsub_affiliation WHERE node = ?1 AND state = 'owner' LIMIT 1";
     let found: Option<i64> = optional(connection, sql, [key], |row| row.get(0))?;
     Ok(found.is_some())
 }
 
-/// Bytes of all items of a service.
 pub(super) fn stored_bytes(connection: &Connection, service: &str) -> Result<u64, Error> {
     let sql = "SELECT coalesce(sum(bytes), 0) FROM pubsub_node WHERE service = ?1";
     let bytes: Option<i64> = optional(connection, sql, [service], |row| row.get(0))?;
@@ -216,7 +210,7 @@ pub(super) fn publish(
     Ok(PublishOutcome { replaced, trimmed })
 }
 
-/// Tells of an item, and of those that gave way to it.
+/// Queues the notifications for a new item and for the items that it evicted.
 pub(super) fn announce(
     connection: &Connection,
     key: i64,

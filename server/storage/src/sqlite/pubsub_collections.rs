@@ -10,7 +10,7 @@ use super::{Sqlite, all, execute, optional};
 use crate::pubsub_collections::check_tree;
 use crate::{COLLECTIONS_ABOVE_MAX, Error, PubsubCollections, PubsubMove, PubsubNode};
 
-/// One more than there may be: so a circle ends.
+/// Finds a node's ancestors. It stops one level beyond the depth limit, so that a cycle terminates.
 fn above(connection: &Connection, node: i64) -> Result<Vec<(i64, String)>, Error> {
     let sql = "WITH RECURSIVE up (node, steps) AS (
                    SELECT collection, 1 FROM pubsub_child WHERE node = ?1 UNION ALL
@@ -22,7 +22,7 @@ fn above(connection: &Connection, node: i64) -> Result<Vec<(i64, String)>, Error
     })
 }
 
-/// Moves all of these, or none where one cannot.
+/// Applies all moves or none.
 pub(super) fn rearrange(
     connection: &Connection,
     service: &str,

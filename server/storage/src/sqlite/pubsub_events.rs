@@ -9,7 +9,7 @@ use super::{Sqlite, all, blob, execute, optional};
 use crate::pubsub_events::check_waiting;
 use crate::{Error, PubsubEvent, PubsubEvents, PubsubRelation, PubsubUntold};
 
-/// Puts news behind what else subscribers of the node are to be told; `Full` where that is too much.
+/// Queues a notification for the node's subscribers. Returns `Full` if the queue is full.
 pub(super) fn tell(connection: &Connection, node: i64, message: &[u8]) -> Result<(), Error> {
     let sql =
         "SELECT count(*), coalesce(sum(length(message)), 0) FROM pubsub_event WHERE node = ?1";
@@ -20,7 +20,7 @@ pub(super) fn tell(connection: &Connection, node: i64, message: &[u8]) -> Result
     add_event(connection, node, message)
 }
 
-/// The same where there is room for it: a change of what is told matters more than that it is told.
+/// The same, but drops the notification if the queue is full: the change matters more than its notification.
 pub(super) fn tell_if_it_fits(
     connection: &Connection,
     node: i64,
@@ -32,7 +32,7 @@ pub(super) fn tell_if_it_fits(
     }
 }
 
-/// The same however much waits, where the node has subscribers, or may have them by the collection that it lies in.
+/// Queues a notification regardless of the limit, if the node has subscribers or is in a collection.
 pub(super) fn add_event(connection: &Connection, node: i64, message: &[u8]) -> Result<(), Error> {
     let sql = "UPDATE pubsub_node SET item_seq = item_seq + 1 WHERE id = ?1
                AND (subscriptions > 0 OR EXISTS (SELECT 1 FROM pubsub_child WHERE node = ?1)) RETURNING item_seq";

@@ -141,7 +141,7 @@ fn create(
     Ok(AccountId(id))
 }
 
-/// False where the room is gone.
+/// False if the room is gone.
 fn set(connection: &Connection, room: i64, new: &RoomSettings) -> Result<bool, Error> {
     let sql =
         "UPDATE room SET config = ?2, subject = ?3, public = ?4, persistent = ?5 WHERE id = ?1";
@@ -240,9 +240,10 @@ impl Rooms for Sqlite {
         self.write(move |connection| {
             let sql = "UPDATE room SET vcard = ?2 WHERE id = ?1";
             execute(connection, sql, params![room.0, vcard])?;
-            match set(connection, room.0, &settings)? {
-                true => Ok(()),
-                false => Err(NO_ROOM),
+            if set(connection, room.0, &settings)? {
+                Ok(())
+            } else {
+                Err(NO_ROOM)
             }
         })
         .await

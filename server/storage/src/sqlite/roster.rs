@@ -56,7 +56,6 @@ fn versions(connection: &Connection, account: AccountId) -> Result<(i64, i64), E
     .unwrap_or_default())
 }
 
-/// Takes the next roster version.
 fn next_version(connection: &Connection, account: AccountId) -> Result<i64, Error> {
     let sql = "UPDATE account SET roster_version = max(roster_version + 1, CAST(unixepoch('subsec') * 1000000 AS INTEGER))
                WHERE id = ?1 RETURNING roster_version";
@@ -275,7 +274,7 @@ fn put(
     Ok(())
 }
 
-/// Keeps the newest removals; versions older than a forgotten one cannot be told what changed.
+/// Keeps only the newest removals. A client with a version before a dropped one needs the whole roster.
 fn forget_removals(connection: &Connection, account: AccountId) -> Result<(), Error> {
     let sql = "SELECT version FROM roster_removed WHERE account = ?1 ORDER BY version DESC LIMIT 1 OFFSET ?2";
     let newest_forgotten: Option<i64> =

@@ -34,7 +34,6 @@ fn value(cell: &Cell) -> Value {
     }
 }
 
-/// The same without a copy.
 fn borrowed(cell: &Cell) -> ToSqlOutput<'_> {
     ToSqlOutput::Borrowed(match cell {
         Cell::Null => ValueRef::Null,
@@ -67,8 +66,7 @@ fn rows(connection: &Connection, sql: &str, values: Vec<Value>) -> Result<Vec<Ve
     Ok(read)
 }
 
-/// The next rows in key order after the row that begins with the key `after`; none: the table's end, or what an older
-/// version stored, which did not have the table.
+/// The next rows in key order after the key `after`. Empty at the end of the table, or if an older schema lacks the table.
 pub(crate) fn batch(
     connection: &Connection,
     table: &Table,
@@ -166,7 +164,6 @@ pub(crate) fn set_sequences(connection: &Connection, greatest: &[i64]) -> Result
     Ok(())
 }
 
-/// The number of rows in all tables.
 pub(crate) fn row_total(connection: &Connection) -> Result<u64, Error> {
     let mut total = 0;
     for table in TABLES {
@@ -181,7 +178,6 @@ pub(crate) fn row_total(connection: &Connection) -> Result<u64, Error> {
     Ok(total)
 }
 
-/// Counts and checksums of all tables.
 pub(crate) fn counts(
     connection: &Connection,
     progress: Progress<'_>,

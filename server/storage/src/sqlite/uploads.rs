@@ -117,7 +117,7 @@ impl Uploads for Sqlite {
             let Some(account) = account else {
                 return Ok(false);
             };
-            // The new one stays in any case: it stands before all others that make room.
+            // The new file is never evicted, and counts before all other evictable files.
             let sql = "UPDATE upload SET expires_at = 0 WHERE id IN (SELECT id FROM
                        (SELECT id, sum(size) OVER (ORDER BY purpose IN (1, 3) DESC, id = ?2 DESC, made_at DESC, id) AS total,
                         purpose FROM upload WHERE account = ?1 AND stored_at IS NOT NULL AND expires_at > ?4)

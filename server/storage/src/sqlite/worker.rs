@@ -25,7 +25,7 @@ const GROUP_WRITES_MAX: usize = 64;
 /// The process's exit code after a commit that the disk failed (`EX_IOERR` of sysexits).
 const EXIT_DISK_FAILED: i32 = 74;
 
-/// Without a write for this long, what has gathered is indexed.
+/// Pending texts are indexed after this long without a write.
 const IDLE: Duration = Duration::from_millis(100);
 
 /// What only the writing thread knows.
@@ -38,7 +38,7 @@ pub(crate) struct WriterState {
     pub unindexed: u32,
 }
 
-/// Where a write stands; the caller whose deadline passes has to know.
+/// The progress of a write, which determines the error if its caller times out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
     Queued,
@@ -69,7 +69,7 @@ fn downcast<T: Send + 'static>(outcome: Outcome<'_, Erased>) -> Outcome<'_, T> {
 }
 
 trait Write: Send {
-    /// False: nobody wants it any more.
+    /// Returns false if the caller has cancelled the write.
     fn begin(&mut self) -> bool;
     /// False: to be rolled back.
     fn run(&mut self, connection: &Connection, state: &mut WriterState) -> bool;
@@ -167,7 +167,6 @@ fn spawn(name: &str, body: impl FnOnce() + Send + 'static) -> Result<JoinHandle<
         .map_err(|e| Error::Other(e.to_string()))
 }
 
-/// The writing thread.
 pub(crate) struct Writer(Threads<Box<dyn Write>>);
 
 impl Writer {
@@ -233,7 +232,7 @@ impl Writer {
     }
 }
 
-/// Takes a write back that has not begun; says what its caller may know.
+/// Cancels a write unless it has begun, and returns the error for its caller.
 pub(crate) fn withdraw(stage: &StageCell) -> Error {
     let mut stage = stage.lock();
     if *stage == Stage::Running {
@@ -245,7 +244,7 @@ pub(crate) fn withdraw(stage: &StageCell) -> Error {
 
 fn write_loop(connection: &Connection, receiver: &Receiver<Box<dyn Write>>, waiting: &AtomicU32) {
     let mut state = WriterState {
-        // Nobody knows what an earlier run left.
+        // An earlier process may have left texts unindexed.
         unindexed: WORDS_STEP_TEXTS,
         ..WriterState::default()
     };
@@ -352,8 +351,8 @@ fn commit(connection: &Connection) -> Result<(), Error> {
     }
 }
 
-/// The transaction may lie in the log with its mark, where the next start finds it: nobody may be told that it failed.
-/// Nor does a second flush write what a failed one has lost; only a new start reads what the disk has.
+/// Exits after a failed commit. The transaction may be complete in the WAL, so it must not be reported as failed. A second flush
+/// would not rewrite lost data; only a restart reads what is really on disk.
 fn end_process(failure: &rusqlite::Error) -> ! {
     tracing::error!(
         %failure,
@@ -365,7 +364,6 @@ fn end_process(failure: &rusqlite::Error) -> ! {
 
 type ReadJob = Box<dyn FnOnce(&Connection) + Send>;
 
-/// The reading threads.
 pub(crate) struct Readers {
     threads: Threads<ReadJob>,
     pub count: u32,
