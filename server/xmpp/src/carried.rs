@@ -16,12 +16,12 @@ use crate::xml::text::is_space;
 /// A message with `<open/>` or `<close/>` is no longer than this.
 const HEADER_BYTES: usize = 4 * 1024;
 
-/// A piece of what a server writes to its stream.
+/// A fragment of the server's outgoing stream.
 #[derive(Debug)]
 pub enum Written<'a> {
     /// The header.
     Open(StreamHeader),
-    /// Of an element, in this order: how it begins, what has to be declared for it to stand alone, what follows.
+    /// A fragment of an element: its name, the namespace declarations that make it self-contained, and the rest.
     Element {
         /// Its start tag's name, in the first piece.
         name: &'a [u8],
@@ -32,13 +32,13 @@ pub enum Written<'a> {
         /// Whether it ends here.
         ends: bool,
     },
-    /// White space between elements: a sign of life.
+    /// A whitespace keepalive between elements.
     Space,
     /// The closing tag.
     Close,
 }
 
-/// Cuts a server's own stream into its elements, in whatever pieces it is written.
+/// Splits the server's outgoing stream into elements, however the writes are fragmented.
 #[derive(Debug, Default)]
 pub struct Outgoing {
     elements: Elements,
@@ -54,7 +54,7 @@ impl Outgoing {
         !self.within && self.held.is_empty()
     }
 
-    /// Goes on with the bytes that are written next.
+    /// Processes the next bytes of the stream.
     pub fn cut(&mut self, bytes: &[u8], mut each: impl FnMut(Written<'_>)) {
         let joined = join(&mut self.held, bytes);
         let mut rest = joined.as_deref().unwrap_or(bytes);
@@ -64,15 +64,16 @@ impl Outgoing {
                 rest = rest.trim_ascii_start();
                 continue;
             }
-            let tag = match self.within {
-                true => Tag::default(),
-                false => match Tag::read(rest) {
+            let tag = if self.within {
+                Tag::default()
+            } else {
+                match Tag::read(rest) {
                     Some(tag) => tag,
                     None => {
                         self.held = rest.to_vec();
                         return;
                     }
-                },
+                }
             };
             let (whole, behind) = rest.split_at(tag.end);
             if whole.starts_with(b"<?") {
@@ -81,7 +82,7 @@ impl Outgoing {
                 each(Written::Close);
                 rest = behind;
             } else if &whole[..tag.name] == b"<stream:stream" {
-                // It is our own, and reads.
+                // The server wrote this header, so it is valid.
                 let header = StreamHeader::parse(whole, &Limits::TRUSTED);
                 each(Written::Open(header.unwrap_or_default()));
                 rest = behind;
@@ -101,7 +102,7 @@ impl Outgoing {
     }
 }
 
-/// A start tag, as far as it matters here. By default none: nothing is missing in it.
+/// The relevant parts of a start tag. The default value needs no added declarations.
 #[derive(Default)]
 struct Tag {
     /// Where its name ends.
@@ -112,7 +113,7 @@ struct Tag {
 }
 
 impl Tag {
-    /// The tag at the beginning; `None` where its end is not there.
+    /// Reads the tag at the start of `bytes`. Returns `None` if it is incomplete.
     fn read(bytes: &[u8]) -> Option<Tag> {
         let ends_name = |byte: &u8| is_space(*byte) || matches!(byte, b'/' | b'>');
         let name = 1 + bytes.get(1..)?.iter().position(ends_name)?;
@@ -156,8 +157,7 @@ impl Tag {
     }
 }
 
-/// Makes a client's stream of messages that hold an element each. Who reads the stream judges that; what is seen to here is
-/// that a message is one element.
+/// Joins a client's messages into a stream. It checks only that each is one element; the stream's reader validates the rest.
 #[derive(Debug, Default)]
 pub struct Incoming {
     elements: Elements,
@@ -166,7 +166,7 @@ pub struct Incoming {
     head: Vec<u8>,
 }
 
-/// Where in a message.
+/// The position within a message.
 #[derive(Debug, Default, PartialEq, Eq)]
 enum Stage {
     #[default]
@@ -181,7 +181,7 @@ impl Incoming {
         self.stage == Stage::Begins && self.head.is_empty()
     }
 
-    /// Goes on with a piece of a message; `last` ends it. Appends what it comes to in the stream.
+    /// Converts the next fragment of a message and appends it to `out`. `last` marks the final fragment.
     ///
     /// # Errors
     /// The message is not one element. The stream is over then.
@@ -232,7 +232,7 @@ fn join(held: &mut Vec<u8>, bytes: &[u8]) -> Option<Vec<u8>> {
     (!held.is_empty()).then_some(held)
 }
 
-/// What follows an XML declaration, where there is a whole one.
+/// Skips a complete XML declaration, if there is one.
 fn behind_declaration(message: &[u8]) -> &[u8] {
     let end = message
         .starts_with(b"<?xml")
@@ -241,7 +241,7 @@ fn behind_declaration(message: &[u8]) -> &[u8] {
     message[end.map_or(0, |end| end + 1)..].trim_ascii_start()
 }
 
-/// Whether a message is `<open/>` or `<close/>`, or may still come to that.
+/// Whether a message is `<open/>` or `<close/>`, or a prefix of one.
 fn may_be_header(begun: &[u8]) -> bool {
     [&b"<?xml"[..], b"<open", b"<close"].iter().any(|name| {
         let common = begun.len().min(name.len());
@@ -253,7 +253,7 @@ fn may_be_header(begun: &[u8]) -> bool {
 /// `<open/>` as the header of a stream, `<close/>` as its end.
 fn header(message: &[u8], out: &mut Vec<u8>) -> Result<(), StreamError> {
     if message.is_empty() {
-        // Older clients show so that they are there.
+        // Older clients use this as a keepalive.
         out.push(b' ');
         return Ok(());
     }
@@ -275,7 +275,7 @@ fn header(message: &[u8], out: &mut Vec<u8>) -> Result<(), StreamError> {
     Ok(())
 }
 
-/// Appends the header of a client's stream, with the attributes that stand for it in what carries the stream.
+/// Appends a client's stream header, with the attributes of the transport's opening element.
 pub fn write_header(out: &mut String, of: &Element, version: Option<&str>) {
     out.push_str("<stream:stream");
     for name in ["to", "from", "xml:lang"] {
@@ -308,14 +308,14 @@ pub fn write_open(out: &mut String, header: &StreamHeader) {
     out.push_str(" version='1.0'/>");
 }
 
-/// What stands for the closing tag.
+/// The WebSocket equivalent of the stream's closing tag.
 pub const FRAMED_CLOSE: &str = "<close xmlns='urn:ietf:params:xml:ns:xmpp-framing'/>";
 
 fn malformed(text: &'static str) -> StreamError {
     StreamError::with_text(StreamCondition::NotWellFormed, text)
 }
 
-/// Follows XML in pieces, as far as to know where an element ends that is within no other.
+/// Scans fragmented XML just enough to find the end of each top-level element.
 #[derive(Clone, Copy, Debug, Default)]
 struct Elements {
     place: Place,
@@ -327,7 +327,7 @@ struct Elements {
 enum Place {
     #[default]
     Text,
-    /// Behind a `<`.
+    /// After a `<`.
     Markup,
     /// In a start tag, perhaps behind a `/`.
     Start { slash: bool },
@@ -340,7 +340,7 @@ enum Place {
 }
 
 impl Elements {
-    /// Where the element ends that begins or goes on here.
+    /// The end of the current element, if it is within `bytes`.
     fn end(&mut self, bytes: &[u8]) -> Option<usize> {
         let mut at = 0;
         while let Some(rest) = bytes.get(at..).filter(|rest| !rest.is_empty()) {
@@ -363,7 +363,7 @@ impl Elements {
         None
     }
 
-    /// Keeps what matters of the bytes behind which more are to come.
+    /// Saves the state needed to continue with the next fragment.
     fn starve(&mut self, rest: &[u8]) {
         match &mut self.place {
             Place::Start { slash } => *slash = rest.ends_with(b"/"),
@@ -372,7 +372,7 @@ impl Elements {
         }
     }
 
-    /// Goes on behind the byte that was looked for; whether an element ends there.
+    /// Advances past a delimiter, and returns whether an element ends there.
     fn step(&mut self, before: &[u8], byte: u8) -> bool {
         let mut ends = false;
         self.place = match (self.place, byte) {
@@ -416,7 +416,7 @@ fn trailing_brackets(before: u8, bytes: &[u8]) -> u8 {
 mod tests {
     use super::*;
 
-    /// What a stream written in pieces of that length comes to, an element a line.
+    /// Splits a stream that is written in fragments of this length, and returns one element per line.
     fn cut(stream: &str, piece: usize) -> String {
         let (mut outgoing, mut lines) = (Outgoing::default(), Vec::new());
         for piece in stream.as_bytes().chunks(piece) {
@@ -460,7 +460,7 @@ mod tests {
         }
     }
 
-    /// What messages come to, each in pieces of that length.
+    /// Joins messages that arrive in fragments of this length.
     fn joined(messages: &[&str], piece: usize) -> Result<String, StreamError> {
         let (mut incoming, mut stream) = (Incoming::default(), Vec::new());
         for message in messages {

@@ -13,8 +13,7 @@ use crate::xml::text::{escape_attribute, escape_text};
 use crate::xml::text::{normalise_attribute, normalise_cdata, normalise_text};
 use crate::xml::{NsRef, ParseError, Scanner, Start, Token};
 
-/// The name of a namespace. What one declaration gives to many elements they share: a long name
-/// costs its length once, however often its prefix is written.
+/// A namespace name. All elements that use one declaration share it, so a long name is stored only once.
 #[derive(Clone)]
 pub struct Namespace(Shared);
 
@@ -109,13 +108,12 @@ impl Element {
         )
     }
 
-    /// Reads back one element that was stored or written here: whatever was accepted once, under
-    /// whatever limits, reads again.
+    /// Parses an element that this server stored or wrote. It accepts anything that was accepted before, under any limits.
     pub fn parse_stored(input: impl AsRef<[u8]>) -> Result<Element, ParseError> {
         Element::parse_in(input.as_ref(), &StreamContext::default(), &Limits::TRUSTED)
     }
 
-    /// Reads one element as it came by a stream.
+    /// Reads one element received on a stream.
     pub fn parse_in(
         input: &[u8],
         context: &StreamContext,
@@ -265,7 +263,7 @@ impl Element {
         }
     }
 
-    /// Keeps the child elements that `keep` says, and all text.
+    /// Keeps all text, and the child elements for which `keep` returns true.
     pub fn retain_children(&mut self, mut keep: impl FnMut(&Element) -> bool) {
         self.nodes.retain(|node| match node {
             Node::Element(element) => keep(element),
@@ -315,7 +313,7 @@ impl Element {
 
     /// Appends the element as XML where `parent_ns` is the default namespace in force.
     pub fn write(&self, out: &mut String, parent_ns: &str) {
-        // The one namespace that cannot be a default one has its prefix everywhere.
+        // The `xml` namespace cannot be a default namespace, so it always needs its prefix.
         let (prefix, inner_ns) = match &*self.ns {
             ns::XML => ("xml:", parent_ns),
             ns => ("", ns),
@@ -353,8 +351,8 @@ impl Element {
         out.push('>');
     }
 
-    /// At least as many bytes as the element is as XML, escapes aside: what shares a prefix in
-    /// what was read is written with a declaration each.
+    /// An upper bound on the serialised size, ignoring escapes. Elements that shared a prefix are each written with a
+    /// declaration.
     pub(crate) fn written_bytes(&self, parent_ns: &str) -> usize {
         let declaration = if *self.ns == *parent_ns {
             0
@@ -389,7 +387,7 @@ pub(crate) fn write_attr(out: &mut String, name: &str, value: &str) {
     out.push('\'');
 }
 
-/// The namespaces met while reading, by where their declarations are.
+/// The namespaces seen while parsing, keyed by the position of their declaration.
 #[derive(Default)]
 struct Met {
     /// The last one: mostly the only one.
@@ -404,7 +402,7 @@ impl Met {
             NsRef::Content => return ns::CLIENT.into(),
             NsRef::Xml => return ns::XML.into(),
             NsRef::Span(span) | NsRef::Escaped(span) => span.start,
-            // Positions end far below.
+            // Real positions are far below these keys.
             NsRef::Header(at) => u32::MAX - u32::from(at),
         };
         if let Some((at, name)) = &self.last

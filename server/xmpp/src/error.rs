@@ -152,7 +152,7 @@ pub struct StanzaError {
     pub by: Option<Jid>,
     /// An element in an application's namespace beside the defined condition.
     pub application: Option<Box<Element>>,
-    /// The limit that refused, for who counts refusals; never sent.
+    /// The name of the exceeded limit, for metrics. It is never sent.
     pub limit: Option<&'static str>,
 }
 
@@ -170,12 +170,12 @@ impl StanzaError {
         }
     }
 
-    /// A limit refuses: `resource-constraint`.
+    /// A `resource-constraint` error for an exceeded limit.
     pub fn over(limit: &'static str) -> StanzaError {
         StanzaError::new(StanzaCondition::ResourceConstraint).limit(limit)
     }
 
-    /// Names the limit that refuses.
+    /// Names the exceeded limit.
     pub fn limit(mut self, limit: &'static str) -> StanzaError {
         self.limit = Some(limit);
         self
@@ -276,7 +276,7 @@ pub struct StreamError {
     pub text: Option<Cow<'static, str>>,
     /// An element in an application's namespace beside the defined condition.
     pub application: Option<Box<Element>>,
-    /// The limit that was passed, for who counts refusals; never sent.
+    /// The name of the exceeded limit, for metrics. It is never sent.
     pub limit: Option<&'static str>,
 }
 
@@ -300,7 +300,7 @@ impl StreamError {
         }
     }
 
-    /// Names the limit that was passed.
+    /// Names the exceeded limit.
     pub fn limit(mut self, limit: &'static str) -> StreamError {
         self.limit = Some(limit);
         self

@@ -34,7 +34,7 @@ pub enum Frame {
 enum State {
     /// In text within an element.
     Text,
-    /// Behind a `<`.
+    /// After a `<`.
     Markup,
     /// Inside a tag, outside quotes.
     Tag,
@@ -55,9 +55,9 @@ enum Stage {
     Declared,
     /// Between header and end.
     Content,
-    /// Behind a header that was an empty element: its end comes next.
+    /// After a header that was an empty element: its end comes next.
     Ending,
-    /// Behind the end.
+    /// After the end.
     Closed,
 }
 
@@ -97,7 +97,7 @@ impl Framer {
         }
     }
 
-    /// A framer behind the header that another has read.
+    /// A framer for a stream whose header has already been read.
     pub fn within(limits: Limits) -> Framer {
         Framer {
             stage: Stage::Content,
@@ -133,7 +133,7 @@ impl Framer {
         self.scanned > 0
     }
 
-    /// The next frame at the front of `buffer`; `None` where more bytes are needed.
+    /// The next frame at the front of `buffer`; `None` if more bytes are needed.
     pub fn next(&mut self, buffer: &mut BytesMut) -> Result<Option<Frame>, StreamError> {
         if self.stage == Stage::Ending {
             self.stage = Stage::Closed;
@@ -200,8 +200,7 @@ impl Framer {
         Ok(())
     }
 
-    /// Goes on by one piece of markup or text. `None`: more bytes are needed; otherwise whether a
-    /// frame ends at `scanned`.
+    /// Advances by one piece of markup or text. `None`: more bytes are needed; otherwise whether a frame ends at `scanned`.
     fn step(&mut self, buffer: &mut BytesMut) -> Result<Option<bool>, StreamError> {
         let rest = &buffer[self.scanned..];
         match self.state {
@@ -276,7 +275,7 @@ impl Framer {
         None
     }
 
-    /// Behind `<`: which markup is it?
+    /// Determines the kind of markup after a `<`.
     fn markup(&mut self, buffer: &BytesMut) -> Result<Option<bool>, StreamError> {
         let markup = &buffer[self.tag_start..];
         match markup.get(1) {
@@ -326,7 +325,7 @@ impl Framer {
         Ok(Some(false))
     }
 
-    /// Behind the `>` of a tag at `tag_start`: whether a frame ends here.
+    /// After the `>` of a tag at `tag_start`: whether a frame ends here.
     fn tag(&mut self, buffer: &BytesMut) -> Result<bool, StreamError> {
         let tag = &buffer[self.tag_start..self.scanned];
         if tag.len() > self.limits.open_tag_bytes {
@@ -349,7 +348,7 @@ impl Framer {
             return Ok(true);
         }
         if self.open.is_empty() && is_stream_tag(tag) {
-            // RFC 6120 §4.9.3.24: a header within the stream is a child that nobody knows.
+            // RFC 6120 §4.9.3.24: a header within the stream is an unknown child.
             return Err(StreamError::with_text(
                 StreamCondition::UnsupportedStanzaType,
                 "stream header within the stream",
@@ -378,7 +377,7 @@ impl Framer {
 
     /// Splits the frame off that ends at `scanned`.
     fn complete(&mut self, buffer: &mut BytesMut) -> Result<Option<Frame>, StreamError> {
-        // What is all there is needs no second owner.
+        // Take the whole buffer if possible, so that it is not shared.
         let bytes = if self.scanned == buffer.len() {
             std::mem::take(buffer)
         } else {
@@ -428,8 +427,8 @@ fn is_stream_tag(tag: &[u8]) -> bool {
     }
 }
 
-/// A first byte that is no markup may show what is wrong: another encoding, mostly. Later bytes are
-/// not looked at, so that it makes no difference whether they are there yet.
+/// Diagnoses a first byte that is not markup, which usually means another encoding. Later bytes are ignored, so that the result
+/// does not depend on fragmentation.
 fn check_start(first: u8) -> Result<(), StreamError> {
     match first {
         // ASCII in UTF-16 or UTF-32, their byte order marks, what never starts a character.

@@ -89,7 +89,7 @@ impl Repr {
     }
 }
 
-/// Any JID, prepared: equal addresses are equal strings. A clone costs one counter.
+/// Any JID, prepared: equal addresses are equal strings. Clones are reference-counted.
 #[derive(Clone)]
 pub struct Jid(Repr);
 
@@ -115,7 +115,7 @@ impl Jid {
         candidates.find_map(|text| Jid::parse(text).ok())
     }
 
-    /// The localpart, where there is one.
+    /// The localpart, if there is one.
     pub fn localpart(&self) -> Option<&str> {
         self.0.localpart()
     }
@@ -125,7 +125,7 @@ impl Jid {
         self.0.domain()
     }
 
-    /// The resource, where there is one.
+    /// The resource, if there is one.
     pub fn resource(&self) -> Option<&str> {
         self.0.resource()
     }
@@ -179,7 +179,7 @@ impl BareJid {
         Jid::parse(input)?.to_bare().ok_or(JidError::NotBare)
     }
 
-    /// The localpart, where there is one.
+    /// The localpart, if there is one.
     pub fn localpart(&self) -> Option<&str> {
         self.0.localpart()
     }
@@ -221,7 +221,7 @@ impl FullJid {
         Jid::parse(input)?.to_full().ok_or(JidError::NotFull)
     }
 
-    /// The localpart, where there is one.
+    /// The localpart, if there is one.
     pub fn localpart(&self) -> Option<&str> {
         self.0.localpart()
     }

@@ -1,14 +1,14 @@
 //! RFC 6120 §13.12: limits on the size and complexity of a stanza
 
-/// Bounds on one top-level element of a stream; whatever is over one ends the stream with
-/// `policy-violation`, unless the caller skips it with [`crate::framing::Discard`].
+/// Limits on one top-level element of a stream; exceeding one ends the stream with `policy-violation`, unless the caller skips it
+/// with [`crate::framing::Discard`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// Bytes of a top-level element, tags included (RFC 6120 §13.12 wants at least 10,000).
     pub stanza_bytes: usize,
     /// Bytes of one start tag, the stream header included.
     pub open_tag_bytes: usize,
-    /// Elements within each other, the top-level element being the first.
+    /// The nesting depth. The top-level element has depth 1.
     pub depth: usize,
     /// Attributes of one element, namespace declarations included.
     pub attributes_per_element: usize,
@@ -19,7 +19,7 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// For peers that have proven nothing yet.
+    /// For unauthenticated peers.
     pub const BEFORE_LOGIN: Limits = Limits {
         stanza_bytes: 16 * 1024,
         open_tag_bytes: 4 * 1024,
@@ -39,8 +39,7 @@ impl Limits {
         namespaces_in_scope: 128,
     };
 
-    /// For bytes that were within other limits before, or that this server wrote itself: whatever
-    /// was accepted once reads again.
+    /// For XML that this server wrote or accepted before, which must always parse again.
     pub const TRUSTED: Limits = Limits {
         stanza_bytes: u32::MAX as usize,
         open_tag_bytes: usize::MAX,
@@ -51,7 +50,7 @@ impl Limits {
     };
 }
 
-/// Deepest that is ever accepted, whatever a configuration says: trees are walked by recursion.
+/// The maximum depth regardless of configuration, because trees are traversed recursively.
 pub const MAX_DEPTH: usize = 256;
 
 /// The same with what may be wrapped around a stanza here: carbons, archive results, events.

@@ -147,7 +147,7 @@ impl Slot {
 /// Where an attribute is.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AttrAt {
-    /// Of the white space before it; it ends behind the quote behind its value.
+    /// The offset of the preceding white space. The attribute ends after its closing quote.
     start: u32,
     value: Span,
 }
@@ -182,9 +182,9 @@ pub(crate) struct ChildAt {
 pub(crate) struct Inner {
     bytes: Bytes,
     kind: Kind,
-    /// Behind the name of the start tag.
+    /// After the name of the start tag.
     name_end: u32,
-    /// Behind the start tag.
+    /// After the start tag.
     open_end: u32,
     /// Where the end tag starts; `open_end` for an empty element.
     close_start: u32,
@@ -197,11 +197,10 @@ pub(crate) struct Inner {
     children: SmallVec<[ChildAt; 4]>,
 }
 
-/// A stanza: bytes and an index of them. A clone costs one counter.
+/// A stanza: bytes and an index of them. Clones are reference-counted.
 ///
-/// The bytes stand for themselves wherever a content namespace is the default one: no prefix is
-/// left undeclared, `xml:lang` is there if the stream had one, and each direct child can be cut
-/// out and read alone.
+/// The bytes are self-contained wherever a content namespace is the default one: no prefix is left undeclared, `xml:lang` is
+/// there if the stream had one, and each direct child can be cut out and read alone.
 #[derive(Clone)]
 pub struct Stanza(Arc<Inner>);
 
@@ -274,7 +273,7 @@ pub enum Received {
 }
 
 impl Received {
-    /// Reads a top-level element as it came by a stream.
+    /// Reads a top-level element received on a stream.
     pub fn parse(
         bytes: Bytes,
         context: &StreamContext,
@@ -291,8 +290,7 @@ impl Received {
 }
 
 impl Stanza {
-    /// Checks and indexes a stanza as it came by a stream and makes it independent of that stream:
-    /// shares `bytes` where nothing is to be changed.
+    /// Validates and indexes a received stanza, and makes it independent of its stream. Shares `bytes` if no change is needed.
     pub fn parse(
         bytes: Bytes,
         context: &StreamContext,
@@ -308,8 +306,7 @@ impl Stanza {
 
     /// Writes a tree whose root is `message`, `presence` or `iq` in `jabber:client`.
     ///
-    /// # Panics
-    /// With any other root, or one that XML cannot say.
+    /// # Panics With any other root, or one that XML cannot represent.
     pub fn from_element(element: &Element) -> Stanza {
         Stanza::parse_stored(element.to_xml().into()).expect("the element is a stanza")
     }
@@ -436,7 +433,7 @@ impl Stanza {
         self.find(name, ns).map(|child| child.element())
     }
 
-    /// The bytes of a child; they read alone.
+    /// The bytes of a child, which are self-contained XML.
     pub fn child_bytes(&self, child: &Child<'_>) -> Bytes {
         self.0.bytes.slice(child.range())
     }
@@ -489,7 +486,7 @@ impl Stanza {
         out.push_str(rest);
     }
 
-    /// The same between these two.
+    /// A copy with these addresses.
     pub fn addressed(&self, from: &Jid, to: &Jid) -> Stanza {
         self.rewrite().from(from.clone()).to(to.clone()).build()
     }
@@ -539,7 +536,7 @@ impl ChildAt {
     fn ns<'a>(&self, bytes: &'a [u8]) -> Cow<'a, str> {
         match self.ns {
             NsRef::None => Cow::Borrowed(""),
-            // What takes a prefix from the stream header is serialised anew before anyone asks.
+            // A stanza that uses a prefix of the stream header has been reserialised before this point.
             NsRef::Content | NsRef::Header(_) => Cow::Borrowed(ns::CLIENT),
             NsRef::Xml => Cow::Borrowed(ns::XML),
             NsRef::Span(span) => Cow::Borrowed(span.str(bytes)),
@@ -567,7 +564,7 @@ impl PartialEq for Stanza {
 impl Eq for Stanza {}
 
 impl fmt::Debug for Stanza {
-    /// The start tag only: logs never hold what people say.
+    /// Shows only the start tag, so that logs never contain message content.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&String::from_utf8_lossy(
             &self.0.bytes[..self.0.open_end as usize],

@@ -10,7 +10,7 @@ use crate::ns;
 use crate::xml::text::{escape_text, normalise_attribute};
 use crate::xml::{NsRef, Scanner, Token};
 
-/// What the bytes of a stream leave to its header.
+/// The context that stanzas inherit from the stream header.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamContext {
     /// The default namespace (RFC 6120 §4.8.2).
@@ -46,7 +46,7 @@ pub struct StreamHeader {
     pub id: Option<String>,
     /// `xml:lang`.
     pub lang: Option<String>,
-    /// `version` as major and minor; `None` where absent or not of that form.
+    /// `version` as major and minor; `None` if absent or not of that form.
     pub version: Option<(u16, u16)>,
     /// The default namespace; empty for none.
     pub content_ns: String,
@@ -109,7 +109,7 @@ impl StreamHeader {
         }
     }
 
-    /// What later stanzas leave to this header.
+    /// The context that stanzas inherit from the stream header.
     pub fn context(&self) -> StreamContext {
         StreamContext {
             content_ns: match self.content_ns.as_str() {
@@ -134,7 +134,7 @@ fn version(value: &str) -> Option<(u16, u16)> {
     Some((number(major)?, number(minor)?))
 }
 
-/// What our header says.
+/// The attributes of an outgoing stream header.
 #[derive(Clone, Copy, Debug)]
 pub struct Open<'a> {
     /// The default namespace.
@@ -149,8 +149,8 @@ pub struct Open<'a> {
     pub lang: Option<&'a str>,
 }
 
-/// The XML declaration and our opening header. Between servers it declares the prefix of dialback, however they know each
-/// other: some take its absence for a server that cannot be asked about a key (XEP-0220 §2.4.1).
+/// The XML declaration and our opening header. Between servers it declares the prefix of dialback, whatever the authentication
+/// method: some take its absence for a server that cannot be asked about a key (XEP-0220 §2.4.1).
 pub fn write_open(out: &mut String, open: &Open<'_>) {
     out.push_str("<?xml version='1.0'?><stream:stream");
     let attributes = [

@@ -178,7 +178,7 @@ pub(crate) fn mutate(random: &mut Random, input: &[u8]) -> Vec<u8> {
 }
 
 /// The tree that an independent parser makes of an element, where `jabber:client` is the default
-/// namespace; `None` where that parser finds a fault.
+/// namespace; `None` if that parser finds a fault.
 pub(crate) fn second_opinion(input: &[u8], prefixes: &[(&str, &str)]) -> Option<Element> {
     let mut text = String::from("<root xmlns='jabber:client'");
     for (prefix, uri) in prefixes {

@@ -53,10 +53,10 @@ impl ParseError {
 
 impl From<ParseError> for StreamError {
     fn from(error: ParseError) -> StreamError {
-        let told = StreamError::with_text(error.condition(), error.to_string());
+        let stream_error = StreamError::with_text(error.condition(), error.to_string());
         match error {
-            ParseError::Limit(limit) => told.limit(limit),
-            _ => told,
+            ParseError::Limit(limit) => stream_error.limit(limit),
+            _ => stream_error,
         }
     }
 }
@@ -93,7 +93,7 @@ impl Span {
         self.start == self.end
     }
 
-    /// The local part of a name whose prefix has so many bytes, or 0.
+    /// The local part of a name. `prefix` is the length of its prefix, or 0.
     pub fn behind(&self, prefix: u16) -> Span {
         let skip = if prefix == 0 {
             0

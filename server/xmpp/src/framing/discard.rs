@@ -13,10 +13,10 @@ const DISCARD_BYTES_MAX: usize = 16 * 1024 * 1024;
 #[derive(Clone, Copy, Debug)]
 enum State {
     Text,
-    /// Behind a `<`.
+    /// After a `<`.
     Markup,
     StartTag,
-    /// Behind a `/` in a start tag.
+    /// After a `/` in a start tag.
     EmptyTag,
     EndTag,
     Quoted(u8),

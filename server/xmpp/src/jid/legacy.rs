@@ -21,9 +21,10 @@ pub(super) fn localpart(part: &str) -> Result<Cow<'_, str>, JidError> {
             return Ok(Cow::Owned(prepared.into_owned()));
         }
         // RFC 6122 §A.5
-        match is_valid(&lower, " \"&'/:<>@") {
-            true => Ok(Cow::Owned(lower)),
-            false => Err(error),
+        if is_valid(&lower, " \"&'/:<>@") {
+            Ok(Cow::Owned(lower))
+        } else {
+            Err(error)
         }
     })
 }

@@ -53,7 +53,7 @@ pub(super) fn join(localpart: Option<&str>, domain: &str, resource: Option<&str>
     }
 }
 
-/// The common case: ASCII that preparation would not change. `None` means "look closer".
+/// The common case: ASCII that preparation would not change. `None` means that full preparation is needed.
 fn parse_prepared(input: &str) -> Option<Repr> {
     let bytes = input.as_bytes();
     let slash = memchr::memchr(b'/', bytes);
@@ -151,7 +151,7 @@ pub fn prepare_localpart(part: &str) -> Result<Cow<'_, str>, JidError> {
         Cow::Owned(lower)
     } else {
         let mapped = UsernameCaseMapped::enforce(part).map_err(|_| JidError::Localpart)?;
-        // Width mapping may bring forth what was hidden in a full-width form.
+        // Width mapping can turn a full-width character into a forbidden one.
         if mapped
             .bytes()
             .any(|byte| byte.is_ascii() && !LOCALPART[usize::from(byte)])
@@ -171,9 +171,10 @@ pub fn prepare_domain(part: &str) -> Result<Cow<'_, str>, JidError> {
     // identifiers is what is allowed there.
     let is_allowed =
         |label: &str| label.is_ascii() || IdentifierClass::default().allows(label).is_ok();
-    match name.split('.').all(is_allowed) {
-        true => Ok(name),
-        false => Err(JidError::Domain),
+    if name.split('.').all(is_allowed) {
+        Ok(name)
+    } else {
+        Err(JidError::Domain)
     }
 }
 

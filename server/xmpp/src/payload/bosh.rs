@@ -6,7 +6,7 @@ use crate::limits::Limits;
 use crate::ns;
 use crate::stream::{CLOSE, StreamContext, StreamHeader};
 
-/// What a client sends.
+/// A client's BOSH request.
 #[derive(Debug)]
 pub struct Request {
     /// The session; none yet in its first request.
@@ -19,12 +19,12 @@ pub struct Request {
     pub pause: Option<u64>,
     /// How many seconds an answer may take.
     pub wait: u64,
-    /// How many requests may wait for theirs.
+    /// The maximum number of requests that the server holds open.
     pub hold: u64,
 }
 
 impl Request {
-    /// Reads `<body/>`. `None`: it is none.
+    /// Parses `<body/>`. Returns `None` if it is invalid.
     pub fn read(body: &[u8], limits: &Limits) -> Option<Request> {
         let outside = StreamContext {
             content_ns: "".into(),
@@ -65,18 +65,18 @@ impl Request {
     }
 }
 
-/// What the answer to a session's first request says of it.
+/// The session parameters in the response to the first request.
 #[derive(Debug)]
 pub struct Created {
-    /// Its name.
+    /// The session id.
     pub session: String,
     /// How many seconds an answer takes at most.
     pub wait: u64,
-    /// How many requests wait for theirs.
+    /// The maximum number of requests that the server holds open.
     pub hold: usize,
-    /// How many may be under way.
+    /// The maximum number of concurrent requests.
     pub requests: usize,
-    /// For how many seconds there may be none.
+    /// How many seconds the session may stay without a request.
     pub inactivity: u64,
     /// The same after a pause was asked for.
     pub pause: u64,
@@ -85,15 +85,15 @@ pub struct Created {
 /// Why a session ends (XEP-0124 §17.2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Termination {
-    /// As one side wished.
+    /// One side closed it normally.
     Closed,
-    /// Only the request does: its client has sent it again (XEP-0124 §14.3).
+    /// Only the request ends, because the client has resent it (XEP-0124 §14.3).
     Repeated,
-    /// It is not one.
+    /// The request is malformed.
     BadRequest,
     /// There is no such session, or the answer is not kept any more.
     ItemNotFound,
-    /// The client does more than it may.
+    /// The client exceeded a limit of the session.
     PolicyViolation,
     /// The session's stream broke off: it may be resumed by another (XEP-0198).
     StreamLost,
@@ -131,7 +131,7 @@ pub fn answer(
         attribute("inactivity", &created.inactivity.to_string());
         attribute("maxpause", &created.pause.to_string());
         attribute("ver", "1.6");
-        // Not there yet where the client does not wait.
+        // The header may not exist yet if the client does not wait.
         for (name, value) in [("from", &header.from), ("authid", &header.id)] {
             value.iter().for_each(|value| attribute(name, value));
         }

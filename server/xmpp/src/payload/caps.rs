@@ -61,7 +61,7 @@ pub struct Caps {
 }
 
 impl Caps {
-    /// What our own `<c/>` says of `info`.
+    /// The server's own `<c/>` for `info`.
     pub fn new(node: &str, hash: Hash, info: &Info) -> Result<Caps, IllFormed> {
         Ok(Caps {
             node: node.to_owned(),
@@ -104,8 +104,7 @@ impl Caps {
         format!("{}#{}", self.node, self.ver)
     }
 
-    /// Whether `info` is what the verification string was made of: only then may it be kept for
-    /// others who show the same string (XEP-0115 §5.4).
+    /// Checks `info` against the verification string. Only a match may be cached for other entities (XEP-0115 §5.4).
     pub fn verify(&self, info: &Info) -> Verdict {
         let Some(hash) = self.hash.as_deref().and_then(Hash::from_name) else {
             return Verdict::Unknown;
@@ -120,11 +119,11 @@ impl Caps {
 /// What an answer proves about a verification string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// The same for everyone who shows that string.
+    /// The result applies to every entity with this verification string.
     Valid,
     /// Ill-formed or forged.
     Invalid,
-    /// A hash function that is not known, or none: true of that one JID alone.
+    /// The hash function is unknown or missing, so the result applies only to this JID.
     Unknown,
 }
 
@@ -250,7 +249,7 @@ const MAX_NODES_BYTES: usize = 8 * 1024;
 pub struct Interests(Box<[String]>);
 
 impl Interests {
-    /// Of a client's features.
+    /// Collects the nodes from a client's features.
     pub fn of(info: &Info) -> Interests {
         let nodes = info
             .features

@@ -71,7 +71,7 @@ impl Copies {
     }
 }
 
-/// An error is eligible where what it answers was: see [`Copied`].
+/// An error is eligible if the message that it answers was: see [`Copied`].
 fn eligible(stanza: &Stanza) -> bool {
     if stanza.has("private", ns::CARBONS) || stanza.has("no-copy", ns::HINTS) {
         return false;
@@ -113,11 +113,11 @@ fn is_from_occupant(stanza: &Stanza) -> bool {
 #[derive(Debug, Default)]
 pub struct Copied(VecDeque<u64>);
 
-/// The latest of an account that are remembered.
+/// The number of recent messages remembered per account.
 const COPIED_MAX: usize = 128;
 
 impl Copied {
-    /// Copies were made of a message.
+    /// Records that a message was copied.
     pub fn note(&mut self, stanza: &Stanza) {
         let key = stanza.to().and_then(|to| key(stanza, to));
         let Some(key) = key else { return };
@@ -134,7 +134,7 @@ impl Copied {
     }
 }
 
-/// A message's id and the other account, short.
+/// A hash of the message's id and the other account.
 fn key(stanza: &Stanza, other: &Jid) -> Option<u64> {
     let id = stanza.id()?;
     Some(FixedState::default().hash_one((id.as_ref(), other.bare_str())))

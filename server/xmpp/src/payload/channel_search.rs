@@ -31,25 +31,25 @@ pub struct Query {
     pub by_occupants: bool,
 }
 
-/// §4.2.2: why there is no answer.
+/// §4.2.2: why a search is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Error {
     /// Not a form for a search.
     Form,
-    /// An order that there is not.
+    /// An unsupported sort key.
     SortKey,
-    /// Nothing that can be searched for.
+    /// No usable search terms.
     Words,
-    /// Everything, and only some of it.
+    /// The request asks for all channels, but also has search terms.
     Conflict,
-    /// Neither everything nor a word.
+    /// The request has neither search terms nor `all`.
     Nothing,
     /// Others are searching; seconds after which it may be tried again.
     Busy(u32),
 }
 
 impl Error {
-    /// As it is told.
+    /// The stanza error.
     pub fn to_error(self) -> StanzaError {
         use StanzaCondition as C;
         let specific = |name: &'static str| Element::new(name, ns::CHANNEL_SEARCH_ERRORS);
@@ -156,7 +156,7 @@ impl Query {
         })
     }
 
-    /// Whether a channel is meant.
+    /// Whether a channel matches.
     pub fn finds(&self, channel: &Channel<'_>) -> bool {
         let texts = [channel.name, channel.description, channel.address];
         let texts = texts.into_iter().zip(self.places);
@@ -169,7 +169,7 @@ impl Query {
     }
 }
 
-/// §6.2: a room that is found. Empty texts are not told.
+/// §6.2: a room that is found. Empty texts are omitted.
 #[derive(Debug, Clone, Copy)]
 pub struct Channel<'a> {
     /// Its address.
@@ -178,7 +178,7 @@ pub struct Channel<'a> {
     pub name: &'a str,
     /// What it is about.
     pub description: &'a str,
-    /// Of what is said there.
+    /// Its language.
     pub language: &'a str,
     /// Whether anybody may enter.
     pub is_open: bool,
@@ -191,9 +191,10 @@ pub struct Channel<'a> {
 impl Channel<'_> {
     /// `<item/>`.
     pub fn to_element(&self) -> Element {
-        let anonymity = match self.shows_jids {
-            true => "{urn:xmpp:channel-search:0:anonymity}none",
-            false => "muc_semianonymous",
+        let anonymity = if self.shows_jids {
+            "{urn:xmpp:channel-search:0:anonymity}none"
+        } else {
+            "muc_semianonymous"
         };
         let occupants = self
             .occupants
@@ -208,11 +209,12 @@ impl Channel<'_> {
             ("is-open", if self.is_open { "true" } else { "" }),
             ("anonymity-mode", anonymity),
         ];
-        let told = texts.into_iter().filter(|(_, text)| !text.is_empty());
-        let told = told.map(|(name, text)| Element::new(name, ns::CHANNEL_SEARCH).with_text(text));
+        let details = texts.into_iter().filter(|(_, text)| !text.is_empty());
+        let details =
+            details.map(|(name, text)| Element::new(name, ns::CHANNEL_SEARCH).with_text(text));
         Element::new("item", ns::CHANNEL_SEARCH)
             .with_attr("address", self.address)
-            .with_children(told)
+            .with_children(details)
     }
 }
 

@@ -20,7 +20,7 @@ pub enum Action {
 }
 
 impl Action {
-    /// As written.
+    /// The name on the wire.
     pub fn as_str(self) -> &'static str {
         match self {
             Action::Execute => "execute",
@@ -59,7 +59,7 @@ pub struct Request {
 /// §4.4: why a command is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The action is none of the protocol's.
+    /// The action is unknown.
     #[error("malformed action")]
     MalformedAction,
     /// The action is not allowed at this stage.
@@ -68,7 +68,7 @@ pub enum Error {
     /// The form is not what the stage asks for.
     #[error("bad payload")]
     BadPayload,
-    /// The session is none of this requester's and command's.
+    /// The session does not belong to this requester and command.
     #[error("no such session")]
     BadSessionId,
     /// The session has expired.
@@ -122,9 +122,9 @@ impl Request {
 /// §4.3: the kind of a note.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NoteKind {
-    /// It went well.
+    /// The command succeeded.
     Info,
-    /// It went, with a reservation.
+    /// It succeeded with a warning.
     Warn,
     /// It failed.
     Error,
@@ -143,7 +143,7 @@ pub struct Reply<'a> {
     pub actions: &'a [Action],
     /// A form to fill in, or its result.
     pub form: Option<Element>,
-    /// A word to the requester.
+    /// A note for the requester.
     pub note: Option<(NoteKind, &'a str)>,
 }
 

@@ -20,14 +20,14 @@ pub enum FormKind {
     Form,
     /// Filled in.
     Submit,
-    /// Given up.
+    /// Cancelled.
     Cancel,
     /// Data that is reported.
     Result,
 }
 
 impl FormKind {
-    /// As written.
+    /// The name on the wire.
     pub fn as_str(self) -> &'static str {
         match self {
             FormKind::Form => "form",
@@ -77,7 +77,7 @@ impl FieldKind {
         FieldKind::TextSingle,
     ];
 
-    /// As written.
+    /// The name on the wire.
     pub fn as_str(self) -> &'static str {
         match self {
             FieldKind::Boolean => "boolean",
@@ -104,9 +104,9 @@ impl FieldKind {
 pub struct Field {
     /// Its name; fixed text may have none.
     pub var: Option<String>,
-    /// Its type; `None` where a submission leaves it out.
+    /// Its type; `None` if a submission leaves it out.
     pub kind: Option<FieldKind>,
-    /// What a person reads beside it.
+    /// Its human-readable label.
     pub label: Option<String>,
     /// It must be filled in.
     pub required: bool,
@@ -227,7 +227,7 @@ pub struct Form {
 /// Why an element is not a form.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// Another element, or a `type` that there is not.
+    /// Another element, or an unknown `type`.
     #[error("not a data form")]
     Malformed,
     /// Too many fields or values.
@@ -327,7 +327,7 @@ impl Form {
         self.field(var)?.values.first().map(String::as_str)
     }
 
-    /// §3.3: the value of a boolean field; `None` where it is neither yes nor no.
+    /// §3.3: the value of a boolean field; `None` if it is neither yes nor no.
     pub fn boolean(&self, var: &str) -> Option<bool> {
         match self.value(var)? {
             "1" | "true" => Some(true),

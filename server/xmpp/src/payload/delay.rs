@@ -83,8 +83,7 @@ fn write(out: &mut String, from: Option<&str>, unix_micros: i64, reason: Option<
     }
 }
 
-/// Whether a child says that `domain` or one of its accounts delayed the stanza: nobody but the
-/// server itself may say so of a host of its own.
+/// Whether a child is a delay attributed to `domain` or one of its accounts. Only the server may add those for its hosts.
 pub fn is_by_host(child: &Child<'_>, domain: &str) -> bool {
     child.is("delay", ns::DELAY)
         && child

@@ -6,7 +6,7 @@ use crate::ns;
 use crate::payload::forwarding;
 use crate::stanza::{IqType, Stanza};
 
-/// What an entity is told: the namespaces that it answers for, each with the attributes that a payload must have.
+/// Announces the namespaces delegated to an entity, each with the attributes that a payload must have.
 pub fn announcement<'a>(delegated: impl Iterator<Item = (&'a str, &'a [String])>) -> Element {
     let delegated = delegated.map(|(namespace, attributes)| {
         let attributes = attributes.iter();

@@ -8,30 +8,30 @@ use crate::jid::Jid;
 use crate::ns;
 use crate::xml::text::escape_text;
 
-/// `<db:result/>`, by which a server asks to be believed on this stream, or `<db:verify/>`, by which it is asked whether
-/// a key is its own; both go back with what came of it.
+/// A dialback request or response. `<db:result/>` authenticates a server on this stream, and `<db:verify/>` asks a server whether
+/// it issued a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Dialback {
     /// Of `<db:verify/>`: the stream that the key was made for. `<db:result/>` has none.
     pub id: Option<String>,
-    /// The domain that says it.
+    /// The sending domain.
     pub from: String,
-    /// The domain that it is said to.
+    /// The receiving domain.
     pub to: String,
-    /// The key, or what came of it.
+    /// The key, or the result of verifying it.
     pub says: Says,
 }
 
-/// What an element of dialback says.
+/// The content of a dialback element.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Says {
     /// The key: a request.
     Key(String),
-    /// It is the domain's.
+    /// The key is valid.
     Valid,
-    /// It is not.
+    /// The key is invalid.
     Invalid,
-    /// Nothing was found out (XEP-0220 §2.5).
+    /// The key could not be verified (XEP-0220 §2.5).
     Error(StanzaError),
 }
 
@@ -39,7 +39,7 @@ impl Dialback {
     /// Reads an element of the namespace. The domains are prepared, so that they can be compared.
     ///
     /// # Errors
-    /// What RFC 6120 §4.9.3 has for a stream on which such a thing comes.
+    /// The stream error for an invalid element (RFC 6120 §4.9.3).
     pub fn parse(element: &Element) -> Result<Dialback, StreamCondition> {
         let id = match (element.ns(), element.name()) {
             (ns::DIALBACK, "result") => None,
@@ -60,7 +60,7 @@ impl Dialback {
             Some("valid") => Says::Valid,
             Some("invalid") => Says::Invalid,
             Some("error") => {
-                // In the content namespace by the text, in that of dialback by the schema.
+                // The XEP's text puts the error in the content namespace, and its schema in the dialback namespace.
                 let error = element.children().find(|child| child.name() == "error");
                 let none = Element::new("error", ns::CLIENT);
                 Says::Error(StanzaError::from_element(error.unwrap_or(&none)))
@@ -131,8 +131,7 @@ pub fn feature() -> Element {
         .with_child(Element::new("errors", ns::DIALBACK_FEATURE))
 }
 
-/// XEP-0185 §2: the key with which `originating` asks `receiving` to be believed on the stream that `receiving` gave this
-/// id.
+/// XEP-0185 §2: the key with which `originating` authenticates to `receiving` on the stream that `receiving` gave this id.
 pub fn key(secret: &[u8], receiving: &str, originating: &str, stream: &str) -> String {
     // The text of the digest is the key of the HMAC, not its bytes.
     let secret = hex(digest::digest(&digest::SHA256, secret).as_ref());
@@ -141,7 +140,7 @@ pub fn key(secret: &[u8], receiving: &str, originating: &str, stream: &str) -> S
     hex(hmac::sign(&secret, text.as_bytes()).as_ref())
 }
 
-/// Whether two keys are the same; how long it takes tells nothing of where they differ.
+/// Compares two keys in constant time.
 pub fn is_same(one: &str, other: &str) -> bool {
     constant_time::verify_slices_are_equal(one.as_bytes(), other.as_bytes()).is_ok()
 }

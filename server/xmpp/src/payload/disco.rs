@@ -57,8 +57,7 @@ pub struct Info {
 }
 
 impl Info {
-    /// Reads `<query/>`; `bad-request` where it is something else or lacks what it must have.
-    /// What a form of it lacks is left to whoever needs the form.
+    /// Parses `<query/>`. Returns `bad-request` for another element or missing required parts. Callers validate the forms.
     pub fn parse(query: &Element) -> Result<Info, StanzaError> {
         let bad = || StanzaError::new(StanzaCondition::BadRequest);
         if !query.is("query", ns::DISCO_INFO) {
@@ -117,7 +116,7 @@ impl Info {
 /// An item of a `disco#items` answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Item {
-    /// Whom to ask.
+    /// The item's address.
     pub jid: Jid,
     /// For which node.
     pub node: Option<String>,
@@ -144,7 +143,7 @@ impl Item {
     }
 }
 
-/// Asks somebody what it is, or one of its nodes.
+/// A `disco#info` request for an entity or one of its nodes.
 pub fn request(id: &str, from: &str, to: &str, node: Option<&str>) -> Stanza {
     let request = Element::new("iq", ns::CLIENT)
         .with_attr("type", "get")

@@ -12,7 +12,7 @@ pub const fn code(condition: StanzaCondition) -> u16 {
         C::Forbidden => 403,
         C::ItemNotFound | C::RecipientUnavailable | C::RemoteServerNotFound => 404,
         C::NotAllowed => 405,
-        // Newer than the table; what its meaning comes closest to.
+        // `policy-violation` is newer than the XEP's table, so it gets the closest code.
         C::NotAcceptable | C::PolicyViolation => 406,
         C::RegistrationRequired | C::SubscriptionRequired => 407,
         C::Conflict => 409,

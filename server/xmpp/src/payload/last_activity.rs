@@ -3,7 +3,7 @@
 use crate::element::Element;
 use crate::ns;
 
-/// `<query/>` of a result: seconds, and the last status text where there is one.
+/// `<query/>` of a result: seconds, and the last status text if there is one.
 pub fn result(seconds: u64, status: &str) -> Element {
     let query = Element::new("query", ns::LAST).with_attr("seconds", seconds.to_string());
     if status.is_empty() {

@@ -48,7 +48,7 @@ pub struct Query {
 /// Why a query or preferences are refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The form is none of this protocol's: `bad-request`.
+    /// The form is not a MAM query: `bad-request`.
     #[error("not a query form")]
     Form,
     /// An unknown field: `feature-not-implemented` (the query could not mean what it says).
@@ -168,7 +168,7 @@ pub fn fin(complete: bool, set: Element) -> Element {
 }
 
 /// `<metadata/>` of an iq result (§5): id and time in microseconds of the first and
-/// last message, where there is any.
+/// last message, if there is any.
 pub fn metadata(ends: Option<[(&str, i64); 2]>) -> Element {
     let metadata = Element::new("metadata", ns::MAM);
     let Some([first, last]) = ends else {
@@ -196,7 +196,7 @@ pub enum DefaultPolicy {
 }
 
 impl DefaultPolicy {
-    /// As written.
+    /// The name on the wire.
     pub fn as_str(self) -> &'static str {
         match self {
             DefaultPolicy::Always => "always",

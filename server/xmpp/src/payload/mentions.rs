@@ -5,16 +5,16 @@ use super::forwarding;
 use crate::ns;
 use crate::stanza::{Fragment, Stanza};
 
-/// §3.2: what a room has reflected, for somebody who is mentioned in it and was not there at that time.
+/// §3.2: wraps a room's message for a mentioned user who was absent.
 pub fn fragment(message: &Stanza, unix_micros: i64) -> Fragment {
-    let said = Delay {
+    let sent_at = Delay {
         unix_micros,
         from: None,
         reason: None,
     };
     let mut xml = String::with_capacity(message.as_bytes().len() + 200);
     xml.push_str("<mentions xmlns='urn:xmpp:mmn:0'>");
-    forwarding::write(&mut xml, message, Some(&said));
+    forwarding::write(&mut xml, message, Some(&sent_at));
     xml.push_str("</mentions>");
     Fragment::written("mentions", ns::MENTIONS, xml)
 }

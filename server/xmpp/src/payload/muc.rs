@@ -8,7 +8,7 @@ use crate::datetime;
 use crate::element::Element;
 use crate::ns;
 
-/// §5.2: a lasting relation to a room, the least first.
+/// §5.2: a lasting relation to a room, in ascending order.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Affiliation {
     /// Banned.
@@ -25,7 +25,7 @@ pub enum Affiliation {
 }
 
 impl Affiliation {
-    /// The least first.
+    /// All values, in ascending order.
     pub const ALL: [Affiliation; 5] = [
         Affiliation::Outcast,
         Affiliation::None,
@@ -34,7 +34,7 @@ impl Affiliation {
         Affiliation::Owner,
     ];
 
-    /// As written.
+    /// The name on the wire.
     pub const fn as_str(self) -> &'static str {
         match self {
             Affiliation::Outcast => "outcast",
@@ -53,21 +53,21 @@ impl Affiliation {
     }
 }
 
-/// §5.1: what an occupant may do during this visit, the least first.
+/// §5.1: what an occupant may do during this visit, in ascending order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Role {
     /// Not inside.
     None,
-    /// Listens.
+    /// Can only read.
     Visitor,
-    /// Speaks.
+    /// Can send messages.
     Participant,
-    /// Keeps order.
+    /// Can kick occupants and grant voice.
     Moderator,
 }
 
 impl Role {
-    /// The least first.
+    /// All values, in ascending order.
     pub const ALL: [Role; 4] = [
         Role::None,
         Role::Visitor,
@@ -75,7 +75,7 @@ impl Role {
         Role::Moderator,
     ];
 
-    /// As written.
+    /// The name on the wire.
     pub const fn as_str(self) -> &'static str {
         match self {
             Role::None => "none",
@@ -91,20 +91,20 @@ impl Role {
     }
 }
 
-/// §7.2.14: how much of what was said before somebody wants to see on entering.
+/// §7.2.14: the limits on the history that a joining client receives.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct HistoryWanted {
     /// Characters of all stanzas together.
     pub max_chars: Option<usize>,
     /// Stanzas.
     pub max_stanzas: Option<usize>,
-    /// Said within so many seconds.
+    /// The maximum age of messages, in seconds.
     pub seconds: Option<u32>,
-    /// Said at this time or later, in microseconds since 1970.
+    /// Sent at this time or later, in microseconds since 1970.
     pub since: Option<i64>,
 }
 
-/// §7.2.1: what marks a presence as a wish to enter.
+/// §7.2.1: the payload of a presence that joins a room.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Join {
     /// §7.2.5.
@@ -114,7 +114,7 @@ pub struct Join {
 }
 
 impl Join {
-    /// Reads `<x/>`. What is no number or time limits nothing.
+    /// Parses `<x/>`. Invalid numbers and times are ignored.
     pub fn parse(x: &Element) -> Join {
         let history = x.child("history", ns::MUC);
         let value = |name| history.and_then(|history| history.attr(name));

@@ -4,7 +4,7 @@ use crate::element::Element;
 use crate::ns;
 use crate::stanza::Stanza;
 
-/// Asks whether somebody is there.
+/// A ping request.
 pub fn request(id: &str, from: &str, to: &str) -> Stanza {
     let ping = Element::new("iq", ns::CLIENT)
         .with_attr("type", "get")

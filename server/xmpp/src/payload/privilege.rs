@@ -5,21 +5,21 @@ use crate::ns;
 use crate::payload::forwarding;
 use crate::stanza::Stanza;
 
-/// What an entity may do, as it is told. Types are `get`, `set` or `both`.
+/// The permissions announced to an entity. Types are `get`, `set` or `both`.
 #[derive(Debug, Default)]
 pub struct Permissions<'a> {
-    /// The type for rosters, and whether changes are told.
+    /// The type for rosters, and whether changes are pushed.
     pub roster: Option<(&'a str, bool)>,
     /// Whether it sends messages.
     pub message: bool,
-    /// Whether it is told presence.
+    /// Whether it receives presence.
     pub presence: bool,
     /// Namespaces of requests, each with its type.
     pub iq: Vec<(&'a str, &'a str)>,
 }
 
 impl Permissions<'_> {
-    /// `<privilege/>`; `None` where there is nothing to tell.
+    /// `<privilege/>`, or `None` if there are no permissions.
     pub fn to_element(&self) -> Option<Element> {
         let perm =
             |access: &'static str| Element::new("perm", ns::PRIVILEGE).with_attr("access", access);

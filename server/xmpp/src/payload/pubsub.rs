@@ -80,11 +80,11 @@ pub enum Request {
 pub struct Items {
     /// The node.
     pub node: String,
-    /// The newest so many.
+    /// The maximum number of items, counted from the newest.
     pub max_items: Option<u32>,
-    /// These ones.
+    /// The ids of the requested items.
     pub ids: Vec<String>,
-    /// The subscription on whose behalf.
+    /// The subscription id.
     pub subid: Option<String>,
     /// XEP-0059's `<set/>`.
     pub set: Option<Element>,
@@ -93,16 +93,16 @@ pub struct Items {
 /// An item as published.
 #[derive(Debug, Clone, PartialEq)]
 pub struct NewItem {
-    /// As the publisher wishes, else the service gives one.
+    /// The id that the publisher chose. Without one, the service generates it.
     pub id: Option<String>,
-    /// Child elements; one is right.
+    /// The child elements. A valid payload is exactly one.
     pub payloads: Vec<Element>,
 }
 
 /// One entity's new state or affiliation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
-    /// Whose.
+    /// The user's address.
     pub jid: String,
     /// The subscription state or affiliation, as sent.
     pub value: String,

@@ -4,7 +4,7 @@ use crate::jid::Jid;
 use crate::ns;
 use crate::stanza::Stanza;
 
-/// Whom a message mentions (§3.2). What is no address is nobody.
+/// The addresses that a message mentions (§3.2). Invalid ones are skipped.
 pub fn mentioned(stanza: &Stanza) -> impl Iterator<Item = Jid> + '_ {
     let references = stanza.children().filter(|child| {
         child.is("reference", ns::REFERENCE) && child.attr("type").as_deref() == Some("mention")

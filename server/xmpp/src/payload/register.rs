@@ -91,7 +91,7 @@ fn form_value(form: &Element, var: &str) -> Option<String> {
     field.child_text("value", ns::DATA_FORMS)
 }
 
-/// `<query/>` for who has no account: what to do, where that is said, and the fields to fill in (§3.1).
+/// `<query/>` for an unregistered user: the instructions, if any, and the fields to fill in (§3.1).
 pub fn form(instructions: &str) -> Element {
     let mut query = Element::new("query", ns::REGISTER);
     if !instructions.is_empty() {
@@ -153,7 +153,7 @@ pub fn captcha_answer(query: &Element) -> Option<(String, String)> {
     form_value(form, "challenge").zip(form_value(form, "ocr"))
 }
 
-/// `<query/>` for who has an account: its name (§3.3).
+/// `<query/>` for a registered user, with the account's name (§3.3).
 pub fn registered(username: &str) -> Element {
     Element::new("query", ns::REGISTER)
         .with_child(part("registered"))

@@ -4,20 +4,20 @@ use crate::element::Element;
 use crate::jid::Jid;
 use crate::ns;
 
-/// Bytes of the words of who reports, and of a stanza-id, that are kept.
+/// The maximum bytes kept of the reporter's comment, and of a stanza-id.
 const TEXT_BYTES: usize = 4_096;
 const ID_BYTES: usize = 256;
 /// Messages that one report names.
 const MESSAGES_MAX: usize = 100;
 
-/// What is said of somebody who is blocked.
+/// A report about a blocked address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
-    /// Who is blocked.
+    /// The reported address.
     pub jid: Jid,
     /// Why: `urn:xmpp:reporting:spam` and the like.
     pub reason: String,
-    /// In the words of who reports; empty: none.
+    /// The reporter's comment, which may be empty.
     pub text: String,
     /// Stanza-ids of messages.
     pub messages: Vec<String>,
@@ -33,13 +33,13 @@ fn cut(text: &str, most: usize) -> String {
     text[..text.floor_char_boundary(most)].to_owned()
 }
 
-/// Reads `<report/>`. One without a reason is none.
+/// Parses `<report/>`. Returns `None` if it has no reason.
 fn parse(report: &Element, jid: &str) -> Option<Report> {
     let ids = report
         .children()
         .filter(|child| child.is("stanza-id", ns::STANZA_ID));
     let ids = ids.filter_map(|id| id.attr("id"));
-    // Each is a line where they are kept.
+    // The ids are stored one per line.
     let ids = ids.filter(|id| id.len() <= ID_BYTES && !id.contains(char::is_whitespace));
     Some(Report {
         jid: Jid::parse(jid).ok()?,

@@ -18,9 +18,9 @@ pub fn target(stanza: &Stanza) -> Option<String> {
 /// XEP-0425 §3: what a moderator asks for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
-    /// Of the message, as the room gave it.
+    /// The stanza-id that the room gave the message.
     pub id: String,
-    /// Why.
+    /// The stated reason.
     pub reason: Option<String>,
 }
 
@@ -46,7 +46,7 @@ pub struct Moderated<'a> {
     pub by: &'a str,
     /// Its `<occupant-id/>`.
     pub occupant_id: &'a Fragment,
-    /// Why.
+    /// The stated reason.
     pub reason: Option<&'a str>,
 }
 
@@ -100,7 +100,7 @@ pub fn is_the_rooms(child: &Child<'_>) -> bool {
             && child.element().has("moderated", ns::MODERATION_0))
 }
 
-/// XEP-0424 §4: `<retracted/>`, which stands in the place of what was said. `id`: of the message that took it back.
+/// XEP-0424 §4: the `<retracted/>` tombstone that replaces a message. `id` is that of the retraction.
 pub fn retracted(id: Option<&str>, unix_micros: i64, moderated: Option<&Moderated<'_>>) -> Element {
     Element::new("retracted", ns::RETRACTION)
         .with_attr_opt("id", id)

@@ -7,7 +7,7 @@ use crate::error::{ErrorType, StanzaCondition, StanzaError};
 use crate::jid::Jid;
 use crate::ns;
 
-/// What a roster item may be at most.
+/// The size limits of a roster item.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
     /// Bytes of the handle.

@@ -74,7 +74,7 @@ pub type Cut<'a> = (Range<usize>, Page<'a>);
 
 impl Request {
     /// The page of a list in its order whose items have the ids that `id` gives, of at most `limit`
-    /// items; `None` where the item to start from is gone: `item-not-found` (§2.4).
+    /// items; `None` if the item to start from is gone: `item-not-found` (§2.4).
     pub fn page_of<'a, T>(
         &self,
         items: &'a [T],

@@ -20,7 +20,7 @@ pub enum Purpose {
 /// A request for an address to put a file to (§4).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SlotRequest {
-    /// The file's name; never empty, and none that paths have a meaning for.
+    /// The file's name. It is never empty or a special path component.
     pub filename: String,
     /// Its length in bytes, at least 1.
     pub size: u64,
@@ -33,13 +33,13 @@ pub struct SlotRequest {
 /// Why a request is refused: `bad-request`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// No `filename`, or one that means a folder.
+    /// `filename` is missing or denotes a directory.
     #[error("the filename attribute must contain a file name")]
     Name,
-    /// No `size`, or nothing of it.
+    /// `size` is missing, invalid or zero.
     #[error("the size attribute must give the file size in bytes")]
     Size,
-    /// No end, or none that is a time.
+    /// The expiry time is missing or invalid.
     #[error("the expire-before attribute must be a time, for example 2025-09-10T23:08:25Z")]
     End,
 }
@@ -89,7 +89,7 @@ fn purpose(child: &Element) -> Result<Option<Purpose>, Error> {
     })
 }
 
-/// `<slot/>`: where the file goes, and where it is then.
+/// `<slot/>` with the upload and download URLs.
 pub fn slot(put: &str, get: &str) -> Element {
     let address = |name: &'static str, url| Element::new(name, ns::UPLOAD).with_attr("url", url);
     Element::new("slot", ns::UPLOAD)

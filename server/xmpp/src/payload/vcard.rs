@@ -9,17 +9,17 @@ use crate::ns;
 /// A vCard's photo.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Photo {
-    /// Media type; empty where neither the image tells it nor who wrote it.
+    /// The media type; empty if it was neither detected nor declared.
     pub media_type: String,
     /// The image.
     pub bytes: Vec<u8>,
 }
 
 impl Photo {
-    /// An image and what is said of its type, which holds where the image does not tell (XEP-0153 §4.1).
-    pub fn new(bytes: Vec<u8>, said: &str) -> Photo {
+    /// Creates a photo. The declared type is used only if none can be detected (XEP-0153 §4.1).
+    pub fn new(bytes: Vec<u8>, declared: &str) -> Photo {
         Photo {
-            media_type: media_type(&bytes).unwrap_or(said.trim()).to_owned(),
+            media_type: media_type(&bytes).unwrap_or(declared.trim()).to_owned(),
             bytes,
         }
     }
@@ -70,8 +70,8 @@ pub fn photo(vcard: &Element) -> Option<Photo> {
     let photo = vcard.child("PHOTO", ns::VCARD)?;
     let text = photo.child_text("BINVAL", ns::VCARD)?;
     let bytes = decode(&text)?;
-    let said = photo.child_text("TYPE", ns::VCARD).unwrap_or_default();
-    (!bytes.is_empty()).then(|| Photo::new(bytes, &said))
+    let declared = photo.child_text("TYPE", ns::VCARD).unwrap_or_default();
+    (!bytes.is_empty()).then(|| Photo::new(bytes, &declared))
 }
 
 /// The vCard with this photo in place of its own, or without any.
@@ -109,7 +109,7 @@ pub fn hex(bytes: &[u8]) -> String {
 /// What a presence says of its sender's avatar (XEP-0153 §4.2).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Update {
-    /// No word: no `<x/>` at all, or not yet known: an empty one.
+    /// `<x/>` is missing, or is empty because the client does not know the avatar yet.
     Unknown,
     /// `<photo/>` without hash: no avatar is to be shown.
     NoPhoto,
@@ -117,7 +117,7 @@ pub enum Update {
     Hash(String),
 }
 
-/// Reads `<x/>` of a presence, where there is one.
+/// Reads `<x/>` of a presence, if there is one.
 pub fn parse_update(x: Option<&Element>) -> Update {
     match x.and_then(|x| x.child_text("photo", ns::VCARD_UPDATE)) {
         None => Update::Unknown,

@@ -3,7 +3,7 @@
 use crate::element::Element;
 use crate::ns;
 
-/// `<query/>` of a result; the operating system only where it is to be told.
+/// `<query/>` of a result, optionally with the operating system.
 pub fn result(name: &str, version: &str, os: Option<&str>) -> Element {
     let part = |part: &'static str, text: &str| Element::new(part, ns::VERSION).with_text(text);
     Element::new("query", ns::VERSION)

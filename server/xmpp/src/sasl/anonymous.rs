@@ -5,7 +5,7 @@ use super::Failure;
 /// Longest trace token, in characters (RFC 4505 §2).
 const MAX_TOKEN_CHARS: usize = 255;
 
-/// The trace information a client sent, `None` where it sent none.
+/// The trace information a client sent, `None` if it sent none.
 ///
 /// # Errors
 /// [`Failure::MalformedRequest`] for what is no UTF-8, over 255 characters or

@@ -22,7 +22,7 @@ impl Plain {
     /// Parses `[authzid] NUL authcid NUL passwd`.
     ///
     /// # Errors
-    /// [`Failure::MalformedRequest`] where the message breaks the grammar or its
+    /// [`Failure::MalformedRequest`] if the message breaks the grammar or its
     /// limits, [`Failure::NotAuthorized`] for a password no account can have.
     pub fn parse(message: &[u8]) -> Result<Plain, Failure> {
         let text = std::str::from_utf8(message).map_err(|_| Failure::MalformedRequest)?;

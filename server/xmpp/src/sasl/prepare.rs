@@ -65,14 +65,15 @@ pub fn prepare_password(password: &str) -> Result<Password, PasswordError> {
     })
 }
 
-/// RFC 4013 §2 for a query: characters that Unicode 3.2 does not know stay. `None` where others are prohibited.
+/// RFC 4013 §2 for a query: characters that Unicode 3.2 does not know stay. `None` if others are prohibited.
 fn saslprep(password: &str) -> Option<String> {
-    let mapped = password
-        .chars()
-        .map(|c| match tables::non_ascii_space_character(c) {
-            true => ' ',
-            false => c,
-        });
+    let mapped = password.chars().map(|c| {
+        if tables::non_ascii_space_character(c) {
+            ' '
+        } else {
+            c
+        }
+    });
     let prepared: String = mapped
         .filter(|&c| !tables::commonly_mapped_to_nothing(c))
         .nfkc()
@@ -81,7 +82,7 @@ fn saslprep(password: &str) -> Option<String> {
         .chars()
         .filter(|&c| !tables::unassigned_code_point(c))
         .collect();
-    // The rest of the profile only refuses, and what it does not know it has no say in.
+    // The remaining rules only reject input, and do not apply to unassigned characters.
     (known.is_empty() || stringprep::saslprep(&known).is_ok()).then_some(prepared)
 }
 

@@ -31,7 +31,7 @@ pub(super) fn receive(
             prefixes: Vec::new(),
             ..context.clone()
         };
-        // What the writer makes needs no second round: it declares by default namespaces alone.
+        // The serialiser uses only default namespaces, so its output needs no second conversion.
         let bytes = Bytes::from(tree.to_xml());
         let again = self::read(&bytes, &plain, &Limits::TRUSTED)?;
         return finish(again, bytes, &plain);
@@ -46,7 +46,7 @@ struct Read {
     reserialise: bool,
 }
 
-/// Adds what the stream says of all its stanzas.
+/// Adds the attributes that a stanza inherits from its stream.
 fn finish(read: Read, bytes: Bytes, context: &StreamContext) -> Result<Inner, ParseError> {
     let mut inner = read.inner;
     inner.bytes = bytes;
@@ -82,7 +82,7 @@ fn stamped(inner: &Inner, sender: &FullJid) -> Result<bool, ParseError> {
     if written == sender.as_str().as_bytes() {
         return Ok(true);
     }
-    // Nobody else is named where a program's template has nothing filled in.
+    // An empty value, as from an unfilled template, impersonates nobody.
     if written.is_empty() || written == sender.bare_str().as_bytes() {
         return Ok(false);
     }

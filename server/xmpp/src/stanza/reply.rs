@@ -27,7 +27,7 @@ pub fn iq_result(request: &Stanza, payload: Option<Element>) -> Stanza {
     result.build()
 }
 
-/// The error to answer a stanza with; `None` where none may be sent: to errors, to results
+/// The error to answer a stanza with; `None` if none may be sent: to errors, to results
 /// (RFC 6120 §8.3.1), and to an iq that has no type to tell.
 pub fn error_reply(stanza: &Stanza, error: &StanzaError) -> Option<Stanza> {
     let silent = match stanza.kind() {
@@ -51,9 +51,10 @@ pub fn malformed_reply(stanza: &Stanza) -> Option<Stanza> {
     if stanza.kind() == Kind::Presence || stanza.message_type() == MessageType::Groupchat {
         return None;
     }
-    let error = match stanza.bad_from() {
-        true => StanzaError::new(StanzaCondition::BadRequest).text("the sender is not a valid JID"),
-        false => StanzaError::new(StanzaCondition::JidMalformed),
+    let error = if stanza.bad_from() {
+        StanzaError::new(StanzaCondition::BadRequest).text("the sender is not a valid JID")
+    } else {
+        StanzaError::new(StanzaCondition::JidMalformed)
     };
     let (from, to) = stanza.nearest_addresses()?;
     error_reply(&stanza.addressed(&from, &to), &error)

@@ -24,13 +24,12 @@ pub struct Fragment {
 }
 
 impl Fragment {
-    /// The element as XML that reads alone.
+    /// Serialises the element as self-contained XML.
     pub fn new(element: &Element) -> Fragment {
         Fragment::indexed(element.name(), element.ns(), element.to_xml())
     }
 
-    /// What the caller wrote and vouches for: one correct element of that name and namespace,
-    /// unprefixed, that reads alone.
+    /// Wraps XML without checking it. It must be one valid, unprefixed, self-contained element of this name and namespace.
     pub fn written(name: &str, ns: &str, xml: String) -> Fragment {
         debug_assert!(Element::parse_stored(&xml).is_ok_and(|element| element.is(name, ns)));
         Fragment::indexed(name, ns, xml)
@@ -92,7 +91,7 @@ impl From<Element> for Fragment {
 /// Which direct children to leave out.
 type Strip<'a> = &'a dyn Fn(&Child<'_>) -> bool;
 
-/// A changed copy of a [`Stanza`] in the making.
+/// Builds a modified copy of a [`Stanza`].
 #[must_use]
 pub struct Rewrite<'a> {
     stanza: &'a Stanza,
@@ -289,7 +288,7 @@ impl Inner {
         stripped: &[bool],
         append: &[&Fragment],
     ) -> Inner {
-        // What is put in front comes before what is cut out there.
+        // At the same offset, insertions come before removals.
         edits.sort_unstable_by_key(|edit| (edit.cut.start, edit.cut.end, edit.slot));
         let added = edits.iter().map(Edit::bytes).sum::<usize>();
         let appended: usize = append.iter().map(|fragment| fragment.xml.len()).sum();

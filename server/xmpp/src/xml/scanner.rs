@@ -138,7 +138,7 @@ impl<'a> Scanner<'a> {
     }
 
     fn position(&self) -> usize {
-        // It reads a slice, so that its 64 bits are one of ours.
+        // The input is a slice, so the position fits in `usize`.
         self.reader.buffer_position() as usize
     }
 
@@ -188,7 +188,7 @@ impl<'a> Scanner<'a> {
         let qname = self.span(tag.name().0);
         let mut default_ns = None;
         let mut before = qname.end;
-        // Ours is the check for duplicates: two prefixes may stand for one namespace.
+        // Duplicates are checked by this module, because two prefixes may stand for one namespace.
         for attribute in tag.attributes().with_checks(false) {
             let attribute =
                 attribute.map_err(|_| ParseError::NotWellFormed("malformed attribute"))?;
@@ -208,7 +208,7 @@ impl<'a> Scanner<'a> {
         }))
     }
 
-    /// An attribute or a declaration, where `before` is the end of what precedes it; its own end.
+    /// Reads an attribute or a declaration, and returns its end. `before` is the end of the preceding item.
     fn attribute(
         &mut self,
         attribute: &Attribute<'_>,

@@ -18,8 +18,7 @@ pub(crate) fn is_space(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t' | b'\r' | b'\n')
 }
 
-/// Which rare bytes an input holds at all, so that their rules need not be looked after where there
-/// are none.
+/// Which rare bytes occur in the input, so that checks for absent ones can be skipped.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Holds {
     /// `&`
@@ -68,7 +67,7 @@ fn resolve(raw: &str) -> Result<Cow<'_, str>, ParseError> {
         }
         _ => MALFORMED_REFERENCE,
     })?;
-    // A character reference must be to one that could stand there itself.
+    // A character reference must resolve to an allowed character.
     if let Cow::Owned(resolved) = &resolved {
         check_characters(resolved.as_bytes())?;
     }
@@ -136,8 +135,7 @@ pub(crate) fn normalise_attribute(raw: &str) -> Cow<'_, str> {
         .unwrap_or(Cow::Borrowed(raw))
 }
 
-/// Appends `text` so that it reads back as character data. What XML 1.0 cannot say becomes
-/// U+FFFD.
+/// Appends `text` so that it reads back as character data. What XML 1.0 cannot represent becomes U+FFFD.
 pub fn escape_text(out: &mut String, text: &str) {
     escape(out, text, |byte| match byte {
         b'&' => Some("&amp;"),

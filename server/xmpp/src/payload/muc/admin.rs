@@ -22,22 +22,22 @@ pub enum List {
 pub enum Change {
     /// §17.4, rule 5: by nick.
     Role {
-        /// Whose.
+        /// The occupant's nickname.
         nick: String,
         /// The new one.
         role: Role,
-        /// Why.
+        /// The stated reason.
         reason: Option<String>,
     },
     /// §17.4, rule 6: by JID.
     Affiliation {
-        /// Whose.
+        /// The user's address.
         jid: Jid,
         /// The new one.
         affiliation: Affiliation,
-        /// The nick that is kept for it; empty takes it away.
+        /// The nickname to reserve; an empty one removes the reservation.
         nick: Option<String>,
-        /// Why.
+        /// The stated reason.
         reason: Option<String>,
     },
 }
@@ -45,10 +45,10 @@ pub enum Change {
 /// Why a request is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// Role and affiliation at once, neither, or one that there is not: `bad-request`.
+    /// Role and affiliation at once, neither, or an unknown one: `bad-request`.
     #[error("invalid role or affiliation request")]
     Malformed,
-    /// Whose is not said by a JID: `jid-malformed`.
+    /// The address is not a valid JID: `jid-malformed`.
     #[error("an affiliation change needs a valid JID")]
     Jid,
 }
@@ -119,7 +119,7 @@ fn change(item: &Element) -> Result<Change, Error> {
 /// An entry of a list as it is answered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Entry<'a> {
-    /// Whose.
+    /// The user's address.
     pub jid: Option<&'a str>,
     /// The affiliation.
     pub affiliation: Affiliation,

@@ -7,31 +7,31 @@ use crate::payload::muc::{Affiliation, Role};
 use crate::stanza::Fragment;
 use crate::xml::text::escape_text;
 
-/// What is said of one occupant, or of an account that is not inside.
+/// Describes an occupant, or an account that is not in the room.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Item<'a> {
     /// Its affiliation.
     pub affiliation: Affiliation,
-    /// Its role; `None` where it is not inside.
+    /// Its role; `None` if it is not inside.
     pub role: Role,
     /// The real JID, for who may see it.
     pub jid: Option<&'a str>,
     /// The nick it has from now on.
     pub nick: Option<&'a str>,
-    /// The nick of who did it.
+    /// The nickname of the user who made the change.
     pub actor: Option<&'a str>,
-    /// Why.
+    /// The stated reason.
     pub reason: Option<&'a str>,
 }
 
-/// §10.9: why a room is no more, and where people go instead.
+/// §10.9: why a room was destroyed, and its replacement.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Destroy {
     /// Another room.
     pub jid: Option<String>,
     /// Its password.
     pub password: Option<String>,
-    /// Why.
+    /// The stated reason.
     pub reason: Option<String>,
 }
 
@@ -113,7 +113,7 @@ pub fn x(item: Option<&Item<'_>>, codes: &[u16], destroy: Option<&Destroy>) -> F
 pub struct Letter {
     /// Whom it is for, or from whom it came.
     pub jid: Jid,
-    /// Why.
+    /// The stated reason.
     pub reason: Option<String>,
     /// §7.9: the chat that goes on in the room, with its thread.
     pub continues: Option<Option<String>>,
@@ -137,7 +137,7 @@ pub struct Error;
 pub const INVITATIONS_MAX: usize = 32;
 
 impl Request {
-    /// Reads `<x/>` of a message to a room; `None` where it holds no such thing.
+    /// Reads `<x/>` of a message to a room; `None` if it holds no such thing.
     ///
     /// # Errors
     /// Returns an [`Error`] if an invitation or a decline has no valid `to` address.

@@ -122,7 +122,7 @@ impl ClientFirst {
     /// (XEP-0474), left out where `None`.
     ///
     /// # Errors
-    /// [`ScramError::OtherError`] where `keys` belong to another hash.
+    /// [`ScramError::OtherError`] if `keys` belong to another hash.
     pub fn challenge(
         self,
         keys: ScramKeys,

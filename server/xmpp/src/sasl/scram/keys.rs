@@ -75,7 +75,7 @@ impl ScramHash {
 
 /// What the server keeps for one account and one hash. `Debug` shows no key.
 ///
-/// A password that clients bring into several forms has keys of each, one behind the other.
+/// If a password has several prepared forms, the keys of all forms are concatenated.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ScramKeys {
     /// Hash function everything below was made with.
@@ -176,8 +176,7 @@ impl ScramKeys {
         self.verify_by(derive, password)
     }
 
-    /// The same, as much work for a right password as for a wrong one: a server that
-    /// keeps the answer to itself must not tell it by its time.
+    /// The same with a given derivation. Right and wrong passwords take equal work, so that timing does not reveal the result.
     pub(super) fn verify_by(&self, derive: impl Fn(&str) -> Self, password: &Password) -> bool {
         let tried: Vec<Self> = password.forms().map(derive).collect();
         let fits = |one: &[u8], other| constant_time::verify_slices_are_equal(one, other).is_ok();
