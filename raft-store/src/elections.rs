@@ -1,17 +1,15 @@
 //! Elections and heartbeats. openraft does neither by itself here.
 //!
-//! A voter that has heard no leader for 1.0 to 1.4 s suspects that it is gone. The time is drawn
-//! anew each time, so that two voters do not ask in step for ever. The voter asks the others
-//! whether they would vote for it (the pre-vote, which changes nothing), and elects itself when a
-//! majority of each configuration would. A member agrees when it hears no leader either, its lease
-//! in openraft is over, and the other's log ends no earlier than its own.
+//! A voter that has heard no leader for 1.0 to 1.4 s suspects that it is gone. The time is drawn again each time, so that two
+//! voters do not keep colliding. The voter asks the others whether they would vote for it (the pre-vote, which changes nothing),
+//! and elects itself when a majority of each configuration would. A member agrees when it hears no leader either, its lease in
+//! openraft is over, and the other's log ends no earlier than its own.
 //!
 //! - A member that has given its vote to another, or has just asked for votes itself, agrees to
 //!   nobody else for 400 ms. One that has given it away asks for none in that time. Otherwise two
 //!   candidates with slow disks overtake each other term after term.
-//! - An election is lost when all voters have answered, or 880 ms after the own vote is durable.
-//!   With a shorter time and a slow disk, the next try would be one against the election that is
-//!   being won.
+//! - An election is lost when all voters have answered, or 880 ms after the member's own vote is durable. With a shorter time and
+//!   a slow disk, a retry would disrupt an election that is about to succeed.
 //! - Checking the member's own vote and starting the election are atomic with respect to vote requests
 //!   (`Core::elect_if`). Otherwise it could grant a vote in between, and then run against the winner.
 //!

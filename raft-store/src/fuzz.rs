@@ -1,5 +1,5 @@
-//! Fuzzing of what reads bytes from peers, strangers and disks, on the stable toolchain: a seeded mutator over examples
-//! that the code itself has made, no instrumentation. Each target is a test beside the decoder, named `fuzz_…`.
+//! Fuzzes the decoders of network and disk input on the stable toolchain. A seeded mutator changes examples that the encoders
+//! produce, without instrumentation. Each target is a test beside its decoder, named `fuzz_…`.
 //!
 //! `cargo test -p raft-store --lib fuzz` feeds some thousand inputs to each. For long:
 //! `RAFT_STORE_FUZZ_SECONDS=300 RAFT_STORE_FUZZ_SEED=7 cargo test -p raft-store --release --lib fuzz_request -- --nocapture`.

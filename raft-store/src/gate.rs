@@ -1,4 +1,4 @@
-//! Where tasks run: on tokio's runtime, in simulation through the gate of one member.
+//! Spawns tasks on tokio's runtime. In simulation, each task runs behind its member's gate.
 //!
 //! A gate simulates a process. Closing it pauses the member's tasks while time passes, like SIGSTOP. Killing it drops
 //! them, like SIGKILL. Spawned tasks inherit the gate of their parent.

@@ -4,8 +4,7 @@
 //! can be declared dead. Heartbeats confirm grants, so a renewal needs no extra round. The leader's own lease is
 //! extended by the responses of its quorum.
 //!
-//! A new leader costs nobody a lease: the last grant is 1.5 s and a round old at most, and each run
-//! asks the new leader at once.
+//! A leader change loses no lease: the last grant is at most 1.5 s plus one round old, and each run renews immediately.
 //!
 //! A run may agree to be declared dead sooner (`failure_timeout`). An election or a slow disk can
 //! outlast that time, so its lease is then only suspended, and lost no sooner than any other.

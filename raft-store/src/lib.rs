@@ -1,8 +1,8 @@
 //! A small replicated store for what a cluster must agree on: versioned keys, watches, leases,
 //! members, and channels between them. It knows nothing of XMPP.
 //!
-//! `raft-store/DESIGN.md` is the manual: what the store guarantees, the way of a write and of a
-//! read, the life of a member, and where to find what.
+//! `raft-store/DESIGN.md` is the manual: what the store guarantees, the path of a write and of a read, the life of a member, and
+//! a map of the code.
 
 mod bell;
 pub mod clock;

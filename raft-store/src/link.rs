@@ -1,12 +1,10 @@
 //! Requests between members, over the streams of a [`crate::transport::Transport`].
 //!
-//! Two members have two connections: one for consensus, one for calls and channels. A third lives
-//! while a snapshot is sent, and a fourth carries the application's traffic on its runtime. Each
-//! begins with a hello from both sides. Both may dial; of two dials that cross, that of the lower id
-//! stays. Requests of a connection are begun in order and served side by side, so a slow append holds
-//! up neither votes nor pings. A connection on which nothing came for 2 s is ended, and the end is
-//! sent: a hole in one direction ends it on both sides. The traffic connection may be silent for 15 s,
-//! but also ends with that for calls.
+//! Two members have two connections: one for consensus, one for calls and channels. A third lives while a snapshot is sent, and a
+//! fourth carries the application's traffic on its runtime. Each begins with a hello from both sides. If both dial at once, the
+//! lower id's connection is kept. Requests of a connection are started in order and served concurrently, so a slow append holds
+//! up neither votes nor pings. A connection that is silent for 2 s is closed and the peer is notified, so loss in one direction
+//! closes it on both sides. The traffic connection may be silent for 15 s, but also ends with that for calls.
 //!
 //! Two live runs of one id mean a copied disk. Neither is talked to until one has been silent for
 //! five seconds.

@@ -1,26 +1,22 @@
 //! The log: votes and entries in one stream of checksummed, chained frames, one sync a batch.
 //!
-//! It knows nothing of who uses it. Calls change what can be read at once and queue what must
-//! become durable; one job owns the file, takes all that is queued, writes one frame, syncs, and
-//! calls back. A second job makes segments ahead and removes those that are not needed, a third
-//! reads entries that are no longer in memory. Order of calls is order on disk.
+//! The log is independent of openraft. Calls update the readable state immediately and queue their writes, which reach the disk
+//! in call order. One job owns the file: it writes everything queued as one frame, syncs, and runs the callbacks. A second job
+//! preallocates and deletes segments, and a third reads entries that are no longer in memory.
 //!
-//! - A frame's body is a list of records: a vote, entries, a truncation, a commit index, a log
-//!   started anew. The first frame of each segment begins with all that the segments before it say,
-//!   so that these can go. That stands in a frame and not in the header, since a power cut can part
-//!   two writes behind one sync.
+//! - A frame's body is a list of records: a vote, entries, a truncation, a commit index or a log reset. The first frame of each
+//!   segment repeats the state of the earlier segments, so that they can be deleted. That state is not in the header, because a
+//!   power cut can persist only one of two writes that share a sync.
 //! - A truncation is a record, so no crash brings back what it took away.
-//! - A purge is a note. A segment's file goes when a *published* snapshot covers every entry ever
-//!   written in it and a later segment has a durable frame; the oldest goes first. openraft purges
-//!   before it installs a snapshot, and a log that obeyed at once could lose both in a power cut.
-//! - A snapshot that the log does not lead to starts the log anew behind it. When a start finds
-//!   one, that is durable before openraft sees the log: openraft's own repair compares ids and
-//!   would leave other entries behind it.
+//! - A purge is deferred. A segment's file is deleted when a *published* snapshot covers every entry ever written in it and a
+//!   later segment has a durable frame; the oldest goes first. openraft purges before it installs a snapshot, and a log that
+//!   obeyed at once could lose both in a power cut.
+//! - A snapshot that the log does not reach resets the log to continue after it. At startup, the reset is made durable before
+//!   openraft sees the log, because openraft's own repair compares ids and would leave unrelated entries after the snapshot.
 //! - On a full disk `append` refuses before anything is queued. A part of each segment is kept for
 //!   votes, so that they still fit. The log fails only if the disk fills while entries wait for the
 //!   next segment already.
-//! - After a failed write or sync the log takes nothing any more, and the process ends. No sync is
-//!   tried twice.
+//! - After a failed write or sync, the log rejects all writes and the process exits. A sync is never retried.
 
 mod batch;
 mod error;

@@ -1,5 +1,5 @@
-//! Who is a member, a learner, a voter: decided by the leader alone, one change at a time. From a
-//! member's side: raft-store/DESIGN.md, "The life of a member".
+//! The leader alone decides which members are learners and voters, one change at a time. From a member's side:
+//! raft-store/DESIGN.md, "The life of a member".
 //!
 //! `sight` collects the leader's observations, `step` computes the next change from them, and `reconciler` applies it.
 

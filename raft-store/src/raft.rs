@@ -1,8 +1,7 @@
 //! The adapter for openraft, which is not used outside this directory.
 //!
-//! Its version is pinned, since this folder relies on its insides; how to move to another says
-//! raft-store/DESIGN.md, "openraft is pinned". Comments name places in its source as `file:line`
-//! below its `src/`, as of 0.9.25.
+//! Its version is pinned, since this directory relies on its internals. To upgrade it, see raft-store/DESIGN.md, "openraft is
+//! pinned". Comments name places in its source as `file:line` below its `src/`, as of 0.9.25.
 //!
 //! # The core waits for its disk
 //!
@@ -11,17 +10,17 @@
 //! meanwhile. Its commands run strictly in order, and one that waits for a condition holds up all
 //! behind it (`core/raft_core.rs:1607`, `:1617`). What follows:
 //!
-//! - No reply overtakes the sync that it stands on.
+//! - No reply is sent before the sync that it depends on.
 //! - A leader sends an entry only after its own sync, so a commit takes two syncs, one after the
 //!   other.
 //! - `purge` and `save_committed` only take a note, and `install_snapshot` only swaps the state.
 //!
-//! # Dangers, and what stands before them
+//! # Hazards and their mitigations
 //!
-//! - A leader that starts again leads on without an election, and may answer a read from before
-//!   acknowledged writes (`engine/engine_impl.rs:158`, `engine/handler/leader_handler/mod.rs:119`).
-//!   `types::from_vote` never gives it a committed vote.
-//! - A leader that sends and hears nothing keeps its followers for ever. `network` goes mute.
+//! - A leader that restarts keeps leading without an election, and may answer a read from before acknowledged writes
+//!   (`engine/engine_impl.rs:158`, `engine/handler/leader_handler/mod.rs:119`). `types::from_vote` never gives it a committed
+//!   vote.
+//! - A leader that can send but not receive keeps its followers forever. `network` stops its appends (it goes *mute*).
 //! - The log is purged before the snapshot that covers it is installed
 //!   (`engine/handler/following_handler/mod.rs:325`). A purge is only a note for `crate::log`.
 //! - A snapshot of which openraft is told before its installation is never installed, silently
@@ -29,10 +28,9 @@
 //! - The queues to the core, to each stream and to the state machine have no bound. Two entries are
 //!   under way at most (`crate::proposer`), one heartbeat (`reign`), one append of each sender
 //!   (`inbox`), and an append waits while apply is far behind (`pacing`).
-//! - The core panics, in release builds too, at an answer to another request than the last one, at
-//!   a vote from a member that is no voter (`proposer/candidate.rs:91`), and at a missing stream
-//!   (`core/raft_core.rs:1703`). A peer has one request at a time, a hand-over waits until its
-//!   target has the newest membership, and a core that ends ends the process.
+//! - The core panics, in release builds too, at an answer to another request than the last one, at a vote from a member that is
+//!   no voter (`proposer/candidate.rs:91`), and at a missing stream (`core/raft_core.rs:1703`). A peer has one request at a time,
+//!   a hand-over waits until its target has the newest membership, and the process exits if the core stops.
 //! - `PayloadTooLarge` as the answer to a snapshot unwraps a `None` (`replication/mod.rs:301`).
 //!   `Unreachable` begins a back-off with a random `select!` (`replication/mod.rs:610`). Neither is
 //!   ever returned.
@@ -42,14 +40,13 @@
 //!   `Core::published` asks only for what an applied snapshot covers.
 //! - A snapshot that is being sent does not hold back purges, so the next one would be needed at
 //!   once. `Core::needed` holds them back.
-//! - A stream that has panicked is not missed (`core/raft_core.rs:1707`): its member stays behind
-//!   for ever while all looks well. `Peers::beat` notices it.
+//! - A stream that has panicked goes unnoticed (`core/raft_core.rs:1707`): its member stays behind for ever while all looks well.
+//!   `Peers::beat` notices it.
 //! - A stream outlives its reign until the next one begins (`core/raft_core.rs:860`). `log_store`
 //!   gives it nothing then.
 //! - Responders of entries that a snapshot jumps over are never called (`core/raft_core.rs:503`).
 //!   Results come from apply, and every call has a deadline.
-//! - A borrow of the metrics that is held blocks the core. They are copied at once, and
-//!   `Raft::wait` is not used.
+//! - Holding a borrow of the metrics blocks the core. They are copied immediately, and `Raft::wait` is not used.
 //! - The result of a snapshot's build may lower the number of the last finished command
 //!   (`core/raft_core.rs:1396`). That does no harm: what waits for a command is looked at after
 //!   each result.

@@ -1,5 +1,5 @@
-//! Byte streams between members, whose other end is known: TCP with TLS in production, simulated links in tests.
-//! Everything above (hello, frames, requests, channels) is the same on both.
+//! Authenticated byte streams between members: TCP with TLS in production, simulated links in tests. Everything above (hello,
+//! frames, requests, channels) is the same on both.
 
 mod authority;
 mod certificate;

@@ -1,6 +1,6 @@
 //! Founding records in files: of a directory that members on one machine share, and of a member that is alone.
 //!
-//! `[magic 8][format 2][uuid 16][founder 8][CRC-32C 4]`, written aside, synced, renamed, under a lock.
+//! `[magic 8][format 2][uuid 16][founder 8][CRC-32C 4]`, written to a temporary file, synced and renamed under a lock.
 
 use std::fs;
 use std::io::{self, Write};

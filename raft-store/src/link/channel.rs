@@ -1,10 +1,9 @@
 //! Channels: frames of bytes to and from one run of a peer, in order, without replies.
 //!
-//! A channel has a name and, in each direction, a credit in bytes that its reader gives back as it reads: a slow reader
-//! stops its own channel and no other. Whoever opens a channel so gives the first credit: what nobody reads is not sent.
-//! It ends with the connection that carries it, and says so at once; what was sent last may then have arrived or not.
-//! Sending puts a frame behind others in one buffer, reading takes it from the buffer it came in: neither allocates, calls
-//! the system or wakes a task for each frame.
+//! A channel has a name and, in each direction, a byte credit that its reader returns as it reads, so a slow reader blocks only
+//! its own channel. Opening a channel grants the first credit, so nothing is sent without a reader. A channel closes with its
+//! connection and reports that immediately; the last frames may or may not have arrived. Frames share buffers, so neither sending
+//! nor reading needs an allocation, a system call or a task wake-up per frame.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

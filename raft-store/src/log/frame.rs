@@ -1,10 +1,10 @@
 //! Log frames and their records. Each frame is checksummed and chained to the previous one.
 //!
-//! Little-endian: length of the body 4, kind 1, format 1, check of the head 2, sequence 8, chain value before 16, body,
-//! chain value 16, CRC-32C 4, then zeros up to the next multiple of 8. The chain value is the first 16 bytes of BLAKE3 over the
-//! chain value before, the first 16 bytes of the frame, and the body. The CRC is taken over the segment's nonce and
-//! all bytes before it, so that no caller can place a valid frame inside the bytes of an entry; the check of the head,
-//! 16 bits of another such CRC, spares a search through such bytes the long ones.
+//! Little-endian: length of the body 4, kind 1, format 1, check of the head 2, sequence 8, chain value before 16, body, chain
+//! value 16, CRC-32C 4, then zeros up to the next multiple of 8. The chain value is the first 16 bytes of BLAKE3 over the chain
+//! value before, the first 16 bytes of the frame, and the body. The CRC is taken over the segment's nonce and all bytes before
+//! it, so that no caller can place a valid frame inside the bytes of an entry; the check of the head, 16 bits of another such
+//! CRC, lets a search skip most full CRCs.
 
 use super::{Entry, LogId, Vote};
 use crate::codec::{Error, Reader, Writer};

@@ -1,13 +1,12 @@
 //! Replays all frames at startup, and distinguishes a torn final write from corruption.
 //!
-//! Behind the first bad frame the rest of the log is searched for a good one. If there is one, the
-//! bad frame was durable once: the log is damaged, and the start is refused with file and offset.
-//! If there is none, the frame was never finished, and the next one is written over it.
+//! After the first bad frame the rest of the log is searched for a good one. If there is one, the bad frame was durable once: the
+//! log is damaged, and the start is refused with file and offset. If there is none, the frame was never finished, and the next
+//! one is written over it.
 //!
-//! Two cases look alike: a last frame that was never finished, and one that was acknowledged and
-//! damaged later. The seal makes the time short in which that can be: written 50 ms after the last
-//! sync, it proves that the frame before it was durable. A member that so comes back with less than
-//! it acknowledged is found out by its peers (`raft::promises`).
+//! A torn last frame looks like one that was acknowledged and corrupted later. The seal narrows that window: written 50 ms after
+//! the last sync, it proves that the previous frame was durable. If a member still restarts with less than it acknowledged, its
+//! peers detect that (`raft::promises`).
 
 use super::frame::{self, ALIGN_BYTES, Chain, Frame, HEAD_BYTES, Kind, Record, frame_bytes};
 use super::keeper;

@@ -1,4 +1,4 @@
-//! What is taken, kept and forgotten.
+//! Tests which proposals the queue accepts, keeps and drops.
 
 use super::*;
 use crate::entry::{Expect, Write};

@@ -1,5 +1,4 @@
-//! How many bytes of entries a peer is sent at once: as many as it makes durable within a
-//! heartbeat.
+//! Limits each append to the number of bytes that the peer can make durable within a heartbeat.
 
 use std::time::Duration;
 

@@ -1,13 +1,11 @@
 //! Handles incoming Raft requests: appends, votes, pings, hand-over and snapshots.
 //!
-//! openraft's queue has no bound, and it works on nothing else while an append waits for the disk.
-//! So of each sender it has one append at a time, and one without entries beside it; the newest
-//! next one waits here in place of an older. Without the second place read rounds would push
-//! entries out.
+//! openraft's queue is unbounded, and the core is blocked while an append waits for the disk. Each sender may therefore have only
+//! one append with entries and one without in progress. One more waits here, and is replaced by a newer one. Without the separate
+//! place for empty appends, read rounds would displace entries.
 //!
-//! While the log here is full, entries are taken off an append and the rest goes to the core: the
-//! leader is heard, and counts the answer. The answer is held back for a moment, since the leader
-//! goes on at once.
+//! While the local log is full, appends reach the core without their entries, so that they still count as heartbeats. The reply
+//! is delayed briefly, because the leader retries immediately.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

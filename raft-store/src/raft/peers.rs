@@ -1,6 +1,5 @@
-//! What a leader knows of its peers from asking them: when each last answered, how far its log
-//! matches, how much it is sent at once, whether it is barred. And when this member last heard of a
-//! leader.
+//! A leader's state for each peer: its last response, its matching log index, its append budget, and whether it is barred. Also
+//! records when this member last heard from a leader.
 //!
 //! The *quorum clock* is the newest time at which something was sent that a majority of each
 //! configuration has answered under this leader's vote; at least the beginning of its election.

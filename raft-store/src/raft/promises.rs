@@ -1,6 +1,5 @@
-//! What peers have promised, as this member has seen it: the highest vote that each has shown, and
-//! the highest committed entry that it has acknowledged. A run that says hello with less has lost
-//! what was on its disk, or stands on an old copy of it.
+//! Tracks each peer's promises: its highest vote, and the highest committed entry that it has acknowledged. A run whose hello
+//! reports less has lost data, or was started from an old copy of its disk.
 //!
 //! openraft itself would fill such a log again (`progress/entry/mod.rs:150`), although the lost
 //! entries may have been needed for their majority. So the member is barred: nothing is sent to it,
@@ -8,8 +7,8 @@
 //! the member that found it out; when the run is over, the leader gives the barred member a
 //! tombstone, and then all refuse it, over restarts too.
 //!
-//! A single hello may be that of an earlier run, late on its way, so it has to be said again. A run
-//! that was judged well once is not judged again: its hellos may overtake its answers.
+//! A single hello may be a delayed one from an earlier run, so only a repeated one bars a member. A run that has passed the check
+//! is not checked again, because its hellos and responses may be reordered.
 
 use std::collections::BTreeMap;
 

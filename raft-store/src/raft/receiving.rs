@@ -2,8 +2,8 @@
 //! openraft, which swaps the state. A slow installation inside openraft would hold up every vote
 //! and heartbeat here (`core/raft_core.rs:1617`).
 //!
-//! Every message of it counts as a sign of the leader, since no heartbeat comes meanwhile. A
-//! transfer goes on where it was cut while the process lives; after a restart it begins anew.
+//! Each snapshot message counts as a heartbeat, because the leader sends no others meanwhile. An interrupted transfer resumes,
+//! unless the process has restarted.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Who leads, and what elections and hand-over ask of the core.
+//! Tracks the leader, and provides the core operations for elections and leadership transfer.
 //!
 //! `Core::take_vote` stores a vote by `install_full_snapshot` with an empty snapshot, since no
 //! other call of openraft does it: a request for a vote is refused while the leader's lease lives
@@ -12,8 +12,8 @@
 //!   these voters compares the logs. An uncommitted vote carries no lease.
 //! - The old leader becomes a follower in the same step, and none of its entries finds a majority
 //!   any more.
-//! - A late or repeated message is below the committed vote of the target, so it cannot unseat it.
-//!   Under a later leader it fails the look at who is followed.
+//! - A late or repeated message is below the committed vote of the target, so it cannot unseat it. Under a later leader it fails
+//!   the check of the current leader.
 //! - If the target dies, the voters hold a vote without a lease, and the next suspicion elects at
 //!   the term after.
 

@@ -1,4 +1,4 @@
-//! openraft's view of the runtime: tokio, with tasks and randomness of the member that asks.
+//! openraft's runtime: tokio, with the calling member's tasks and random numbers.
 
 use std::future::Future;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A core that cannot go on ends, and says why.
+//! A core that cannot continue stops and reports the reason.
 
 mod chaos;
 mod installing;

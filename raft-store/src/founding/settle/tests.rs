@@ -1,4 +1,4 @@
-//! Many empty directories at once, a record that misbehaves, and power cuts: one cluster, or none yet.
+//! Concurrent founders, a faulty record and power cuts must never produce more than one cluster.
 
 use std::collections::BTreeMap;
 

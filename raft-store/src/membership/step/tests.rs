@@ -1,4 +1,4 @@
-//! Every view of four members, and long random lives of ten: what a step may be, and that steps come to an end.
+//! Checks that steps are valid and converge, for every view of four members and for long random histories of ten.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

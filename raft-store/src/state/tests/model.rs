@@ -1,4 +1,4 @@
-//! The state as plainly as it can be said: ordered maps, nothing shared, nothing counted ahead.
+//! A simple reference model of the state: ordered maps, without sharing or cached counts.
 
 use super::*;
 use crate::state::record::Record;

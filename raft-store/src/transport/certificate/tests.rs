@@ -1,4 +1,4 @@
-//! Certificates of members and of their authority, good and bad.
+//! Valid and invalid member and CA certificates.
 
 use rcgen::{ExtendedKeyUsagePurpose, PKCS_ECDSA_P256_SHA256};
 

@@ -1,4 +1,4 @@
-//! Handshakes with forged certificates, which need the authority's key.
+//! Handshakes with forged certificates, which need the CA's key.
 
 use rustls::ClientConfig;
 use tokio::io::AsyncReadExt;
