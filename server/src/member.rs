@@ -366,9 +366,10 @@ impl Member {
             }
             let is_served = found.elapsed() < KEEPER_TIMEOUT;
             if open.send_if_modified(|open| std::mem::replace(open, is_served) != is_served) {
-                match is_served {
-                    true => tracing::info!("reopened the client listeners"),
-                    false => tracing::warn!("{KEEPER_UNREACHABLE}: closed the client listeners"),
+                if is_served {
+                    tracing::info!("reopened the client listeners")
+                } else {
+                    tracing::warn!("{KEEPER_UNREACHABLE}: closed the client listeners")
                 }
             }
             let Some(pulse) = self.core().map(|core| core.parts.writer.pulse()) else {
@@ -490,11 +491,11 @@ impl Member {
     }
 
     /// Serves a wire that another member has opened for anything other than a client's stream.
-    pub async fn serve_wire(&self, kind: u8, said: Bytes, asker: WireEnd) {
+    pub async fn serve_wire(&self, kind: u8, payload: Bytes, asker: WireEnd) {
         match kind {
             REGISTRATION => {
                 if let Some(registration) = registration(&self.core) {
-                    eider_xep::register(&*registration, &said, asker).await;
+                    eider_xep::register(&*registration, &payload, asker).await;
                 }
             }
             COMMAND => {
@@ -507,13 +508,15 @@ impl Member {
             }
             BOSH => {
                 if let Some(bosh) = self.bosh.get() {
-                    requests::bosh(bosh, &said, asker).await;
+                    requests::bosh(bosh, &payload, asker).await;
                 }
             }
-            SERVER | SERVER_HANDED | COMPONENT => _ = self.meet_relayed(kind, &said, asker).await,
-            FORWARDED_CHANNEL => _ = self.forward(said, asker).await,
+            SERVER | SERVER_HANDED | COMPONENT => {
+                _ = self.meet_relayed(kind, &payload, asker).await
+            }
+            FORWARDED_CHANNEL => _ = self.forward(payload, asker).await,
             PEER_CHANNEL => {
-                if let Some(run) = said.first_chunk() {
+                if let Some(run) = payload.first_chunk() {
                     self.peers
                         .read(u64::from_be_bytes(*run), Box::new(asker))
                         .await;

@@ -126,9 +126,10 @@ pub(crate) struct Begun {
 pub async fn run(start: Start) -> Result<(), Error> {
     let is_member = start.config.cluster.is_on();
     let begun = begin(start).await?;
-    match is_member {
-        true => Box::pin(member::run(begun)).await,
-        false => Box::pin(run_standalone(begun)).await,
+    if is_member {
+        Box::pin(member::run(begun)).await
+    } else {
+        Box::pin(run_standalone(begun)).await
     }
 }
 

@@ -64,7 +64,7 @@ impl Group {
         match self.tell("CompleteLifecycleAction", hook, &more).await {
             // The hook is not open yet, or was completed earlier.
             Err(refusal) if refusal.contains("No active Lifecycle Action") => Ok(false),
-            told => told.map(|()| true),
+            result => result.map(|()| true),
         }
     }
 
@@ -97,14 +97,14 @@ impl Group {
 }
 
 async fn read(metadata_client: &Client, what: &str) -> Result<String, String> {
-    let said = metadata_client
+    let value = metadata_client
         .get(format!("/latest/meta-data/{what}"))
         .await;
-    let said = said.map_err(|error| {
+    let value = value.map_err(|error| {
         format!(
             "cannot read {what} from the instance metadata: {}",
             causes(&error)
         )
     })?;
-    Ok(said.as_ref().trim().to_owned())
+    Ok(value.as_ref().trim().to_owned())
 }

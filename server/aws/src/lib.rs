@@ -42,13 +42,15 @@ impl Service {
         if let Some(url) = set(&own).or_else(|| set("AWS_ENDPOINT_URL")) {
             return url.trim_end_matches('/').to_owned();
         }
-        let domain = match region.starts_with("cn-") {
-            true => "amazonaws.com.cn",
-            false => "amazonaws.com",
+        let domain = if region.starts_with("cn-") {
+            "amazonaws.com.cn"
+        } else {
+            "amazonaws.com"
         };
-        match self.name == records::SERVICE.name {
-            true => format!("https://{}.{domain}", self.name),
-            false => format!("https://{}.{region}.{domain}", self.name),
+        if self.name == records::SERVICE.name {
+            format!("https://{}.{domain}", self.name)
+        } else {
+            format!("https://{}.{region}.{domain}", self.name)
         }
     }
 

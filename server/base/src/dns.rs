@@ -48,9 +48,10 @@ impl Dns {
 
     /// Whether the resolver may know a domain. Only a configured server can know private ones.
     pub fn can_know(&self, domain: &str) -> bool {
-        match self.is_named {
-            true => domain.contains('.') && domain.parse::<IpAddr>().is_err(),
-            false => is_public(domain),
+        if self.is_named {
+            domain.contains('.') && domain.parse::<IpAddr>().is_err()
+        } else {
+            is_public(domain)
         }
     }
 

@@ -92,9 +92,10 @@ where
             .with_root_certificates(trusted)
             .with_no_client_auth();
         let connector = HttpsConnectorBuilder::new().with_tls_config(tls);
-        let connector = match plain {
-            true => connector.https_or_http(),
-            false => connector.https_only(),
+        let connector = if plain {
+            connector.https_or_http()
+        } else {
+            connector.https_only()
         };
         let connector = connector.enable_http1().wrap_connector(tcp);
         let client = Client::builder(TokioExecutor::new()).build(connector);

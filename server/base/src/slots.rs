@@ -150,9 +150,10 @@ impl View {
 
     /// The slot to name in a message to `run`. An older run knows the slots for domains only as the keeper's slot.
     pub fn slot_for(&self, run: Run, slot: Slot) -> Slot {
-        match slot.is_of_domains() && self.before_domains.contains(&run) {
-            true => Slot::KEEPER,
-            false => slot,
+        if slot.is_of_domains() && self.before_domains.contains(&run) {
+            Slot::KEEPER
+        } else {
+            slot
         }
     }
 }

@@ -316,9 +316,10 @@ impl KeeperElection {
                 && !self.is_cut_off(*run).await
             {
                 *free = None;
-                let place = match ends {
-                    true => KeeperLocation::Nowhere,
-                    false => KeeperLocation::There(link),
+                let place = if ends {
+                    KeeperLocation::Nowhere
+                } else {
+                    KeeperLocation::There(link)
                 };
                 // Check again soon, because the keeper can lose the database without any event here.
                 return (place, TURN);

@@ -410,9 +410,10 @@ impl Rebalancer {
                     .position(*slot, self.run, run)
                     .is_some_and(|at| at < allowed)
             };
-            match choice.spreads(*slot) {
-                true => heir == self.run || (allowed > 0 && is_next()),
-                false => sight.keeper == self.run,
+            if choice.spreads(*slot) {
+                heir == self.run || (allowed > 0 && is_next())
+            } else {
+                sight.keeper == self.run
             }
         };
         let slots = Slot::movable().filter(|slot| sight.table.entry(*slot) == run);

@@ -42,9 +42,9 @@ pub async fn relay<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: WireEnd) 
     };
     std::future::poll_fn(flushed).await?;
     relay.home.close();
-    let mut said = Vec::new();
-    relay.home.read_to_end(&mut said).await.ok()?;
-    Some(said.into())
+    let mut state = Vec::new();
+    relay.home.read_to_end(&mut state).await.ok()?;
+    Some(state.into())
 }
 
 struct Relay<T> {

@@ -218,11 +218,10 @@ impl Opened {
                         );
                     }
                     known.clone_from(&unreached);
-                    waits(match unreached.is_empty() {
-                        true => format!("waiting for {what}"),
-                        false => {
-                            format!("waiting for {what}; cannot reach {}", unreached.join(", "))
-                        }
+                    waits(if unreached.is_empty() {
+                        format!("waiting for {what}")
+                    } else {
+                        format!("waiting for {what}; cannot reach {}", unreached.join(", "))
                     });
                 }
                 Err(raft_store::Error::OtherCluster(other)) => return Err(left(config, other)),

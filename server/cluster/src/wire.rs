@@ -258,9 +258,10 @@ impl WireEnd {
         let mut state = self.0.state.lock();
         state.credit = state.credit.saturating_sub(bytes.len());
         let frame = Frame::Bytes(self.0.name, Bytes::copy_from_slice(bytes));
-        match state.corked {
-            true => self.0.outbox.send_soon(frame),
-            false => self.0.outbox.send(frame),
+        if state.corked {
+            self.0.outbox.send_soon(frame)
+        } else {
+            self.0.outbox.send(frame)
         }
     }
 

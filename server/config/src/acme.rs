@@ -67,9 +67,10 @@ impl Acme {
 
     /// The proof that is given.
     pub fn proof(&self) -> Proof {
-        self.proof.unwrap_or(match self.has_dns() {
-            true => Proof::Dns01,
-            false => Proof::Http01,
+        self.proof.unwrap_or(if self.has_dns() {
+            Proof::Dns01
+        } else {
+            Proof::Http01
         })
     }
 }

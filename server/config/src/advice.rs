@@ -124,9 +124,10 @@ fn section_of(name: &str, path: &str, fields: &[Field]) -> Option<(String, Strin
             _ => return None,
         };
         let is_here = below.iter().any(|field| field.name == name);
-        match is_here {
-            true => Some((path, header)),
-            false => section_of(name, &path, below),
+        if is_here {
+            Some((path, header))
+        } else {
+            section_of(name, &path, below)
         }
     })
 }

@@ -209,9 +209,10 @@ pub(crate) fn faults(config: &Config) -> Vec<Fault> {
             faults.push((format!("components.{at}.{key}"), value, what));
         };
         for name in component.names() {
-            let key = match name == component.name {
-                true => "name",
-                false => "further_names",
+            let key = if name == component.name {
+                "name"
+            } else {
+                "further_names"
             };
             if let Some(what) = name_fault(config, at, name) {
                 fault(key, name.into(), what);

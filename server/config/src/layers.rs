@@ -132,9 +132,10 @@ impl Layer {
             Ok(value) => value,
             Err(what) => {
                 let what = self.writing.section(key, &value, shape).unwrap_or(what);
-                let written = match must_be_hidden(key, &value, shape) {
-                    true => HIDDEN.to_owned(),
-                    false => shown(key, &value),
+                let written = if must_be_hidden(key, &value, shape) {
+                    HIDDEN.to_owned()
+                } else {
+                    shown(key, &value)
                 };
                 self.problem(key, &written, what);
                 value
@@ -199,9 +200,10 @@ impl Layer {
         let hint = self.writing.hint(name, fields, &self::fields());
         // A text may be a secret whose key is mistyped.
         let is_plain = matches!(value, Value::Num(..) | Value::Bool(..));
-        let written = match is_plain && !fields.iter().any(|f| holds_secret(&f.shape)) {
-            true => shown(key, value),
-            false => String::new(),
+        let written = if is_plain && !fields.iter().any(|f| holds_secret(&f.shape)) {
+            shown(key, value)
+        } else {
+            String::new()
         };
         self.problem(key, &written, format!("unknown key{hint}"));
     }

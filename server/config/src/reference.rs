@@ -226,9 +226,10 @@ fn row(out: &mut String, path: &str, field: &Field) {
 /// The "Restart" column. `name` is the option's serialised name.
 pub(crate) fn restart(path: &str, name: &str) -> &'static str {
     // A reload reports the keys of a listener with that listener's address before the name.
-    let key = match path.starts_with("listeners.") {
-        true => format!("{path}.*.{name}"),
-        false => join(path, name),
+    let key = if path.starts_with("listeners.") {
+        format!("{path}.*.{name}")
+    } else {
+        join(path, name)
     };
     match key.as_str() {
         // A reload applies the value, but does not open `listeners.s2s`.
@@ -240,9 +241,10 @@ pub(crate) fn restart(path: &str, name: &str) -> &'static str {
 
 /// The "Counted per" column.
 fn scope(path: &str, name: &str) -> Option<&'static str> {
-    let path = match path.starts_with("listeners.") {
-        true => "listeners",
-        false => path,
+    let path = if path.starts_with("listeners.") {
+        "listeners"
+    } else {
+        path
     };
     SCOPES.iter().find_map(|&(scope, section, names)| {
         (section == path && names.split_whitespace().any(|one| one == name)).then_some(scope)

@@ -169,9 +169,10 @@ mod tests {
         let alike = |balancing, others: [&str; 2], is_source: bool| {
             let component = component(balancing, 0);
             let who = |which: &str| {
-                let (from, to) = match is_source {
-                    true => (which, "b@irc.example"),
-                    false => ("b@example/x", which),
+                let (from, to) = if is_source {
+                    (which, "b@irc.example")
+                } else {
+                    ("b@example/x", which)
                 };
                 chosen(&component, share(&component, &jid(from), &jid(to)), &all)
             };
@@ -180,9 +181,10 @@ mod tests {
         // Of so many pairs some fall apart, unless the way keeps them together.
         let all_alike = |balancing, is_source, bare: bool| {
             (0..50).all(|n| {
-                let (one, other) = match bare {
-                    true => (format!("a{n}@c.example/1"), format!("a{n}@c.example/2")),
-                    false => (format!("a{n}@c.example/1"), format!("z{n}@c.example/1")),
+                let (one, other) = if bare {
+                    (format!("a{n}@c.example/1"), format!("a{n}@c.example/2"))
+                } else {
+                    (format!("a{n}@c.example/1"), format!("z{n}@c.example/1"))
                 };
                 alike(balancing, [&one, &other], is_source)
             })

@@ -18,9 +18,10 @@ use futures_util::future::BoxFuture;
 pub fn announcements(config: &Config, component: &ExternalComponent) -> Vec<Stanza> {
     let delegations = component.delegations.iter();
     let delegated = delegations.map(|one| (one.namespace.as_str(), one.attributes.as_slice()));
-    let delegated = match component.delegations.is_empty() {
-        true => None,
-        false => Some(delegation::announcement(delegated)),
+    let delegated = if component.delegations.is_empty() {
+        None
+    } else {
+        Some(delegation::announcement(delegated))
     };
     let payloads = permissions(component)
         .to_element()

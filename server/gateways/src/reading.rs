@@ -150,9 +150,10 @@ impl<'a> Reading<'a> {
 
     /// Some forget an address now and then: that costs them the stanza, not the stream.
     fn refuse(&self, from: &Jid, stanza: &Stanza) {
-        let condition = match stanza.bad_to() {
-            true => StanzaCondition::JidMalformed,
-            false => StanzaCondition::BadRequest,
+        let condition = if stanza.bad_to() {
+            StanzaCondition::JidMalformed
+        } else {
+            StanzaCondition::BadRequest
         };
         let config = self.shared.parts.config.borrow().clone();
         let host = config.hosts.first().map(|host| Jid::parse(&host.name));

@@ -58,12 +58,11 @@ pub async fn serve(shared: Arc<Shared>, accepted: Accepted) {
     let deadline = Instant::now() + Duration::from_secs(seconds);
     let limits = limits_before_login(&config);
     let securing = async {
-        match has_tls {
-            false => Ok(socket),
-            true => {
-                let tls = shared.parts.tls.accept_server(socket, None, true).await?;
-                Ok::<Box<dyn Bytes>, eider_tls::HandshakeError>(Box::new(tls.stream))
-            }
+        if has_tls {
+            let tls = shared.parts.tls.accept_server(socket, None, true).await?;
+            Ok::<Box<dyn Bytes>, eider_tls::HandshakeError>(Box::new(tls.stream))
+        } else {
+            Ok(socket)
         }
     };
     let mut channel = match timeout_at(deadline, securing).await {

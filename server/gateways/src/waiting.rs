@@ -20,17 +20,17 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 pub async fn look_after(shared: Arc<Shared>) {
     tokio::select! {
         () = shared.cleared.run(&*shared.parts.storage) => {}
-        () = look(&shared) => {}
+        () = poll_gateways(&shared) => {}
     }
 }
 
-async fn look(shared: &Arc<Shared>) {
-    let mut looks = interval(POLL_INTERVAL);
-    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+async fn poll_gateways(shared: &Arc<Shared>) {
+    let mut ticks = interval(POLL_INTERVAL);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut config = shared.parts.config.clone();
     loop {
         tokio::select! {
-            _ = looks.tick() => {}
+            _ = ticks.tick() => {}
             Ok(()) = config.changed() => {}
             () = shared.stop.cancelled() => return,
         }
@@ -39,7 +39,7 @@ async fn look(shared: &Arc<Shared>) {
         let gateways = shared.gateways.lock().clone();
         for (name, gateway) in gateways {
             let component = now.component(&name).filter(|one| one.name == name);
-            shared.look_at(&now, component, &gateway).await;
+            shared.expire(&now, component, &gateway).await;
             let is_idle = gateway.forget_idle();
             if is_idle && component.is_none() {
                 shared.gateways.lock().remove(&name);
@@ -49,7 +49,7 @@ async fn look(shared: &Arc<Shared>) {
 }
 
 impl Shared {
-    async fn look_at(
+    async fn expire(
         &self,
         config: &Config,
         component: Option<&ExternalComponent>,
@@ -71,10 +71,8 @@ impl Shared {
         let max_age = Duration::from_secs(config.federation.message_seconds.into());
         for line in gateway.lines_of_nobody(component) {
             self.read_outbox(config, component, &line).await;
-            let is_over = |kept: bool, age: Duration| match kept {
-                true => age >= max_age,
-                false => age >= RETURN,
-            };
+            let is_over =
+                |kept: bool, age: Duration| if kept { age >= max_age } else { age >= RETURN };
             let give_up = self.give_up(&line, &error, |one| {
                 is_over(one.outbound.kept.is_some(), one.since.elapsed())
             });

@@ -194,9 +194,10 @@ impl Admitted {
             return Ok(());
         }
         self.permit.from_address(address, settings, self.at)?;
-        match parts.policy.may_connect(address) {
-            true => Ok(()),
-            false => Err(Refused::Rule),
+        if parts.policy.may_connect(address) {
+            Ok(())
+        } else {
+            Err(Refused::Rule)
         }
     }
 }

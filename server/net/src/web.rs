@@ -109,14 +109,15 @@ pub async fn begin(
         WebTls::Direct => {
             let (socket, tls, bindings, speaks_http) =
                 open(&parts, connection.socket, connection.peer).await?;
-            match speaks_http {
-                true => http.serve(socket, connection.permit, (tls, bindings)).await,
-                false => Some(Accepted {
+            if speaks_http {
+                http.serve(socket, connection.permit, (tls, bindings)).await
+            } else {
+                Some(Accepted {
                     start: Start::Secured(Secured::Tls(socket), tls, bindings),
                     peer: connection.peer,
                     at: connection.at,
                     connection: connection.permit,
-                }),
+                })
             }
         }
     };
@@ -138,7 +139,7 @@ async fn open(
         };
         Some((socket, tls, bindings, speaks_http))
     };
-    let patience = parts.config.borrow().login.deadline_seconds;
-    let opened = timeout(Duration::from_secs(patience.into()), opening).await;
+    let seconds = parts.config.borrow().login.deadline_seconds;
+    let opened = timeout(Duration::from_secs(seconds.into()), opening).await;
     opened.ok()?
 }

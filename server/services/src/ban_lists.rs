@@ -110,9 +110,10 @@ impl Follower {
         let wanted = wanted(&self.config.borrow());
         let mut known = HashMap::new();
         for list in wanted {
-            let stored = match self.lists.knows(&list) {
-                true => Hashes::default(),
-                false => self.restored(&list).await,
+            let stored = if self.lists.knows(&list) {
+                Hashes::default()
+            } else {
+                self.restored(&list).await
             };
             known.insert(list, stored);
         }

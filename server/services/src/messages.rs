@@ -183,8 +183,8 @@ impl Post {
     }
 
     async fn load_contacts(&self, account: &BareJid) -> Result<(), eider_storage::Error> {
-        if let Some(cache) = self.cache.load(account).await? {
-            self.rosters.contacts(cache.id).await?;
+        if let Some(cached) = self.cache.load(account).await? {
+            self.rosters.contacts(cached.id).await?;
         }
         Ok(())
     }

@@ -80,11 +80,12 @@ impl Member {
     /// Like [`Self::serve`], for a client forwarded by a member that has seen slot table revision `since`.
     pub fn serve_relayed(
         self: Arc<Self>,
-        said: Bytes,
+        state: Bytes,
         since: u64,
         socket: Transport,
     ) -> impl Future<Output = ()> + Send {
-        self.clone().go(Box::pin(self.next_of(said, since, socket)))
+        self.clone()
+            .go(Box::pin(self.next_of(state, since, socket)))
     }
 
     async fn go(self: Arc<Self>, mut next: BoxFuture<'static, Next>) {
@@ -99,24 +100,29 @@ impl Member {
                 back = eider_cluster::relay(&mut client, home) => back,
                 () = stop.cancelled() => None,
             };
-            let back = back.and_then(|mut said| Some((said.try_get_u64().ok()?, said)));
-            let Some((since, said)) = back else {
+            let back = back.and_then(|mut state| Some((state.try_get_u64().ok()?, state)));
+            let Some((since, state)) = back else {
                 return self.turn_to_be_cut().await;
             };
-            next = Box::pin(self.clone().next_of(said, since, client));
+            next = Box::pin(self.clone().next_of(state, since, client));
         }
     }
 
-    /// Decides where a client goes that another member has handed over with the state `said`.
-    async fn next_of(self: Arc<Self>, said: Bytes, since: u64, socket: Transport) -> Next {
-        match self.handed_on(said, since, socket).await {
+    /// Decides where a client goes that another member has handed over with this `state`.
+    async fn next_of(self: Arc<Self>, state: Bytes, since: u64, socket: Transport) -> Next {
+        match self.handed_on(state, since, socket).await {
             // Route it again: its slot may have moved meanwhile, or the sender may be a version without slots.
             Some(authenticated) => self.next(authenticated).await,
             None => Next::Nowhere,
         }
     }
 
-    async fn handed_on(&self, said: Bytes, since: u64, socket: Transport) -> Option<Authenticated> {
+    async fn handed_on(
+        &self,
+        state: Bytes,
+        since: u64,
+        socket: Transport,
+    ) -> Option<Authenticated> {
         // The sender may have learned of this home before the home was ready.
         let seen = timeout(
             HOME_READY_TIMEOUT,
@@ -131,14 +137,15 @@ impl Member {
             policy: &parts.policy,
             revocations: &parts.sessions.revocations,
         };
-        Authenticated::handed_on(said, socket, &home).await
+        Authenticated::handed_on(state, socket, &home).await
     }
 
     /// A stopping member still returns forwarded streams until the hard stop, because their sockets are on other members.
     fn stop_for(&self, is_given_back: bool) -> &CancellationToken {
-        match is_given_back {
-            true => self.begun.lifecycle.hard_stop(),
-            false => self.begun.lifecycle.soft_stop(),
+        if is_given_back {
+            self.begun.lifecycle.hard_stop()
+        } else {
+            self.begun.lifecycle.soft_stop()
         }
     }
 
@@ -166,15 +173,16 @@ impl Member {
         if let Some(address) = self.redirect(&authenticated, link.peer.0) {
             return Next::Session(Box::pin(bind::send_on(authenticated, address)));
         }
-        let (said, client) = authenticated.hand_on();
-        let since = || [&view.revision.to_be_bytes()[..], &said].concat();
+        let (state, client) = authenticated.hand_on();
+        let since = || [&view.revision.to_be_bytes()[..], &state].concat();
         if goes_back {
             let given = timeout(HOME_READY_TIMEOUT, give_back(since(), client));
             return Next::Session(Box::pin(given.map(drop)));
         }
-        let purpose = match view.runs.contains(&link.peer.0) {
-            true => requests::purpose(CLIENT_SINCE, &since()),
-            false => requests::purpose(CLIENT, &said),
+        let purpose = if view.runs.contains(&link.peer.0) {
+            requests::purpose(CLIENT_SINCE, &since())
+        } else {
+            requests::purpose(CLIENT, &state)
         };
         // If the socket is on a third member, the relay's credit must still mean that the bytes have reached it.
         client.confirm_writes(true);
@@ -235,9 +243,9 @@ impl Member {
 }
 
 /// Returns a stream to the member that has the socket: first the client's state, then the input that was forwarded meanwhile.
-async fn give_back(said: Vec<u8>, mut client: Transport) -> std::io::Result<()> {
+async fn give_back(state: Vec<u8>, mut client: Transport) -> std::io::Result<()> {
     client.give_back();
-    client.write_all(&said).await?;
+    client.write_all(&state).await?;
     let mut unread = Vec::new();
     client.read_to_end(&mut unread).await?;
     client.write_all(&unread).await?;

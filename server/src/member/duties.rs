@@ -224,9 +224,10 @@ impl Member {
         let has_come = |slot, from| slots.contains(&slot) && before.home(slot) == from;
         session_transfer::restore_anonymous(parts, core.dispatcher.anonymous.take(has_come));
         let is_given = slots.iter().all(|slot| runs.contains(&before.home(*slot)));
-        let takeover = match is_given {
-            true => self.last_takeover(),
-            false => self.note_takeover(),
+        let takeover = if is_given {
+            self.last_takeover()
+        } else {
+            self.note_takeover()
         };
         let telling = parts.presence.look_for_left(slots, is_given, takeover);
         tasks::spawn(parts.draining.clone().run_until_cancelled_owned(telling));
@@ -329,19 +330,16 @@ impl Serving for Member {
             };
             let onward = self.clone();
             let giving = async move {
-                match slots.iter().all(|slot| slot.is_of_domains()) {
-                    true => {
-                        session_transfer::give_domains(
-                            &core.parts,
-                            &core.dispatcher.servers,
-                            slots,
-                            time_limit,
-                        )
-                        .await
-                    }
-                    false => {
-                        session_transfer::give_away(&core.parts, slots, time_limit, onward).await
-                    }
+                if slots.iter().all(|slot| slot.is_of_domains()) {
+                    session_transfer::give_domains(
+                        &core.parts,
+                        &core.dispatcher.servers,
+                        slots,
+                        time_limit,
+                    )
+                    .await
+                } else {
+                    session_transfer::give_away(&core.parts, slots, time_limit, onward).await
                 }
             };
             self.with_clients(giving).await

@@ -25,7 +25,7 @@ const PERIODS: usize = 16;
 /// Tells all other members, as long as the server runs.
 pub async fn tell(election: Arc<KeeperElection>, attempts: Arc<Attempts>) {
     let news = broadcast::Sender::<Arc<str>>::new(PERIODS);
-    let mut told: Vec<Arc<Link>> = Vec::new();
+    let mut known: Vec<Arc<Link>> = Vec::new();
     loop {
         tokio::time::sleep(PERIOD).await;
         let now = Instant::now();
@@ -35,12 +35,12 @@ pub async fn tell(election: Arc<KeeperElection>, attempts: Arc<Attempts>) {
             let _ = news.send(new.into());
         }
         let links = election.links();
-        let is_told = |link: &Arc<Link>| told.iter().any(|told| Arc::ptr_eq(told, link));
-        for link in links.iter().filter(|link| !is_told(link)) {
+        let is_known = |link: &Arc<Link>| known.iter().any(|known| Arc::ptr_eq(known, link));
+        for link in links.iter().filter(|link| !is_known(link)) {
             let wire = link.open(purpose(FAILED_LOGINS, &[]));
             tasks::spawn(tell_one(wire, attempts.all(now), news.subscribe()));
         }
-        told = links;
+        known = links;
     }
 }
 

@@ -98,7 +98,7 @@ impl LostCluster {
 
     /// Looks again and again who is there.
     pub(super) async fn follow(&self) -> Infallible {
-        let mut told = false;
+        let mut reported = false;
         loop {
             let signs = self.signs().await.ok().flatten();
             {
@@ -106,10 +106,10 @@ impl LostCluster {
                 *watched = signs.map(|signs| Watched::new(watched.as_ref(), signs, Instant::now()));
             }
             let advice = self.advice();
-            if let (Some(advice), false) = (&advice, told) {
+            if let (Some(advice), false) = (&advice, reported) {
                 tracing::warn!("this member is {advice}");
             }
-            told = advice.is_some();
+            reported = advice.is_some();
             sleep(POLL_INTERVAL).await;
         }
     }
@@ -199,12 +199,12 @@ impl Recovery for LostCluster {
                     None => "seconds to wait once the database answers",
                 };
                 let what = what.to_owned();
-                let told = replies.send(Reply::Progress {
+                let reported = replies.send(Reply::Progress {
                     silent: Vec::new(),
                     what,
                     done: seconds,
                 });
-                if told.await.is_err() {
+                if reported.await.is_err() {
                     return Err(Failure::new(
                         FailureKind::Failed,
                         "the command was cancelled",

@@ -130,10 +130,10 @@ fn unreachable(store: &Store, election: &OnceCell<Arc<KeeperElection>>) -> BTree
 
 impl OwnRecord {
     async fn keep(&mut self) {
-        let mut told = About::default();
+        let mut published = About::default();
         loop {
             let config = self.config.borrow_and_update().clone();
-            let about = self.look(&config, told.clock).await;
+            let about = self.collect_about(&config, published.clock).await;
             let is_degraded = about.degraded.is_some();
             let waits = about.part.as_ref().is_some_and(|part| !part.takes);
             let settles = self.settled.saturating_duration_since(Instant::now());
@@ -142,9 +142,9 @@ impl OwnRecord {
             } else {
                 REFRESH_INTERVAL
             };
-            if about != told {
+            if about != published {
                 match self.tell(&about).await {
-                    Ok(()) => told = about,
+                    Ok(()) => published = about,
                     Err(error) => {
                         tracing::debug!("the others do not know yet how this member is: {error}");
                         pause = RETRY;
@@ -154,7 +154,7 @@ impl OwnRecord {
             let links_change = async {
                 loop {
                     sleep(LINK_POLL_INTERVAL).await;
-                    if unreachable(&self.store, &self.election) != told.unheard {
+                    if unreachable(&self.store, &self.election) != published.unheard {
                         break;
                     }
                 }
@@ -192,13 +192,13 @@ impl OwnRecord {
         let own = self.store.status()?;
         let (key, deadline) = (key(own.member), Instant::now() + WRITE_TIMEOUT);
         let run = own.incarnation;
-        let told = self
+        let published = self
             .store
             .put_if(&key, about.encode(), Expect::Any, run, deadline);
-        told.await.map(drop)
+        published.await.map(drop)
     }
 
-    async fn look(&self, config: &Config, clock: Option<Clock>) -> About {
+    async fn collect_about(&self, config: &Config, clock: Option<Clock>) -> About {
         let clock = self.clock(clock).await;
         let degraded = self.readiness.borrow().reason().map(str::to_owned);
         About {
@@ -252,13 +252,15 @@ impl OwnRecord {
     }
 
     /// Measures this machine's clock offset. Keeps the published value while it is still accurate.
-    async fn clock(&self, told: Option<Clock>) -> Option<Clock> {
+    async fn clock(&self, published: Option<Clock>) -> Option<Clock> {
         let (began, local) = (Instant::now(), clock::timestamp());
         let Ok(database) = self.members.clock().await else {
-            return told;
+            return published;
         };
         let now = clock_offset(local, database, began.elapsed());
-        told.filter(|told| holds(*told, now)).or(Some(now))
+        published
+            .filter(|published| holds(*published, now))
+            .or(Some(now))
     }
 }
 
@@ -273,9 +275,9 @@ fn clock_offset(local: Timestamp, database: Timestamp, took: Duration) -> Clock 
 }
 
 /// Whether the published clock offset is as accurate as the new measurement.
-fn holds(told: Clock, now: Clock) -> bool {
-    told.ahead_ms.abs_diff(now.ahead_ms) <= CLOCK_TOLERANCE_MS
-        && told.within_ms <= now.within_ms + CLOCK_TOLERANCE_MS
+fn holds(published: Clock, now: Clock) -> bool {
+    published.ahead_ms.abs_diff(now.ahead_ms) <= CLOCK_TOLERANCE_MS
+        && published.within_ms <= now.within_ms + CLOCK_TOLERANCE_MS
 }
 
 #[cfg(test)]

@@ -42,10 +42,10 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const ANSWER_BYTES: u64 = 64 * 1024;
 
 /// What a wire is for, and what it begins with.
-pub fn purpose(kind: u8, said: &[u8]) -> Bytes {
-    let mut bytes = BytesMut::with_capacity(1 + said.len());
+pub fn purpose(kind: u8, payload: &[u8]) -> Bytes {
+    let mut bytes = BytesMut::with_capacity(1 + payload.len());
     bytes.put_u8(kind);
-    bytes.put_slice(said);
+    bytes.put_slice(payload);
     bytes.freeze()
 }
 
@@ -53,10 +53,10 @@ pub fn purpose(kind: u8, said: &[u8]) -> Bytes {
 type Known = Arc<OnceCell<Arc<KeeperElection>>>;
 
 /// A wire to the keeper. Returns `None` if no keeper is found in time, or if this member is the keeper.
-async fn wire(election: &Known, kind: u8, said: &[u8]) -> Option<WireEnd> {
+async fn wire(election: &Known, kind: u8, payload: &[u8]) -> Option<WireEnd> {
     let election = election.get()?;
     match timeout(REQUEST_TIMEOUT, election.found()).await.ok()? {
-        KeeperLocation::There(link) => Some(link.open(purpose(kind, said))),
+        KeeperLocation::There(link) => Some(link.open(purpose(kind, payload))),
         KeeperLocation::Here | KeeperLocation::Nowhere => None,
     }
 }
@@ -122,8 +122,8 @@ impl BeforeLogin for Registrations {
 }
 
 /// Answers a registration that another member was asked for; without a word where the stanza is none.
-pub async fn register(registration: &dyn BeforeLogin, said: &[u8], mut asker: WireEnd) {
-    let Ok(forwarded) = serde_json::from_slice::<RegistrationRequest>(said) else {
+pub async fn register(registration: &dyn BeforeLogin, payload: &[u8], mut asker: WireEnd) {
+    let Ok(forwarded) = serde_json::from_slice::<RegistrationRequest>(payload) else {
         return;
     };
     let Ok(stanza) = Stanza::parse_stored(forwarded.stanza.into()) else {
@@ -165,7 +165,7 @@ impl CommandForwarder for AtHome {
         Box::pin(async move {
             let config = self.config.borrow().clone();
             let place = request.0.destination(&config);
-            let way = match request.declaration().placement {
+            let route = match request.declaration().placement {
                 Placement::Home => place.and_then(|name| self.to_home(name)),
                 Placement::Member => match place.map_or(Ok(None), |id| self.members.link_to(id)) {
                     Ok(link) => link.map(|link| Some(link.open(purpose(COMMAND, &[])))),
@@ -180,8 +180,8 @@ impl CommandForwarder for AtHome {
                 }
                 Placement::Here | Placement::Keeper | Placement::SessionOrKeeper => None,
             };
-            let Some(way) = way else { return false };
-            let (kind, what) = match way {
+            let Some(route) = route else { return false };
+            let (kind, what) = match route {
                 None => (
                     FailureKind::Failed,
                     "the member that handles this command cannot be reached",

@@ -161,9 +161,10 @@ pub(crate) fn read_bytes(path: &Path, bytes: &[u8], now: SystemTime) -> Result<U
     let mut pool = Pool::default();
     pool.add_contents(path, pem::read(bytes));
     let (mut usable, _) = pool.usable(path.parent().unwrap_or(path), now);
-    match usable.is_empty() {
-        false => Ok(usable.swap_remove(0)),
-        true => Err("it contains no certificate with a matching private key".to_owned()),
+    if usable.is_empty() {
+        Err("it contains no certificate with a matching private key".to_owned())
+    } else {
+        Ok(usable.swap_remove(0))
     }
 }
 

@@ -165,11 +165,11 @@ pub(crate) async fn refuse<T: AsyncRead + AsyncWrite + Unpin>(
     mut start: StartHandshake<T>,
     name: Option<String>,
 ) -> HandshakeError {
-    let told = async {
+    let sending = async {
         start.io.write_all(&UNRECOGNIZED_NAME).await?;
         start.io.shutdown().await
     };
-    match told.await {
+    match sending.await {
         Ok(()) => name.map_or(HandshakeError::NoDefault, HandshakeError::UnknownName),
         Err(error) => error.into(),
     }

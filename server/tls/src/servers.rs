@@ -83,9 +83,10 @@ impl TlsContext {
             return Err(refuse(start, name).await);
         };
         let configs = &certificate.configs.servers;
-        let config = match direct {
-            true => configs.direct.clone(),
-            false => configs.starttls.clone(),
+        let config = if direct {
+            configs.direct.clone()
+        } else {
+            configs.starttls.clone()
         };
         let accept = start.into_stream_with(config, |connection| {
             connection.set_buffer_limit(Some(WRITE_BUFFER_BYTES));

@@ -60,9 +60,10 @@ impl Sampled {
 impl EncodeMetric for Sampled {
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
         for (labels, value) in self.values.lock().iter() {
-            match labels.is_empty() {
-                true => self.encode_value(&mut encoder, *value)?,
-                false => self.encode_value(&mut encoder.encode_family(labels)?, *value)?,
+            if labels.is_empty() {
+                self.encode_value(&mut encoder, *value)?
+            } else {
+                self.encode_value(&mut encoder.encode_family(labels)?, *value)?
             }
         }
         Ok(())

@@ -201,18 +201,20 @@ impl World {
             member.ending = true;
             (running, member.id, member.disk.clone())
         };
-        match power {
-            true => self.network.power_off(id),
-            false => self.network.crash(id),
+        if power {
+            self.network.power_off(id)
+        } else {
+            self.network.crash(id)
         }
         running.gate.kill();
         let (world, run) = (self.clone(), running.process.map(|process| process.run));
         tokio::spawn(async move {
             // Its tasks are dropped when the runtime comes to them.
             sleep(Duration::from_millis(1)).await;
-            match power {
-                true => disk.power_cut(),
-                false => disk.kill(),
+            if power {
+                disk.power_cut()
+            } else {
+                disk.kill()
             }
             match run {
                 Some(run) if power => world.database.hang_up_late(run),
@@ -241,9 +243,10 @@ impl World {
             return;
         };
         running.paused = paused;
-        match paused {
-            true => running.gate.close(),
-            false => running.gate.open(),
+        if paused {
+            running.gate.close()
+        } else {
+            running.gate.open()
         }
     }
 

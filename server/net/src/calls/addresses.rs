@@ -63,9 +63,10 @@ pub(super) async fn with_dns(config: &Config) -> Result<Vec<IpAddr>, String> {
         Ok(address) => vec![address],
         Err(_) => {
             let dns = Dns::new(config.federation.name_server())?;
-            match dns.can_know(&name) {
-                true => dns.addresses(&name).await?,
-                false => Vec::new(),
+            if dns.can_know(&name) {
+                dns.addresses(&name).await?
+            } else {
+                Vec::new()
             }
         }
     };

@@ -142,11 +142,12 @@ impl Calls {
             }
             let public = relay.public_addresses();
             if logged.as_ref() != Some(&public) {
-                match public.iter().any(IpAddr::is_ipv4) {
-                    true => tracing::info!(addresses = ?public, "calls are relayed"),
-                    false => tracing::warn!(
+                if public.iter().any(IpAddr::is_ipv4) {
+                    tracing::info!(addresses = ?public, "calls are relayed")
+                } else {
+                    tracing::warn!(
                         "calls are not relayed, because no public IPv4 address was found; set calls.public_addresses"
-                    ),
+                    )
                 }
                 logged = Some(public);
             }

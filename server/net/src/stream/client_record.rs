@@ -194,12 +194,13 @@ impl Negotiation<'_> {
         has_used_token: bool,
     ) -> Result<bool, eider_storage::Error> {
         let storage = &self.parts.storage;
-        match has_used_token {
-            true => storage.client_update(login.id, client).await,
-            false => storage
+        if has_used_token {
+            storage.client_update(login.id, client).await
+        } else {
+            storage
                 .client_add(login.id, client, CLIENTS_MAX)
                 .await
-                .map(|()| true),
+                .map(|()| true)
         }
     }
 }

@@ -103,7 +103,7 @@ impl Authenticated {
         let left = self.deadline.saturating_duration_since(Instant::now());
         let prefixes = self.context.prefixes.iter();
         let keys = self.login.as_ref().map(|login| &login.credentials);
-        let said = HandedOn {
+        let state = HandedOn {
             account: self.identity.account.as_str().to_owned(),
             mechanism: self.identity.mechanism.as_str().to_owned(),
             anonymous: self.identity.anonymous,
@@ -124,10 +124,10 @@ impl Authenticated {
             client: self.grounds.client,
             inline: self.inline,
         };
-        let said = serde_json::to_vec(&said).expect("texts and numbers");
-        let mut bytes = BytesMut::with_capacity(4 + said.len() + self.buffered.len());
-        bytes.put_u32(said.len() as u32);
-        bytes.put_slice(&said);
+        let state = serde_json::to_vec(&state).expect("texts and numbers");
+        let mut bytes = BytesMut::with_capacity(4 + state.len() + self.buffered.len());
+        bytes.put_u32(state.len() as u32);
+        bytes.put_slice(&state);
         bytes.put_slice(&self.buffered);
         (bytes.freeze(), self.transport)
     }
@@ -140,21 +140,21 @@ impl Authenticated {
         home: &Home<'_>,
     ) -> Option<Authenticated> {
         let length = (bytes.len() >= 4).then(|| bytes.get_u32() as usize)?;
-        let said = (bytes.len() >= length).then(|| bytes.split_to(length))?;
-        let mut said: HandedOn = serde_json::from_slice(&said).ok()?;
+        let state = (bytes.len() >= length).then(|| bytes.split_to(length))?;
+        let mut state: HandedOn = serde_json::from_slice(&state).ok()?;
         let identity = Identity {
-            account: BareJid::parse(&said.account).ok()?,
-            mechanism: Mechanism::from_name(&said.mechanism)?,
-            anonymous: said.anonymous,
+            account: BareJid::parse(&state.account).ok()?,
+            mechanism: Mechanism::from_name(&state.mechanism)?,
+            anonymous: state.anonymous,
         };
         let grounds = LoginBasis::before(home.revocations);
-        let login = said.login(&identity, home.storage).await?;
-        let mut grounds = grounds.on(login.as_ref(), said.client.take());
-        grounds.device_password = said.device_password;
+        let login = state.login(&identity, home.storage).await?;
+        let mut grounds = grounds.on(login.as_ref(), state.client.take());
+        grounds.device_password = state.device_password;
         if grounds.client_revoked(home.storage).await.is_some() {
             return None;
         }
-        let class = home.policy.class(&identity.subject(Some(said.peer.ip())));
+        let class = home.policy.class(&identity.subject(Some(state.peer.ip())));
         let meter = Meter::new(class, Instant::now());
         Some(Authenticated {
             transport,
@@ -162,13 +162,13 @@ impl Authenticated {
             buffered: BytesMut::from(bytes),
             grounds,
             login,
-            peer: said.peer,
-            deadline: Instant::now() + Duration::from_millis(said.left_ms),
-            tls: said.tls(),
-            context: said.context(),
-            stream_id: said.stream_id,
-            goes_on: said.goes_on,
-            inline: said.inline,
+            peer: state.peer,
+            deadline: Instant::now() + Duration::from_millis(state.left_ms),
+            tls: state.tls(),
+            context: state.context(),
+            stream_id: state.stream_id,
+            goes_on: state.goes_on,
+            inline: state.inline,
             identity,
             meter,
         })
@@ -240,17 +240,17 @@ mod tests {
     /// In a rolling upgrade members of two versions hand clients to each other: a newer one may say more.
     #[test]
     fn what_the_first_version_said_is_understood() {
-        let said = r#"{"account":"anna@localhost","mechanism":"SCRAM-SHA-256-PLUS","anonymous":false,
+        let state = r#"{"account":"anna@localhost","mechanism":"SCRAM-SHA-256-PLUS","anonymous":false,
             "credentials":[1,2],"peer":"192.0.2.7:4711","left_ms":30000,"stream_id":"x","tls_version":772,
             "tls_suite":"TLS13_AES_256_GCM_SHA384","content_ns":"jabber:client","lang":"de",
             "prefixes":[["a","urn:a"]],"said_by_a_newer_version":true}"#;
-        let said: HandedOn = serde_json::from_str(said).expect("what was released");
-        assert_eq!(said.tls().version, ProtocolVersion::TLSv1_3);
-        assert_eq!(said.tls().suite, "TLS13_AES_256_GCM_SHA384");
-        let context = said.context();
+        let state: HandedOn = serde_json::from_str(state).expect("what was released");
+        assert_eq!(state.tls().version, ProtocolVersion::TLSv1_3);
+        assert_eq!(state.tls().suite, "TLS13_AES_256_GCM_SHA384");
+        let context = state.context();
         assert_eq!(context.content_ns, ns::CLIENT);
         assert_eq!(context.lang.as_deref(), Some("de"));
         assert_eq!(context.prefixes.len(), 1);
-        assert!(Mechanism::from_name(&said.mechanism).is_some());
+        assert!(Mechanism::from_name(&state.mechanism).is_some());
     }
 }

@@ -90,9 +90,10 @@ impl LoginBasis {
                 {
                     return Some(Kick::ClientRevoked);
                 }
-                match is_same_password(&now.credentials, *fingerprint) {
-                    true => self.client_revoked(storage).await,
-                    false => Some(Kick::CredentialsChanged),
+                if is_same_password(&now.credentials, *fingerprint) {
+                    self.client_revoked(storage).await
+                } else {
+                    Some(Kick::CredentialsChanged)
                 }
             }
             Ok(_) => Some(Kick::AccountGone),

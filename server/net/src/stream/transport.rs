@@ -39,7 +39,7 @@ pub enum Secured {
 
 /// Each variant is boxed, so that none pays for the size of another.
 #[derive(Debug)]
-enum Way {
+enum Backend {
     Tls(Box<TlsStream<ClientSocket>>),
     Carried(Box<dyn Bytes>),
     /// The flag is true if that member can take the client back.
@@ -47,76 +47,76 @@ enum Way {
 }
 
 struct Inner {
-    way: Way,
+    backend: Backend,
     may_speak: Option<MaySpeak>,
     /// Only while a write waits for `may_speak`.
     recheck: Option<Pin<Box<Sleep>>>,
     /// The permits, if the socket is on this member.
-    _places: Option<(ConnectionPermit, SessionPermit)>,
+    _permits: Option<(ConnectionPermit, SessionPermit)>,
 }
 
 impl std::fmt::Debug for Transport {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        self.0.way.fmt(f)
+        self.0.backend.fmt(f)
     }
 }
 
 impl Transport {
     /// Whether this is XMPP directly over TLS, on a socket of this member.
     pub fn is_socket(&self) -> bool {
-        matches!(self.0.way, Way::Tls(_))
+        matches!(self.0.backend, Backend::Tls(_))
     }
 
     pub(super) fn new(
         socket: Secured,
-        places: (ConnectionPermit, SessionPermit),
+        permits: (ConnectionPermit, SessionPermit),
         may_speak: Option<MaySpeak>,
     ) -> Self {
-        let way = match socket {
-            Secured::Tls(stream) => Way::Tls(stream),
-            Secured::Carried(bytes) => Way::Carried(bytes),
+        let backend = match socket {
+            Secured::Tls(stream) => Backend::Tls(stream),
+            Secured::Carried(bytes) => Backend::Carried(bytes),
         };
         Transport(Box::new(Inner {
-            way,
+            backend,
             may_speak,
             recheck: None,
-            _places: Some(places),
+            _permits: Some(permits),
         }))
     }
 
     /// Wraps a client whose socket is on another member. `goes_back` is false if that member is too old to take it back.
     pub fn relayed(bytes: impl Relayed + 'static, goes_back: bool) -> Transport {
         Transport(Box::new(Inner {
-            way: Way::OtherMember(Box::new(bytes), goes_back),
+            backend: Backend::OtherMember(Box::new(bytes), goes_back),
             may_speak: None,
             recheck: None,
-            _places: None,
+            _permits: None,
         }))
     }
 
     /// Calls [`Relayed::confirm_writes`] if the socket is on another member.
     pub fn confirm_writes(&self, is_wanted: bool) {
-        if let Way::OtherMember(bytes, _) = &self.0.way {
+        if let Backend::OtherMember(bytes, _) = &self.0.backend {
             bytes.confirm_writes(is_wanted);
         }
     }
 
     /// An upper limit of the written bytes that have not reached the client's socket.
     pub fn unconfirmed_bytes(&self) -> usize {
-        match &self.0.way {
-            Way::Tls(_) | Way::Carried(_) => BUFFERED_BYTES,
-            Way::OtherMember(bytes, _) => bytes.unconfirmed_bytes(),
+        match &self.0.backend {
+            Backend::Tls(_) | Backend::Carried(_) => BUFFERED_BYTES,
+            Backend::OtherMember(bytes, _) => bytes.unconfirmed_bytes(),
         }
     }
 
     /// Whether its socket is at a member that takes the client back.
     pub fn goes_back(&self) -> bool {
-        matches!(self.0.way, Way::OtherMember(_, true))
+        matches!(self.0.backend, Backend::OtherMember(_, true))
     }
 
     /// Calls [`Relayed::give_back`] if the member that has the socket can take the client back.
     pub fn give_back(&self) {
-        if let Way::OtherMember(bytes, true) = &self.0.way {
+        if let Backend::OtherMember(bytes, true) = &self.0.backend {
             bytes.give_back();
         }
     }
@@ -137,11 +137,11 @@ impl Transport {
         }
     }
 
-    fn way(&mut self) -> Pin<&mut dyn Bytes> {
-        match &mut self.0.way {
-            Way::Tls(stream) => Pin::new(&mut **stream),
-            Way::Carried(bytes) => Pin::new(&mut **bytes),
-            Way::OtherMember(bytes, _) => Pin::new(&mut **bytes),
+    fn backend(&mut self) -> Pin<&mut dyn Bytes> {
+        match &mut self.0.backend {
+            Backend::Tls(stream) => Pin::new(&mut **stream),
+            Backend::Carried(bytes) => Pin::new(&mut **bytes),
+            Backend::OtherMember(bytes, _) => Pin::new(&mut **bytes),
         }
     }
 }
@@ -152,7 +152,7 @@ impl AsyncRead for Transport {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        self.way().poll_read(cx, buf)
+        self.backend().poll_read(cx, buf)
     }
 }
 
@@ -165,15 +165,15 @@ impl AsyncWrite for Transport {
         if !ready!(self.poll_may_speak(cx)) {
             return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
         }
-        self.way().poll_write(cx, buf)
+        self.backend().poll_write(cx, buf)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.way().poll_flush(cx)
+        self.backend().poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.way().poll_shutdown(cx)
+        self.backend().poll_shutdown(cx)
     }
 }
 
@@ -190,10 +190,10 @@ mod tests {
             let known = Instant::now() + Duration::from_secs(1);
             let (socket, _client) = tokio::io::duplex(16);
             let mut transport = Transport(Box::new(Inner {
-                way: Way::Carried(Box::new(socket)),
+                backend: Backend::Carried(Box::new(socket)),
                 may_speak: Some(Arc::new(move || (Instant::now() >= known).then_some(may))),
                 recheck: None,
-                _places: None,
+                _permits: None,
             }));
             assert_eq!(transport.write_all(b"x").await.is_ok(), may);
             assert!(Instant::now() >= known);

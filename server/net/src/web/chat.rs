@@ -50,14 +50,14 @@ async fn server(State(config): State<ConfigWatch>, headers: HeaderMap) -> impl I
         Some(directory) => has_omemo(directory).await,
         None => false,
     };
-    let said = json!({
+    let settings = json!({
         "omemo": omemo,
         "domain": host.map(|host| &host.name),
         "registration": config.registration.enabled && host.is_some_and(registration),
     });
     (
         [(header::CONTENT_TYPE, "application/json")],
-        said.to_string(),
+        settings.to_string(),
     )
 }
 

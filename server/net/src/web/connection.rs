@@ -82,12 +82,11 @@ impl Http {
             return None;
         };
         let now = Instant::now();
-        let (tls, bindings) = match http.via_proxy {
-            true => {
-                http.count(&mut permit, client, now)?;
-                (TlsInfo::unknown(), ChannelBindings::default())
-            }
-            false => (tls, bindings),
+        let (tls, bindings) = if http.via_proxy {
+            http.count(&mut permit, client, now)?;
+            (TlsInfo::unknown(), ChannelBindings::default())
+        } else {
+            (tls, bindings)
         };
         let socket = WebSocket::new(socket, &ended.read_buf, http.via_proxy);
         Some(Accepted {
@@ -149,24 +148,26 @@ impl Http {
                 has_tls: self.has_tls,
                 listener: self.place,
             };
-            return match self.has_tls {
-                true => Ok(client),
-                false => Err(
+            return if self.has_tls {
+                Ok(client)
+            } else {
+                Err(
                     "This port only accepts requests from the proxies listed in http_proxy_networks.\n",
-                ),
+                )
             };
         }
         let listener = config.listeners.web.get(self.place);
         let proxies = listener.map_or(&[][..], |listener| &listener.http_proxy_networks);
         let trusted = listener.and_then(|listener| listener.http_proxy_header);
         let (address, in_the_clear) = forwarded::client(headers, trusted, self.peer, proxies);
-        match self.parts.policy.may_connect(address.ip()) {
-            true => Ok(Client {
+        if self.parts.policy.may_connect(address.ip()) {
+            Ok(Client {
                 address,
                 has_tls: !in_the_clear,
                 listener: self.place,
-            }),
-            false => Err("No access rule allows this address.\n"),
+            })
+        } else {
+            Err("No access rule allows this address.\n")
         }
     }
 }

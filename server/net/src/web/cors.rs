@@ -30,14 +30,14 @@ pub fn asks<B>(request: &Request<B>) -> bool {
 /// The preflight response, without the origin header.
 pub fn preflight<B>(request: &Request<B>) -> Response {
     let mut answer = StatusCode::NO_CONTENT.into_response();
-    let said = answer.headers_mut();
-    said.insert(header::ACCESS_CONTROL_ALLOW_METHODS, METHODS);
-    said.insert(header::ACCESS_CONTROL_MAX_AGE, MAX_AGE);
+    let response_headers = answer.headers_mut();
+    response_headers.insert(header::ACCESS_CONTROL_ALLOW_METHODS, METHODS);
+    response_headers.insert(header::ACCESS_CONTROL_MAX_AGE, MAX_AGE);
     let wanted = request
         .headers()
         .get(header::ACCESS_CONTROL_REQUEST_HEADERS);
     if let Some(wanted) = wanted {
-        said.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, wanted.clone());
+        response_headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, wanted.clone());
     }
     answer
 }

@@ -122,13 +122,13 @@ async fn shake_hands(
         &[key.as_bytes(), GUID.as_bytes()].concat(),
     );
     switch.ask();
-    let said = [
+    let content = [
         (header::UPGRADE, "websocket"),
         (header::CONNECTION, "upgrade"),
         (header::SEC_WEBSOCKET_PROTOCOL, PROTOCOL),
         (header::SEC_WEBSOCKET_ACCEPT, &STANDARD.encode(accept)),
     ];
-    (StatusCode::SWITCHING_PROTOCOLS, said).into_response()
+    (StatusCode::SWITCHING_PROTOCOLS, content).into_response()
 }
 
 /// Presents a client's WebSocket as an RFC 6120 XML stream, in both directions.
@@ -225,13 +225,13 @@ impl<S: Bytes> WebSocket<S> {
                     return taken.map_err(InputError::Stream);
                 }
                 // A client that does not read gets no more pongs (RFC 6455 §5.5.3).
-                Event::Ping(said) if pending.len() < PIECE_BYTES => {
-                    frames::frame(pending, Opcode::Pong, said);
+                Event::Ping(content) if pending.len() < PIECE_BYTES => {
+                    frames::frame(pending, Opcode::Pong, content);
                 }
-                Event::Close(said) => {
+                Event::Close(content) => {
                     *end = Some(CloseReason::Left);
                     if !std::mem::replace(has_ended, true) {
-                        frames::frame(pending, Opcode::Close, &said[..said.len().min(2)]);
+                        frames::frame(pending, Opcode::Close, &content[..content.len().min(2)]);
                     }
                 }
                 Event::Ping(_) | Event::Pong => {}
@@ -287,9 +287,10 @@ impl<S: Bytes> WebSocket<S> {
                 rest,
                 ends,
             } => {
-                let opcode = match std::mem::replace(continues, !ends) {
-                    true => Opcode::Continuation,
-                    false => Opcode::Text,
+                let opcode = if std::mem::replace(continues, !ends) {
+                    Opcode::Continuation
+                } else {
+                    Opcode::Text
                 };
                 let parts = [name, declared.as_bytes(), rest];
                 frames::header(

@@ -148,9 +148,10 @@ impl Handle<Dispatcher> for messages::Resources {
 impl Handle<Dispatcher> for messages::Notice {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let (to, notice) = (&self.to, &self.stanza);
-        match self.is_pep {
-            true => home.pep.notify_here(to, notice).await,
-            false => home.parts.router.pubsub().notify_here(to, notice).await,
+        if self.is_pep {
+            home.pep.notify_here(to, notice).await
+        } else {
+            home.parts.router.pubsub().notify_here(to, notice).await
         }
         receipt.done();
     }

@@ -43,9 +43,10 @@ pub async fn call(command: &[String], more: &[&str], lasts: Duration) -> Result<
     };
     let said = [said.0, said.1].concat();
     let said = String::from_utf8_lossy(&said).trim().replace('\n', "; ");
-    Err(match said.is_empty() {
-        true => format!("{called} {how} and printed nothing"),
-        false => format!("{called} {how}: {said}"),
+    Err(if said.is_empty() {
+        format!("{called} {how} and printed nothing")
+    } else {
+        format!("{called} {how}: {said}")
     })
 }
 

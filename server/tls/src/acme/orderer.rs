@@ -61,20 +61,20 @@ pub async fn run(vault: Vault, mut config: ConfigWatch) {
 }
 
 /// Why a step was not done.
-enum Trouble {
+enum StepError {
     Records(records::Error),
     Refused(Refusal),
 }
 
-impl From<records::Error> for Trouble {
+impl From<records::Error> for StepError {
     fn from(error: records::Error) -> Self {
-        Trouble::Records(error)
+        StepError::Records(error)
     }
 }
 
-impl From<Refusal> for Trouble {
+impl From<Refusal> for StepError {
     fn from(refusal: Refusal) -> Self {
-        Trouble::Refused(refusal)
+        StepError::Refused(refusal)
     }
 }
 
@@ -91,7 +91,7 @@ struct Host {
     config: ConfigWatch,
     session: Option<Session>,
     /// Tokens that the authority has been told of by this process.
-    told: HashSet<String>,
+    ready_tokens: HashSet<String>,
     /// The time until the order is polled again.
     poll_interval: Duration,
 }
@@ -109,7 +109,7 @@ impl Host {
             vault,
             config,
             session: None,
-            told: HashSet::new(),
+            ready_tokens: HashSet::new(),
             poll_interval: POLL_INTERVALS.0,
         }
     }
@@ -162,8 +162,8 @@ impl Host {
         }
         match self.step(step, &mut kept, config, now).await {
             Ok(wait) => Ok(wait),
-            Err(Trouble::Records(error)) => Err(error),
-            Err(Trouble::Refused(refusal)) => {
+            Err(StepError::Records(error)) => Err(error),
+            Err(StepError::Refused(refusal)) => {
                 self.refused(refusal, &mut kept).await?;
                 Ok(Duration::ZERO)
             }
@@ -176,7 +176,7 @@ impl Host {
         kept: &mut HostRecord,
         config: &Config,
         now: u64,
-    ) -> Result<Duration, Trouble> {
+    ) -> Result<Duration, StepError> {
         match step {
             Step::Rest(_) => {}
             Step::Forget => {
@@ -214,7 +214,7 @@ impl Host {
     }
 
     /// Tells the authority of the order.
-    async fn announce(&mut self, kept: &mut HostRecord, acme: &Acme) -> Result<(), Trouble> {
+    async fn announce(&mut self, kept: &mut HostRecord, acme: &Acme) -> Result<(), StepError> {
         let session = self.session(acme).await?;
         let Some(order) = &mut kept.record.order else {
             return Ok(());
@@ -262,7 +262,7 @@ impl Host {
         kept: &mut HostRecord,
         config: &Config,
         now: u64,
-    ) -> Result<Duration, Trouble> {
+    ) -> Result<Duration, StepError> {
         let acme = &config.acme;
         let proof = acme.proof();
         let session = self.session(acme).await?;
@@ -273,7 +273,7 @@ impl Host {
         let url = order.url.clone().unwrap_or_default();
         let theirs = account.order(url).await;
         let mut theirs = theirs.map_err(|error| http.refusal(error))?;
-        let seen = protocol::seen(&mut theirs, proof, &self.told).await;
+        let seen = protocol::seen(&mut theirs, proof, &self.ready_tokens).await;
         let seen = seen.map_err(|error| http.refusal(error))?;
         let next = order.next(&seen, now);
         if next != Next::Wait {
@@ -338,7 +338,7 @@ impl Host {
             return Err(refusal);
         }
         let tokens = answers.iter().map(|answer| answer.token.clone());
-        self.told.extend(tokens);
+        self.ready_tokens.extend(tokens);
         match protocol::tell(theirs, proof).await {
             Ok(()) => Ok(()),
             Err(error) => match http.refusal(error) {
@@ -430,7 +430,7 @@ impl Host {
     }
 
     /// The account with the authority, made where there is none.
-    async fn session(&mut self, acme: &Acme) -> Result<&Session, Trouble> {
+    async fn session(&mut self, acme: &Acme) -> Result<&Session, StepError> {
         if self
             .session
             .as_ref()
@@ -441,7 +441,7 @@ impl Host {
         Ok(self.session.as_ref().expect("it was just opened"))
     }
 
-    async fn open(&self, acme: &Acme) -> Result<Session, Trouble> {
+    async fn open(&self, acme: &Acme) -> Result<Session, StepError> {
         let http = Http::new(acme.trusted_authorities.as_deref())?;
         let key = super::account_key(acme);
         let (mut identity, mut version) = self.vault.read::<Identity>(&key).await?;
@@ -483,7 +483,7 @@ impl Host {
         kept: &mut HostRecord,
         acme: &Acme,
         now: u64,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), StepError> {
         let Some(leaf) = kept.record.certificates.first().and_then(protocol::leaf) else {
             return Ok(());
         };
@@ -491,7 +491,7 @@ impl Host {
             self.session(acme).await,
             CertificateIdentifier::try_from(&leaf),
         ) {
-            (Err(Trouble::Records(error)), _) => return Err(error.into()),
+            (Err(StepError::Records(error)), _) => return Err(error.into()),
             (Ok(session), Ok(id)) => session.account.renewal_info(&id).await.ok(),
             _ => None,
         };

@@ -83,7 +83,7 @@ fn challenge(proof: Proof) -> ChallengeType {
 pub async fn seen(
     order: &mut instant_acme::Order,
     proof: Proof,
-    told: &HashSet<String>,
+    ready_tokens: &HashSet<String>,
 ) -> Result<Seen, instant_acme::Error> {
     let state = order.state();
     let status = state.status;
@@ -94,7 +94,7 @@ pub async fn seen(
         while let Some(one) = all.next().await {
             let mut one = one?;
             let name = one.identifier().to_string();
-            let proven = proven(&mut one, &name, proof, told);
+            let proven = proven(&mut one, &name, proof, ready_tokens);
             names.push((name, proven));
         }
     }
@@ -109,7 +109,7 @@ fn proven<'a>(
     one: &'a mut AuthorizationHandle<'a>,
     name: &str,
     proof: Proof,
-    told: &HashSet<String>,
+    ready_tokens: &HashSet<String>,
 ) -> Proven {
     let errors = one.challenges.iter().filter_map(|one| one.error.as_ref());
     let error = errors.map(client::words).next();
@@ -129,7 +129,7 @@ fn proven<'a>(
     match challenge.status {
         ChallengeStatus::Invalid => Proven::No(error.unwrap_or_default()),
         status => Proven::Open {
-            is_told: status != ChallengeStatus::Pending || told.contains(&token),
+            is_told: status != ChallengeStatus::Pending || ready_tokens.contains(&token),
             answer: Answer {
                 name: name.to_owned(),
                 text: challenge.key_authorization().as_str().to_owned(),

@@ -35,7 +35,7 @@ pub struct Session(Mutex<State>);
 struct State {
     created: Created,
     /// Whether the session creation response has been sent.
-    is_told: bool,
+    has_responded: bool,
 
     /// Input that the server has not read yet.
     incoming: VecDeque<u8>,
@@ -62,7 +62,7 @@ struct State {
     held: VecDeque<(u64, oneshot::Sender<Bytes>)>,
     answers: VecDeque<(u64, Bytes)>,
     used: Instant,
-    patience: Duration,
+    max_inactivity: Duration,
     is_paused: bool,
 }
 
@@ -71,7 +71,7 @@ impl Session {
     pub fn new(created: Created, first: &Request) -> Arc<Session> {
         Arc::new(Session(Mutex::new(State {
             created,
-            is_told: false,
+            has_responded: false,
             incoming: VecDeque::new(),
             reader: None,
             is_left: false,
@@ -87,7 +87,7 @@ impl Session {
             held: VecDeque::new(),
             answers: VecDeque::new(),
             used: Instant::now(),
-            patience: INACTIVITY,
+            max_inactivity: INACTIVITY,
             is_paused: false,
         })))
     }
@@ -116,13 +116,14 @@ impl Session {
                 let mut state = self.0.lock();
                 let is_here = state.held.iter().any(|(_, answer)| !answer.is_closed());
                 let away = state.used.elapsed();
-                if !is_here && away >= state.patience {
+                if !is_here && away >= state.max_inactivity {
                     state.finish(Termination::StreamLost);
                     return;
                 }
-                match is_here {
-                    true => state.patience,
-                    false => state.patience - away,
+                if is_here {
+                    state.max_inactivity
+                } else {
+                    state.max_inactivity - away
                 }
             };
             tokio::time::sleep(left).await;
@@ -151,7 +152,7 @@ impl State {
         while let Some((request, answer)) = self.early.remove(&self.next) {
             let number = self.next;
             self.next += 1;
-            self.patience = request
+            self.max_inactivity = request
                 .pause
                 .map_or(INACTIVITY, |pause| Duration::from_secs(pause).min(PAUSE));
             self.is_paused = request.pause.is_some();
@@ -207,7 +208,7 @@ impl State {
     fn settle(&mut self) {
         while !self.held.is_empty() {
             let is_read = self.incoming.is_empty();
-            let is_full = self.is_told && is_read && self.held.len() > self.created.hold;
+            let is_full = self.has_responded && is_read && self.held.len() > self.created.hold;
             if self.whole == 0 && self.end.is_none() && !is_full {
                 return;
             }
@@ -221,14 +222,15 @@ impl State {
             return;
         };
         // The response to a pause request is empty (XEP-0124 §10).
-        let given = match self.is_paused && self.held.is_empty() {
-            true => 0,
-            false => std::mem::take(&mut self.whole),
+        let given = if self.is_paused && self.held.is_empty() {
+            0
+        } else {
+            std::mem::take(&mut self.whole)
         };
         let elements: Vec<u8> = self.elements.drain(..given).collect();
-        let created = (!self.is_told).then_some((&self.created, &self.header));
+        let created = (!self.has_responded).then_some((&self.created, &self.header));
         let answer = Bytes::from(bosh::answer(created, self.end, &elements));
-        self.is_told = true;
+        self.has_responded = true;
         self.answers.push_back((number, answer.clone()));
         if self.answers.len() > ANSWERS {
             self.answers.pop_front();
