@@ -24,14 +24,14 @@ pub use records::{Error, PURPOSE, Records, Rows, Vault, Versioned, own_seal};
 
 use crate::ascii;
 
-/// Where the record of a host lies.
+/// The key of a host's record.
 pub const HOSTS: &str = "host/";
 
 fn host_key(host: &str) -> String {
     format!("{HOSTS}{host}")
 }
 
-/// Where the account lies: each authority has another, and each binding its own.
+/// The key of the account's record. It depends on the CA and on the external account binding.
 fn account_key(config: &Acme) -> String {
     let binding = config.external_account.as_deref().unwrap_or_default();
     let whole = format!("{}\n{binding}", config.authority);
@@ -40,18 +40,18 @@ fn account_key(config: &Acme) -> String {
     format!("account/{:016x}", u64::from_be_bytes(*short))
 }
 
-/// What is kept of a host.
+/// Reads a host's record.
 ///
 /// # Errors
-/// [`Error`] where it cannot be read.
+/// [`Error`] if it cannot be read.
 pub async fn record(vault: &Vault, host: &str) -> Result<Record, Error> {
     Ok(vault.read(&host_key(host)).await?.0)
 }
 
-/// Has a new certificate ordered for a host now.
+/// Requests a new certificate for a host now.
 ///
 /// # Errors
-/// [`Error`] where that cannot be written.
+/// [`Error`] if that cannot be written.
 pub async fn renew(vault: &Vault, host: &str) -> Result<(), Error> {
     loop {
         let (mut record, version) = vault.read::<Record>(&host_key(host)).await?;
@@ -63,10 +63,10 @@ pub async fn renew(vault: &Vault, host: &str) -> Result<(), Error> {
     }
 }
 
-/// The domains by which the authority knows itself in CAA records (RFC 8555 §7.1.1).
+/// The CA's identities in CAA records (RFC 8555 §7.1.1).
 ///
 /// # Errors
-/// Why it cannot be asked.
+/// If the request to the CA fails.
 pub async fn identities(config: &Acme) -> Result<Vec<String>, String> {
     let asked = async {
         let http = client::Http::new(config.trusted_authorities.as_deref())?;
@@ -75,9 +75,9 @@ pub async fn identities(config: &Acme) -> Result<Vec<String>, String> {
     asked.await.map_err(|refusal| refusal.what)
 }
 
-/// Where `eider check` looks whether a name leads here, and what it finds: no token is as short.
+/// The path that `eider check` requests to test whether a name leads here. No real token is this short.
 pub const NO_PROOF_PATH: &str = "/.well-known/acme-challenge/none";
-/// What is answered where there is no proof.
+/// The response for an unknown challenge token.
 pub const NO_PROOF: &str = "This Eider has no such proof.\n";
 
 /// The names that the certificate of a host has to stand for, in ASCII form. The host's own comes first.
@@ -100,7 +100,7 @@ pub fn names_of(config: &Config, host: &str) -> Vec<String> {
             names.push(name);
         }
     }
-    // Other servers believe a service by its own name alone.
+    // Remote servers trust a service only if the certificate has the service's own name.
     if config.federation.enabled {
         names.extend(host.service_domains().map(|name| ascii(&name)));
         names.extend(config.components_of(&host.name).map(ascii));

@@ -26,7 +26,7 @@ pub struct HostCertificate {
     /// Where it is from.
     pub origin: Origin,
     info: CertificateInfo,
-    /// Whether its files are named as the option reference names them first.
+    /// Whether its files have one of the preferred names in the option reference.
     pub(crate) is_named: bool,
     /// The rustls configurations that show it.
     pub(crate) configs: Configs,
@@ -66,7 +66,7 @@ impl HostCertificate {
         })
     }
 
-    /// Of two for one name the greater is shown.
+    /// Its rank among the certificates for one name. The highest is presented.
     pub(crate) fn worth(&self, now: SystemTime) -> Worth {
         self.info.worth(self.origin, self.is_named, now)
     }
@@ -87,7 +87,7 @@ pub struct CertificateInfo {
 }
 
 impl CertificateInfo {
-    /// Of a certificate that names a domain or address.
+    /// Parses a certificate, which must name a domain or an address.
     pub(crate) fn read(leaf: &CertificateDer<'_>) -> Result<Self, String> {
         let (_, certificate) = X509Certificate::from_der(leaf)
             .map_err(|error| format!("the certificate cannot be parsed: {error}"))?;
@@ -122,8 +122,7 @@ impl CertificateInfo {
     }
 }
 
-/// Whether names of a certificate stand for the domain (in ASCII form), exactly or by a wildcard for
-/// its first label (RFC 9525 §6.3).
+/// Whether a certificate's names match a domain in ASCII form, exactly or by a wildcard (RFC 9525 §6.3).
 pub fn covers(names: &[String], domain: &str) -> bool {
     let parent = domain.split_once('.').map(|(_, parent)| parent);
     names.iter().any(|name| match name.strip_prefix("*.") {

@@ -4,12 +4,12 @@
 use std::collections::HashMap;
 use std::time::SystemTime;
 
-/// Where a certificate is from; who puts one there himself wants it shown.
+/// A certificate's source, in ascending order of preference. The operator's own files win.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Origin {
-    /// The local authority.
+    /// The local CA.
     Local,
-    /// A public authority, which was asked by this server.
+    /// A public CA, through ACME.
     Ordered,
     /// A file of the certificate directory.
     File,
@@ -26,14 +26,14 @@ impl Origin {
     }
 }
 
-/// Of two certificates for one name the greater is shown.
+/// A certificate's rank among those for one name. The highest is presented.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Worth {
     pub is_valid: bool,
     pub origin: Origin,
-    /// Who puts a new certificate there wants it shown, also where one that was forgotten there ends later.
+    /// A newer certificate wins, even if a forgotten one expires later.
     pub not_before: SystemTime,
-    /// Whether its files are named as the option reference names them first.
+    /// Whether its files have one of the preferred names in the option reference.
     pub is_named: bool,
     pub not_after: SystemTime,
 }
@@ -64,8 +64,8 @@ impl<T: Clone> Choice<T> {
         }
     }
 
-    /// What is shown for a name in ASCII form: the certificate that has it, else the one with a wildcard for its first
-    /// label (RFC 9525 §6.3). One that clients refuse gives way to one that they take.
+    /// The certificate for a name in ASCII form: an exact match, or else a wildcard (RFC 9525 §6.3). A valid wildcard is
+    /// preferred to an invalid exact match.
     pub fn find(&self, name: &str) -> Option<&(Worth, T)> {
         let exact = self.by_name.get(name);
         if exact.is_some_and(|(worth, _)| worth.is_valid) {

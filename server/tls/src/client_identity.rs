@@ -13,8 +13,7 @@ const SRV_NAME: &str = "1.3.6.1.5.5.7.8.7";
 /// Most names of one kind read from one certificate.
 const MAX_NAMES: usize = 32;
 
-/// The `xmppAddr` entries of the subjectAltName, as written. Empty for a
-/// certificate that cannot be parsed or has none.
+/// The `xmppAddr` entries of the subjectAltName, as written. Empty if there are none or the certificate cannot be parsed.
 pub fn xmpp_addresses(certificate: &[u8]) -> Vec<String> {
     let Ok((_, certificate)) = X509Certificate::from_der(certificate) else {
         return Vec::new();

@@ -117,8 +117,7 @@ impl ConfigFactory {
             &self.tickets,
             &self.sessions,
         );
-        // One ticket serves the one connection a client opens next; each costs
-        // a write and an encryption.
+        // One ticket is enough for the client's next connection, and each costs a write and an encryption.
         config.send_tls13_tickets = 1;
         config.alpn_protocols = alpn.into_iter().map(<[u8]>::to_vec).collect();
         Ok(Arc::new(config))

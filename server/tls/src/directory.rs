@@ -20,7 +20,7 @@ use crate::{Error, ascii, listing, pem};
 
 /// The longest chain sent; public ones have two or three certificates.
 const CHAIN_MAX: usize = 10;
-/// Endings of what editors, packages and renewals leave beside a file.
+/// Suffixes of backup and temporary files from editors, package managers and renewals.
 const LEFTOVERS: &[&str] = &[
     "~",
     ".bak",
@@ -34,31 +34,31 @@ const LEFTOVERS: &[&str] = &[
     ".rpmsave",
     ".rpmnew",
 ];
-/// Endings of files that are there for a certificate or key.
+/// File extensions of certificates and keys.
 const ENDINGS: &[&str] = &["pem", "crt", "cer", "cert", "key", "der"];
 
-/// What the directory comes to.
+/// The result of reading the certificate directory.
 pub struct Directory {
     /// The certificates that are shown for a name.
     pub usable: Vec<Usable>,
-    /// The files that nobody is shown anything of.
+    /// The files that are ignored.
     pub passed_over: Vec<PassedOver>,
     /// The files as they were before they were read.
     pub(crate) listed: Vec<Listed>,
-    /// By their places among the usable.
+    /// Maps names to indices in `usable`.
     choice: Choice<usize>,
 }
 
-/// A certificate with its key and who signed it.
+/// A certificate with its key and chain.
 pub struct Usable {
     /// The file it is from.
     pub source: PathBuf,
-    /// Leaf first, then who signed it.
+    /// The leaf, followed by its issuers.
     pub chain: Vec<CertificateDer<'static>>,
     pub(crate) key: Arc<dyn SigningKey>,
     /// What is read from the leaf.
     pub info: CertificateInfo,
-    /// Whether its files are named as the option reference names them first.
+    /// Whether its files have one of the preferred names in the option reference.
     pub(crate) is_named: bool,
     /// The files with its key.
     pub key_files: Vec<PathBuf>,
@@ -67,21 +67,21 @@ pub struct Usable {
 /// A file that is not used.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PassedOver {
-    /// The file or folder.
+    /// The file or directory.
     pub path: PathBuf,
-    /// Why, and what to type.
+    /// Why it is ignored, and how to fix that.
     pub reason: String,
-    /// Whether it should have been: it cannot be read, or a host lacks what it may hold.
+    /// Whether this is an error: the file is unreadable, or may contain something that a host lacks.
     pub is_fault: bool,
-    /// Whether nobody knows what it holds.
+    /// Whether the file could not be read.
     pub is_unread: bool,
 }
 
 impl Directory {
-    /// Reads all files of the directory and one folder below.
+    /// Reads all files of the directory and one directory below.
     ///
     /// # Errors
-    /// [`Error::Io`] where the directory itself cannot be read.
+    /// [`Error::Io`] if the directory itself cannot be read.
     pub fn read(config: &Config, now: SystemTime) -> Result<Self, Error> {
         let listed = listing::list(config)?;
         let mut pool = Pool::default();
@@ -118,7 +118,7 @@ impl Directory {
     }
 }
 
-/// What clients are shown, for judging the files that they are shown nothing of.
+/// The certificates in use, for explaining why other files are ignored.
 struct InUse<'a> {
     /// In ASCII form.
     hosts: Vec<String>,
@@ -151,12 +151,12 @@ impl InUse<'_> {
     }
 }
 
-/// The first certificate of a single file that a key in it fits, with the chain it holds.
+/// The first certificate in a file that also contains its key, with the chain from that file.
 pub(crate) fn read_file(path: &Path, now: SystemTime) -> Result<Usable, String> {
     read_bytes(path, &listing::read(path)?, now)
 }
 
-/// The same of what would be in a file.
+/// Like `read_file`, for contents in memory.
 pub(crate) fn read_bytes(path: &Path, bytes: &[u8], now: SystemTime) -> Result<Usable, String> {
     let mut pool = Pool::default();
     pool.add_contents(path, pem::read(bytes));
@@ -168,7 +168,7 @@ pub(crate) fn read_bytes(path: &Path, bytes: &[u8], now: SystemTime) -> Result<U
     }
 }
 
-/// Everything read; what several files hold is there once.
+/// All certificates and keys that were read, without duplicates.
 #[derive(Default)]
 struct Pool {
     /// In the order of their paths.
@@ -184,7 +184,7 @@ struct Key {
     files: Vec<PathBuf>,
 }
 
-/// What of a file counts.
+/// The certificates and keys in one file.
 struct Content {
     path: PathBuf,
     certificates: Vec<usize>,
@@ -196,13 +196,13 @@ struct Content {
 
 enum Verdict {
     Good,
-    /// Of no use to anybody.
+    /// Irrelevant to TLS.
     Idle(String),
     /// It may hold what a host lacks.
     Withheld(String),
-    /// It should be in order and is not.
+    /// It should contain a certificate or key, but is invalid.
     Broken(String),
-    /// The system does not let it be read.
+    /// Reading it failed.
     Unread(String),
 }
 
@@ -213,9 +213,9 @@ struct Certificate {
     public_key: Vec<u8>,
     /// The end of its validity, in seconds since 1970.
     not_after: i64,
-    /// Of a host's certificate; why it is none.
+    /// Its properties as a host certificate, or why it is not one.
     info: Result<CertificateInfo, String>,
-    /// Whose certificates it is in, by place.
+    /// The indices of the files that contain it.
     files: Vec<usize>,
 }
 
@@ -294,7 +294,7 @@ impl Pool {
         });
     }
 
-    /// The place of a certificate among all.
+    /// Adds a certificate if it is new, and returns its index.
     fn certificate(&mut self, der: CertificateDer<'static>) -> Result<usize, String> {
         if let Some(&known) = self.by_der.get(&der) {
             return Ok(known);
@@ -314,7 +314,7 @@ impl Pool {
         Ok(self.certificates.len() - 1)
     }
 
-    /// The certificates that are shown for a name, the best first; and all whose files are of use.
+    /// The certificates that are presented for some name, best first, and the indices of all certificates in their chains.
     fn usable(&self, directory: &Path, now: SystemTime) -> (Vec<Usable>, HashSet<usize>) {
         let mut by_subject: HashMap<&[u8], Vec<usize>> = HashMap::new();
         for (at, one) in self.certificates.iter().enumerate() {
@@ -384,8 +384,8 @@ impl Pool {
             && key == Ok(Some(&self.certificates[certificate].public_key))
     }
 
-    /// The certificate and who signed it, and so on: from its own file before any other, which may hold them in
-    /// any order. A root is sent only where it stands in the file itself.
+    /// Builds a leaf's chain, preferring issuers from its own file, where they may be in any order. A root is included only if it
+    /// is in that file.
     fn chain(
         &self,
         leaf: usize,
@@ -423,7 +423,7 @@ impl Pool {
         chain
     }
 
-    /// Every file that nobody is shown anything of. `used` are the certificates that are.
+    /// Lists the ignored files. `used` contains the certificates that are presented.
     fn passed_over(&self, shown: &InUse<'_>, used: &HashSet<usize>) -> Vec<PassedOver> {
         let is_one_unserved = shown.is_one_unserved();
         let shown_keys: HashSet<&Vec<u8>> = used
@@ -455,8 +455,8 @@ impl Pool {
         self.files.iter().filter_map(judge).collect()
     }
 
-    /// What is said of a file with a certificate that a host would be shown if its key were there: whatever else it
-    /// holds, as who signed it, may be of use to others.
+    /// The message for a file whose certificate would be presented if it had a key. It applies even if the file's intermediates
+    /// are in use.
     fn lacks_key(&self, file: &Content, shown: &InUse<'_>) -> Option<String> {
         let certificates = file.certificates.iter().map(|&at| &self.certificates[at]);
         let mut alone = certificates.filter(|one| !self.keys.contains_key(&one.public_key));
@@ -497,7 +497,7 @@ fn without_key(info: &CertificateInfo) -> String {
     format!("no private key matches its certificate for {names}; add the key to the directory")
 }
 
-/// What a file is by what it holds, before others are looked at.
+/// Classifies a file by its own contents.
 fn verdict(path: &Path, contents: &pem::Contents) -> Verdict {
     if contents.is_encrypted() {
         let what = "its key is encrypted, and the server cannot ask for a passphrase; decrypt it with \

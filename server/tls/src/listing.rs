@@ -9,16 +9,16 @@ use eider_config::Config;
 
 use crate::{Error, local};
 
-/// Files looked at: a directory that holds more is another one than meant.
+/// The maximum number of files. A larger directory is probably the wrong one.
 const FILES_MAX: usize = 100_000;
-/// The longest file read; a list of all public authorities is a quarter of it.
+/// The longest file read; a list of all public CAs is a quarter of it.
 const BYTES_MAX: u64 = 1024 * 1024;
 
-/// A file, or a folder that cannot be looked into.
+/// A file, or a directory that cannot be looked into.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Listed {
     pub path: PathBuf,
-    /// What is known without reading it, or why nothing is.
+    /// Its metadata, or why that cannot be read.
     pub state: Result<State, String>,
 }
 
@@ -54,7 +54,7 @@ pub(crate) fn list(config: &Config) -> Result<Vec<Listed>, Error> {
         }
         Ok(()) => {}
     }
-    // Its certificates are made anew by their own rules.
+    // Its certificates are made again by their own rules.
     let local = local::directory(&config.data_directory);
     listed.retain(|file| !file.path.starts_with(&local));
     listed.sort_by(|a, b| a.path.cmp(&b.path));
@@ -79,7 +79,7 @@ fn visit(directory: &Path, listed: &mut Vec<Listed>, folders: bool) -> io::Resul
                 bytes: found.len(),
                 mode: found.mode(),
             }),
-            // A folder in a folder, a socket, a pipe that would be read for ever.
+            // A directory in a directory, a socket, a pipe that would be read forever.
             Ok(_) => continue,
             Err(error) => match fs::read_link(&path) {
                 Ok(target) if error.kind() == ErrorKind::NotFound => Err(format!(
@@ -119,7 +119,7 @@ pub(crate) fn read(path: &Path) -> Result<Vec<u8>, String> {
     Ok(bytes)
 }
 
-/// What the system said, and what to type where it is a matter of rights.
+/// The operating system's error, with a suggested command if permissions are the cause.
 fn refusal(error: &io::Error) -> String {
     match error.kind() {
         ErrorKind::PermissionDenied => {

@@ -20,28 +20,28 @@ use crate::Error;
 use crate::certificate::CertificateInfo;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-/// How long the authority is valid, in days.
+/// How long the CA is valid, in days.
 const AUTHORITY_DAYS: u32 = 20 * 365;
 /// How long a host's certificate is valid, in days; some clients refuse more than 398.
 const HOST_DAYS: u32 = 397;
-/// A host's certificate is made anew when fewer days are left.
+/// A host's certificate is made again when fewer days are left.
 const RENEW_DAYS: u32 = 30;
 
-/// The certificate of the local authority, which clients have to trust.
+/// The certificate of the local CA, which clients have to trust.
 pub fn authority_file(data_directory: &Path) -> PathBuf {
     data_directory.join("ca.pem")
 }
 
-/// Where the authority keeps its key, and the certificates of hosts.
+/// Where the CA keeps its key, and the certificates of hosts.
 pub fn directory(data_directory: &Path) -> PathBuf {
     data_directory.join("local-authority")
 }
 
-/// The file with chain and key for a host (in ASCII form), made or renewed where
-/// it is missing, near its end, unreadable or by another authority.
+/// The file with the chain and key for a host in ASCII form. It is reissued if it is missing, expiring, unreadable or from
+/// another CA.
 ///
 /// # Errors
-/// [`Error`] where files cannot be read or written.
+/// [`Error`] if files cannot be read or written.
 pub fn certificate_for(
     data_directory: &Path,
     host: &str,
@@ -56,7 +56,7 @@ pub fn certificate_for(
     Ok(file)
 }
 
-/// The authority itself.
+/// The CA itself.
 pub struct Authority {
     pem: String,
     key: String,
@@ -64,10 +64,10 @@ pub struct Authority {
 }
 
 impl Authority {
-    /// Reads the authority, or makes one on first use.
+    /// Reads the CA, or makes one on first use.
     ///
     /// # Errors
-    /// [`Error`] where files cannot be read or written.
+    /// [`Error`] if files cannot be read or written.
     pub fn open(data_directory: &Path, now: SystemTime) -> Result<Self, Error> {
         let directory = directory(data_directory);
         fs::DirBuilder::new()
@@ -99,11 +99,11 @@ impl Authority {
         format!("{}{}", self.pem, self.key)
     }
 
-    /// Puts another authority, as [`Authority::to_pem`] writes it, in the place of this one. Certificates of hosts are made
-    /// anew when they are next looked at.
+    /// Puts another CA, as [`Authority::to_pem`] writes it, in the place of this one. Certificates of hosts are made
+    /// again when they are next looked at.
     ///
     /// # Errors
-    /// [`Error`] where files cannot be written.
+    /// [`Error`] if files cannot be written.
     pub fn adopt(data_directory: &Path, pem: &str) -> Result<(), Error> {
         let end = pem.find("-----BEGIN PRIVATE KEY").unwrap_or(pem.len());
         let (certificate, key) = pem.split_at(end);
@@ -153,8 +153,7 @@ fn params(
     Ok(params)
 }
 
-/// Whether the file holds a certificate for the host from this authority with
-/// enough time left.
+/// Whether the file has a certificate for the host from this CA, with enough time left.
 fn is_current(file: &Path, host: &str, authority: &str, now: SystemTime) -> bool {
     let Ok(pem) = fs::read_to_string(file) else {
         return false;

@@ -3,7 +3,7 @@
 use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use aws_lc_rs::hkdf::{HKDF_SHA256, Salt};
 
-/// Seals and opens texts.
+/// Encrypts and decrypts texts.
 pub struct Seal(RandomizedNonceKey);
 
 impl Seal {
@@ -18,7 +18,7 @@ impl Seal {
         Seal(RandomizedNonceKey::new(&AES_256_GCM, &key).expect("a key of 32 bytes"))
     }
 
-    /// The text, sealed.
+    /// Encrypts a text.
     pub fn seal(&self, text: &str) -> Vec<u8> {
         let mut bytes = text.as_bytes().to_vec();
         let nonce = self
@@ -28,7 +28,7 @@ impl Seal {
         [&nonce.as_ref()[..], &bytes].concat()
     }
 
-    /// The text again; `None` where it was sealed under another key, or is damaged.
+    /// Decrypts a text. Returns `None` if it was encrypted with another key, or is damaged.
     pub fn open(&self, sealed: &[u8]) -> Option<String> {
         let (nonce, bytes) = sealed.split_at_checked(NONCE_LEN)?;
         let nonce = Nonce::try_assume_unique_for_key(nonce).ok()?;

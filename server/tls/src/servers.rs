@@ -23,7 +23,7 @@ use crate::handshake::{WRITE_BUFFER_BYTES, refuse, suite};
 use crate::socket::TlsSocket;
 use crate::{Error, HandshakeError, TlsContext, ascii};
 
-/// Names of a certificate that a message repeats.
+/// How many of a certificate's names an error message lists.
 const NAMES_SHOWN: usize = 3;
 /// What a SRVName of servers begins with (RFC 6120 §13.7.1.2.1).
 const SERVICE: &str = "_xmpp-server.";
@@ -31,9 +31,9 @@ const SERVICE: &str = "_xmpp-server.";
 /// A connection with another server.
 #[derive(Debug)]
 pub struct ServerTls<T> {
-    /// Bytes both ways.
+    /// The encrypted stream.
     pub stream: TlsStream<TlsSocket<T>>,
-    /// What the other side showed.
+    /// The certificates that the peer presented.
     pub shown: PeerChain,
     /// Negotiated version.
     pub version: ProtocolVersion,
@@ -58,8 +58,8 @@ impl<T> ServerTls<T> {
 }
 
 impl TlsContext {
-    /// The handshake with a server that has connected. It is shown the certificate for the name that it asks for, else for
-    /// `host`, the one that its stream is to; with direct TLS nobody knows that yet. It is asked for its own.
+    /// Performs the handshake of an inbound connection, and requests the peer's certificate. Presents the certificate for the SNI
+    /// name, or else for `host`, the stream's `to`, which is not known yet with direct TLS.
     ///
     /// # Errors
     /// [`HandshakeError`]; the connection is over then.
@@ -94,7 +94,7 @@ impl TlsContext {
         Ok(ServerTls::new(accept.await?.into()))
     }
 
-    /// The handshake with the server of `domain`, which we have connected to as `host`: that one's certificate is shown.
+    /// Performs the handshake of an outbound connection to `domain`, and presents the certificate of `host`.
     ///
     /// # Errors
     /// [`HandshakeError`]; the connection is over then.
@@ -130,7 +130,7 @@ impl TlsContext {
     }
 }
 
-/// Whom certificates of other servers may be from.
+/// The CAs that are trusted for remote servers.
 pub struct ServerAuthorities {
     roots: RootCertStore,
     /// The certificates in `federation.ca_file`. A server may present one of them as its own.
@@ -145,12 +145,12 @@ impl fmt::Debug for ServerAuthorities {
 }
 
 impl ServerAuthorities {
-    /// Those that the system trusts, or public ones where it knows none, and those of `federation.ca_file`.
+    /// Loads the system's CAs, or the built-in ones if it has none, and those in `federation.ca_file`.
     pub(crate) fn load(config: &Config) -> Result<Self, Error> {
         let mut roots = RootCertStore::empty();
         let mut named = Vec::new();
         if config.federation.enabled {
-            // The system may have some that nobody can read: they certify nobody, and the others do.
+            // Skip system certificates that cannot be parsed.
             let known = rustls_native_certs::load_native_certs().certs;
             roots.add_parsable_certificates(known);
             if roots.is_empty() {
@@ -169,7 +169,7 @@ impl ServerAuthorities {
     }
 }
 
-/// The certificates that another server showed. It has the key of the first; what they are worth, [`PeerChain::proves`] says.
+/// The certificates that a remote server presented. It holds the key of the first. [`PeerChain::proves`] validates them.
 #[derive(Clone, Debug)]
 pub struct PeerChain(Vec<CertificateDer<'static>>);
 
@@ -179,48 +179,48 @@ pub enum Unproven {
     /// There is none.
     #[error("no certificate")]
     Nothing,
-    /// It, or one that it depends on, has ended.
+    /// A certificate in the chain has expired.
     #[error("certificate expired on {0}")]
     Expired(Date),
-    /// It begins later.
+    /// It is not valid yet.
     #[error("certificate not valid before {0}")]
     Early(Date),
-    /// It is its own authority.
+    /// It is self-signed.
     #[error("self-signed certificate")]
     SelfSigned,
-    /// Nobody here trusts its authority, or the server does not show how it depends on one that is trusted.
+    /// Its CA is not trusted, or the chain to a trusted one is incomplete.
     #[error("certificate from an unknown CA: {0}")]
     Authority(String),
     /// It is for clients, or for signing mail.
     #[error("the certificate is not valid for server authentication")]
     Use,
-    /// It names others.
+    /// It is for other domains.
     #[error("the certificate is for {0}")]
     Name(String),
-    /// It names nobody.
+    /// It names no domain.
     #[error("the certificate names no domain (subjectAltName)")]
     Nameless,
-    /// All else.
+    /// Any other error.
     #[error("bad certificate: {0}")]
     Bad(String),
 }
 
 impl PeerChain {
-    /// What [`PeerChain::chain`] has given, here or at another member: that handshake has seen the key.
+    /// Restores the result of [`PeerChain::chain`], possibly from another member, whose handshake has verified the key.
     pub fn of_chain(chain: Vec<Vec<u8>>) -> PeerChain {
         PeerChain(chain.into_iter().map(CertificateDer::from).collect())
     }
 
-    /// As it travels.
+    /// The certificates in DER, for sending to another member.
     pub fn chain(&self) -> Vec<Vec<u8>> {
         self.0.iter().map(|one| one.to_vec()).collect()
     }
 
-    /// Whether the certificate is valid for servers now, and for this domain, whoever opened the stream: authorities give
-    /// servers no others.
+    /// Validates the certificate for this domain. It is checked as a server certificate in both directions, because CAs issue
+    /// servers no other kind.
     ///
     /// # Errors
-    /// Why not.
+    /// If it is not valid.
     pub fn proves(
         &self,
         domain: &str,
@@ -273,8 +273,8 @@ impl PeerChain {
         }
     }
 
-    /// Whether an authority among them may certify some names only. That is checked for domains and addresses alone
-    /// (RFC 5280 §4.2.1.10); names of other kinds would get by.
+    /// Whether a CA in the chain has name constraints. They are enforced only for DNS names and IP addresses (RFC 5280
+    /// §4.2.1.10), so other kinds of names would bypass them.
     fn is_constrained(&self, authorities: &ServerAuthorities) -> bool {
         let anchors = authorities.roots.roots.iter();
         let bound = anchors.filter(|anchor| anchor.name_constraints.is_some());
@@ -306,7 +306,6 @@ fn check_validity(certificate: &X509Certificate<'_>, now: SystemTime) -> Result<
     }
 }
 
-/// What a failed check means.
 fn why(error: &TlsError, leaf: &X509Certificate<'_>) -> Unproven {
     let day = |since: UnixTime| {
         let at = UNIX_EPOCH + Duration::from_secs(since.as_secs());

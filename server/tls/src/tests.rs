@@ -267,7 +267,7 @@ fn the_directory_is_there_after_the_first_start() {
     assert_eq!(made.permissions().mode() & 0o777, 0o700);
 }
 
-/// A name and a certificate of the own authority would hide that the host's own is away.
+/// A name and a certificate of the own CA would hide that the host's own is away.
 #[test]
 fn what_cannot_be_read_is_not_replaced() {
     let directory = Directory::new();
@@ -313,7 +313,7 @@ fn an_expired_certificate_is_reported() {
     );
 }
 
-/// A client that trusts the local authority and asks for a name, if any.
+/// A client that trusts the local CA and asks for a name, if any.
 fn connector(directory: &Directory, server_name: bool, alpn: &[&[u8]]) -> TlsConnector {
     connector_of(directory, server_name, alpn, rustls::DEFAULT_VERSIONS)
 }

@@ -19,12 +19,12 @@ use serde_json::{Value, json};
 
 use super::client::{Http, Refusal};
 
-/// What is kept of an account.
+/// The stored form of an account.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Identity {
     /// PKCS#8 in base64; empty before there is one.
     key: String,
-    /// Its address, once the authority knows it.
+    /// The account's URL, once it is registered.
     pub url: Option<String>,
 }
 
@@ -52,7 +52,7 @@ impl Directory {
     }
 }
 
-/// The domains by which the authority knows itself in CAA records.
+/// The CA's identities in CAA records.
 pub async fn identities(config: &Acme, http: &Http) -> Result<Vec<String>, Refusal> {
     Ok(Directory::read(config, http).await?.meta.caa_identities)
 }
@@ -77,7 +77,7 @@ impl Identity {
         BASE64_STANDARD.decode(&self.key).unwrap_or_default()
     }
 
-    /// The account at its address.
+    /// Opens the account at this URL.
     pub async fn open(&self, url: &str, config: &Acme, http: &Http) -> Result<Account, Refusal> {
         let builder = Account::builder_with_http(Box::new(http.clone()));
         let key = PrivatePkcs8KeyDer::from(self.pkcs8());
@@ -85,7 +85,7 @@ impl Identity {
         account.await.map_err(|error| http.refusal(error))
     }
 
-    /// Makes the account, or finds the one that the key has already. Its address.
+    /// Creates the account, or finds the key's existing one. Returns its URL.
     pub async fn register(&self, config: &Acme, http: &Http) -> Result<String, Refusal> {
         let directory = Directory::read(config, http).await?;
         let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &self.pkcs8());
@@ -100,7 +100,7 @@ impl Identity {
         if let (Some(id), Some(secret)) = (&config.external_account, &config.external_account_key) {
             wanted["externalAccountBinding"] = binding(id, secret, url, &public)?;
         }
-        // Authorities forget nonces, and say so.
+        // A CA may reject a nonce that it has forgotten.
         for _ in 0..3 {
             let nonce = ask(http, Method::HEAD, &directory.new_nonce, Vec::new()).await?;
             let nonce = text_of(&nonce, "replay-nonce")
@@ -128,7 +128,7 @@ impl Identity {
     }
 }
 
-/// RFC 8555 §7.3.4: shows that the account is that of a customer.
+/// RFC 8555 §7.3.4: the external account binding.
 fn binding(id: &str, secret: &Secret, url: &str, public: &Value) -> Result<Value, Refusal> {
     let text = secret.reveal().trim().trim_end_matches('=');
     let key = BASE64_URL

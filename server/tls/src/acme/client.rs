@@ -19,22 +19,22 @@ use time::format_description::well_known::Rfc2822;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const AGENT: &str = concat!("eider/", env!("CARGO_PKG_VERSION"));
 
-/// Why the authority has not done what was asked.
+/// Why a request to the CA failed.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{what}")]
 pub struct Refusal {
-    /// In words.
+    /// The error message.
     pub what: String,
-    /// The kind of problem (RFC 8555 §6.7), as `rateLimited`; `None` where there was no answer of the authority.
+    /// The problem type (RFC 8555 §6.7), such as `rateLimited`. `None` if the CA did not respond.
     pub kind: Option<String>,
     /// Names that are the reason, each with what is wrong with it.
     pub names: Vec<(String, String)>,
-    /// Seconds that the authority wants to be left alone.
+    /// The CA's `Retry-After`, in seconds.
     pub retry_after: Option<u64>,
 }
 
 impl Refusal {
-    /// Without an answer.
+    /// A failure without a response from the CA.
     pub fn away(what: impl ToString) -> Self {
         Refusal {
             what: what.to_string(),
@@ -66,7 +66,7 @@ impl Refusal {
     }
 }
 
-/// The way to one authority. Clones share what it last said of waiting.
+/// The HTTP client for one CA. Clones share the last `Retry-After`.
 #[derive(Clone)]
 pub struct Http {
     https: Arc<Https<BodyWrapper<Bytes>>>,
@@ -74,7 +74,7 @@ pub struct Http {
 }
 
 impl Http {
-    /// Trusts the public authorities, or those in a file instead.
+    /// Trusts the public CAs, or those in a file instead.
     pub fn new(trusted: Option<&Path>) -> Result<Self, Refusal> {
         let roots = match trusted {
             None => https::public_authorities(),
@@ -105,7 +105,7 @@ impl Http {
         *self.retry_after.lock() = retry_after(&answer);
         match status.is_success() {
             true => Ok(answer),
-            // The library reads problems, but not where it asks for the directory.
+            // The library parses problem documents, except when it fetches the directory.
             false if is_json && !is_get => Ok(answer),
             false => {
                 let problem = serde_json::from_slice::<Problem>(answer.body());
@@ -116,12 +116,12 @@ impl Http {
         }
     }
 
-    /// How long the authority wanted to be left alone when it last answered.
+    /// The `Retry-After` of the CA's last response.
     pub fn wanted_wait(&self) -> Option<Duration> {
         self.retry_after.lock().take().map(Duration::from_secs)
     }
 
-    /// What is told to others of an error of the library.
+    /// Converts an error of the ACME library.
     pub fn refusal(&self, error: instant_acme::Error) -> Refusal {
         let retry_after = self.retry_after.lock().take();
         let instant_acme::Error::Api(problem) = error else {
@@ -165,7 +165,7 @@ pub fn kind(problem: &Problem) -> &str {
     kind.rsplit(':').next().unwrap_or_default()
 }
 
-/// A problem in the authority's own words.
+/// A problem in the CA's own words.
 pub fn words(problem: &Problem) -> String {
     match &problem.detail {
         Some(detail) => format!("{detail} ({})", kind(problem)),

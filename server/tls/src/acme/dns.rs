@@ -14,7 +14,7 @@ use super::client::Refusal;
 use super::dns_command;
 use super::orders::Answer;
 
-/// How long it may take: name servers are told of a record one after another.
+/// The timeout for a change, which must propagate to all name servers.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// Pauses before a failed change is attempted again. A failure costs the certificate that name, and DNS APIs throttle often.

@@ -23,13 +23,13 @@ use super::{dns, host_key, names_of, protocol};
 
 /// The initial and the maximum interval for polling an order.
 const POLL_INTERVALS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
-/// After records could not be read or written.
+/// The retry delay after a failed read or write of a record.
 const RETRY: Duration = Duration::from_secs(5);
-/// The longest sleep: clocks are set.
+/// The maximum sleep, because the wall clock can be changed meanwhile.
 const SLEEP: Duration = Duration::from_secs(60 * 60);
-/// How soon, in seconds, the authority is asked again for the best moment to renew, whatever it says (RFC 9773 §4.3).
+/// The minimum and maximum interval between requests for renewal information (RFC 9773 §4.3).
 const RENEWAL_INFO_SECONDS: (u64, u64) = (60, 86_400);
-/// The same where it said nothing.
+/// The interval if the CA provides no renewal information.
 const RENEWAL_INFO_DEFAULT_SECONDS: u64 = 6 * 60 * 60;
 
 /// Orders for every host until it is dropped.
@@ -55,12 +55,11 @@ pub async fn run(vault: Vault, mut config: ConfigWatch) {
         if config.changed().await.is_err() {
             return;
         }
-        // One that has ended by itself has panicked, and begins anew.
+        // A task only ends by itself if it has panicked. The next iteration restarts it.
         while tasks.try_join_next().is_some() {}
     }
 }
 
-/// Why a step was not done.
 enum StepError {
     Records(records::Error),
     Refused(Refusal),
@@ -78,7 +77,7 @@ impl From<Refusal> for StepError {
     }
 }
 
-/// The way to an authority, as it was configured when it was opened.
+/// A client and an account for a CA, with the configuration that they were created from.
 struct Session {
     config: Acme,
     http: Http,
@@ -90,13 +89,12 @@ struct Host {
     vault: Vault,
     config: ConfigWatch,
     session: Option<Session>,
-    /// Tokens that the authority has been told of by this process.
+    /// The tokens of the challenges that this process has reported as ready.
     ready_tokens: HashSet<String>,
     /// The time until the order is polled again.
     poll_interval: Duration,
 }
 
-/// What is kept of the host, with its version.
 struct HostRecord {
     record: Record,
     version: u64,
@@ -144,7 +142,7 @@ impl Host {
         Ok(())
     }
 
-    /// Does one step. How long there is nothing more to do.
+    /// Performs one step, and returns the time to wait before the next.
     async fn turn(&mut self, config: &Config) -> Result<Duration, records::Error> {
         let now = seconds(clock::now());
         let (record, version) = self.vault.read::<Record>(&host_key(&self.name)).await?;
@@ -213,7 +211,7 @@ impl Host {
         Ok(Duration::ZERO)
     }
 
-    /// Tells the authority of the order.
+    /// Submits the order to the CA.
     async fn announce(&mut self, kept: &mut HostRecord, acme: &Acme) -> Result<(), StepError> {
         let session = self.session(acme).await?;
         let Some(order) = &mut kept.record.order else {
@@ -243,7 +241,7 @@ impl Host {
                 if replaced.is_none() || is_busy {
                     return Err(refusal.into());
                 }
-                // Replaced already, by another authority, or one that knows no replacements.
+                // The old certificate is already replaced or from another CA, or this CA does not support replacement.
                 tracing::debug!(
                     host = self.name,
                     "orders without naming the old certificate: {refusal}"
@@ -256,7 +254,7 @@ impl Host {
         Ok(())
     }
 
-    /// Asks how the order is, and does what it needs.
+    /// Polls the order, and performs its next step.
     async fn go_on(
         &mut self,
         kept: &mut HostRecord,
@@ -322,7 +320,7 @@ impl Host {
         Ok(Duration::ZERO)
     }
 
-    /// Tells the authority to look, once all is there that it looks for.
+    /// Sets any DNS records, and asks the CA to validate the challenges.
     async fn tell(
         &mut self,
         theirs: &mut instant_acme::Order,
@@ -343,13 +341,13 @@ impl Host {
             Ok(()) => Ok(()),
             Err(error) => match http.refusal(error) {
                 refusal if refusal.retry_after.is_some() => Err(refusal),
-                // What is wrong with a proof, the next look tells of all.
+                // The next poll reports the errors of all challenges.
                 _ => Ok(()),
             },
         }
     }
 
-    /// Takes records out of the DNS again, which hurt nobody if they stay.
+    /// Removes the DNS records. Leftovers are harmless.
     async fn clean_up(&self, acme: &Acme, answers: &[Answer]) {
         if acme.proof() == Proof::Dns01
             && let Err(error) = dns::change(acme, Change::Remove, answers).await
@@ -381,7 +379,7 @@ impl Host {
         self.save(kept).await
     }
 
-    /// Waits after a refusal: for single names, for an authority that is away, or for one that wants to be left alone.
+    /// Records a backoff after a failure: for individual names, an unreachable CA, or a rate limit.
     async fn refused(
         &mut self,
         refusal: Refusal,
@@ -405,7 +403,7 @@ impl Host {
         match kind.as_deref() {
             None if retry_after.is_none() => record.miss(what, now),
             kind => {
-                // The account or the order is gone, as with an authority that was set up anew.
+                // The account or the order may be gone, for example because the CA was reset.
                 if kind == Some("accountDoesNotExist")
                     && let Some(session) = session
                 {
@@ -429,7 +427,7 @@ impl Host {
         self.save(kept).await
     }
 
-    /// The account with the authority, made where there is none.
+    /// The session with the CA. Creates the account if necessary.
     async fn session(&mut self, acme: &Acme) -> Result<&Session, StepError> {
         if self
             .session
@@ -477,7 +475,7 @@ impl Host {
         Ok(())
     }
 
-    /// Asks for the best moment to renew (RFC 9773). An authority that has no answer is no reason to wait with anything.
+    /// Requests renewal information (RFC 9773). A failure causes no backoff.
     async fn ask_when(
         &mut self,
         kept: &mut HostRecord,

@@ -8,19 +8,19 @@ use std::collections::BTreeMap;
 use instant_acme::OrderStatus;
 use serde::{Deserialize, Serialize};
 
-/// Names of one certificate; authorities take 25 at least.
+/// The maximum names in one certificate. CAs accept at least 25.
 pub const NAMES_MAX: usize = 25;
-/// Orders of a host within a day, whatever goes wrong, unless the operator asks for more. Authorities allow more.
+/// Orders of a host within a day, whatever goes wrong, unless the operator asks for more. CAs allow more.
 pub const ORDERS_A_DAY: usize = 10;
-/// A proof that failed is given again soon, as after a restart at the wrong moment, then after this, then after twice that, and
-/// so on: less than five times within an hour.
+/// The backoff for a failed challenge. The first retry is early, in case a restart caused the failure. The second wait then
+/// doubles each time, which makes fewer than five attempts per hour.
 const FIRST_WAIT: u64 = 20;
 const SECOND_WAIT: u64 = 10 * 60;
 const LONGEST_WAIT: u64 = DAY;
-/// Where the authority could not even be asked, nobody minds being asked sooner.
+/// The backoff for an unreachable CA. It is shorter, because these attempts count against no rate limit.
 const FIRST_WAIT_AWAY: u64 = 15;
 const LONGEST_WAIT_AWAY: u64 = 60 * 60;
-/// An authority that wants more is mistaken.
+/// A longer `Retry-After` is treated as a mistake.
 const LONGEST_RETRY_AFTER: u64 = 7 * DAY;
 /// An order that is not done by then never will be.
 const ORDER_LASTS: u64 = 3 * 60 * 60;
@@ -28,7 +28,7 @@ const ORDER_LASTS: u64 = 3 * 60 * 60;
 const FRESH: u64 = DAY;
 const DAY: u64 = 86_400;
 
-/// What is kept of a host.
+/// The stored ACME state of a host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Record {
@@ -38,9 +38,9 @@ pub struct Record {
     pub order: Option<Order>,
     /// When orders were made.
     pub ordered: Vec<u64>,
-    /// Names that could not be proven.
+    /// Names whose validation failed.
     pub unproven: BTreeMap<String, Failure>,
-    /// Why nothing at all goes on.
+    /// A failure that pauses all orders for the host.
     pub refused: Option<Failure>,
     /// Whether somebody wants a new certificate now.
     pub is_wanted: bool,
@@ -50,7 +50,7 @@ pub struct Record {
     pub issued_at: u64,
 }
 
-/// A certificate with what is known of its end.
+/// A certificate with its expiry and renewal time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Issued {
     /// In ASCII form.
@@ -63,7 +63,7 @@ pub struct Issued {
     pub ends: u64,
     /// The moment at which it is renewed.
     pub renewed_at: u64,
-    /// When the authority is asked again for the best moment.
+    /// The pause until renewal information is requested again.
     pub asked_at: Pause,
 }
 
@@ -74,22 +74,22 @@ pub struct Pause {
     pub seconds: u64,
 }
 
-/// An order, from the moment on at which its key exists.
+/// An order. It is stored as soon as its key exists.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Order {
     pub names: Vec<String>,
     /// PEM.
     pub key: String,
     pub began: u64,
-    /// Whether the authority is told which certificate it replaces.
+    /// Whether the CA is told which certificate it replaces.
     pub replaces: bool,
-    /// Where the authority has it.
+    /// The order's URL at the CA.
     pub url: Option<String>,
-    /// What the authority is answered.
+    /// The challenge responses.
     pub answers: Vec<Answer>,
 }
 
-/// The proof for one name (RFC 8555 §8.1).
+/// The challenge response for one name (RFC 8555 §8.1).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answer {
     pub name: String,
@@ -98,36 +98,36 @@ pub struct Answer {
     pub text: String,
 }
 
-/// What did not work, and how long nobody tries it again.
+/// A failure and its backoff.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
-    /// In words, as the authority has them.
+    /// The CA's error message.
     pub what: String,
     /// How often in a row.
     pub count: u32,
     pub pause: Pause,
-    /// The seconds of it that the authority wants, whoever is in a hurry.
+    /// The seconds of the pause that the CA demanded, which an operator cannot skip.
     pub least: u64,
 }
 
-/// What to do next, before the authority is asked.
+/// What to do next, before the CA is asked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Nothing until then.
+    /// Wait until this time.
     Rest(u64),
-    /// Keep an order for these names, with a new key.
+    /// Store an order for these names, with a new key.
     Begin(Vec<String>),
-    /// Tell the authority of the order that is kept.
+    /// Submit the stored order to the CA.
     Announce,
-    /// Ask the authority how the order is.
+    /// Poll the order.
     Ask,
-    /// Give an order up that fits the configuration no more.
+    /// Abandon an order that no longer matches the configuration.
     Forget,
     /// Ask when to renew.
     AskWhen,
 }
 
-/// What the authority says of an order.
+/// An order's state at the CA.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Seen {
     pub status: OrderStatus,
@@ -136,11 +136,11 @@ pub struct Seen {
     pub problem: Option<String>,
 }
 
-/// How the proof for a name is.
+/// The validation status of a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Proven {
     Yes,
-    /// The authority wants this, and has been told or not that it is there.
+    /// The CA expects this response. `is_told` is true once the challenge has been reported as ready.
     Open {
         answer: Answer,
         is_told: bool,
@@ -151,13 +151,13 @@ pub enum Proven {
 /// What an order needs next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Next {
-    /// Keep these answers, so that every member gives them.
+    /// Store these challenge responses, so that every member serves them.
     Answer(Vec<Answer>),
-    /// Tell the authority to look.
+    /// Ask the CA to validate the challenges.
     Tell,
     /// Ask again later.
     Wait,
-    /// Send the request with the key that is kept.
+    /// Send the CSR for the stored key.
     Finalise,
     /// Get the certificate.
     Fetch,
@@ -176,7 +176,7 @@ impl Pause {
 }
 
 impl Failure {
-    /// One more; `known` is the one before. `wait` says how long, for how many.
+    /// The failure that follows `known`. `wait` maps the number of failures to the backoff.
     fn after(known: Option<&Failure>, what: String, now: u64, wait: fn(u32) -> u64) -> Self {
         let count = known.map_or(0, |known| known.count).saturating_add(1);
         Failure {
@@ -191,7 +191,7 @@ impl Failure {
     }
 }
 
-/// After so many failures in a row.
+/// The backoff in seconds after `count` consecutive failures.
 fn wait(count: u32) -> u64 {
     match count {
         0 | 1 => FIRST_WAIT,
@@ -199,7 +199,7 @@ fn wait(count: u32) -> u64 {
     }
 }
 
-/// The same for an authority that gives no answer.
+/// The backoff for an unreachable CA.
 fn wait_away(count: u32) -> u64 {
     doubled(FIRST_WAIT_AWAY, count.saturating_sub(1)).min(LONGEST_WAIT_AWAY)
 }
@@ -209,7 +209,7 @@ fn doubled(first: u64, times: u32) -> u64 {
 }
 
 impl Record {
-    /// Sees to what a clock has left that was ahead: what began in the future begins now. Whether there was any.
+    /// Moves future timestamps, written by a clock that was ahead, to `now`. Returns whether there were any.
     pub fn set_right(&mut self, now: u64) -> bool {
         let failures = self.unproven.values_mut().chain(&mut self.refused);
         let pauses = failures.map(|failure| &mut failure.pause.began);
@@ -280,7 +280,7 @@ impl Record {
         Step::Rest(retries.chain(renewal).min().unwrap_or(now + DAY))
     }
 
-    /// The last barrier before the limits of the authority, should anything above be wrong.
+    /// Enforces the daily limit on orders, as a last protection against the CA's rate limits.
     fn unless_too_many(&self, now: u64, step: Step) -> Step {
         self.limited_until(now).map_or(step, Step::Rest)
     }
@@ -296,7 +296,7 @@ impl Record {
         all.filter(|at| at.saturating_add(DAY) > now).collect()
     }
 
-    /// Notes, before the authority hears of it, that an order is made.
+    /// Counts an order. Call it before the order is submitted.
     pub fn count(&mut self, now: u64) {
         self.ordered = self.recent(now);
         self.ordered.push(now);
@@ -322,7 +322,7 @@ impl Record {
             old.ends > now && old.names.iter().any(|name| !issued.names.contains(name))
         };
         self.certificates.retain(is_useful);
-        // Of the older ones the newest has all that could be proven until then.
+        // One older certificate is enough: the newest has all names that could be validated at its time.
         self.certificates.truncate(1);
         self.certificates.insert(0, issued);
     }
@@ -342,7 +342,7 @@ impl Record {
         }
     }
 
-    /// Waits after a refusal, as long as the authority said at least.
+    /// Backs off after a refusal, for at least the CA's `Retry-After`.
     pub fn refuse(&mut self, what: String, now: u64, retry_after: Option<u64>) {
         let known = self.refused.as_ref();
         let mut failure = Failure::after(known, what, now, wait);
@@ -351,7 +351,7 @@ impl Record {
         self.refused = Some(failure);
     }
 
-    /// Waits for an authority that gives no answer.
+    /// Backs off because the CA is unreachable.
     pub fn miss(&mut self, what: String, now: u64) {
         let known = self.refused.as_ref();
         self.refused = Some(Failure::after(known, what, now, wait_away));
@@ -359,7 +359,7 @@ impl Record {
 }
 
 impl Order {
-    /// What comes next after the authority has said how the order is.
+    /// The next step, given the order's state at the CA.
     pub fn next(&self, seen: &Seen, now: u64) -> Next {
         let failed = seen.names.iter().filter_map(|(name, proven)| match proven {
             Proven::No(what) => Some((name.clone(), what.clone())),
@@ -394,7 +394,7 @@ impl Order {
                 } else if open.iter().any(|(_, is_told)| !is_told) {
                     Next::Tell
                 } else if open.is_empty() && !failed.is_empty() {
-                    // All is known that this order can tell.
+                    // All validations have finished.
                     Next::End(failed, String::new())
                 } else {
                     Next::Wait

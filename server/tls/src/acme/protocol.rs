@@ -16,7 +16,7 @@ use super::orders::{Answer, Issued, Order, Pause, Proven, Seen};
 use super::renewal::Window;
 use crate::certificate::CertificateInfo;
 
-/// Since 1970.
+/// Converts a time to Unix seconds.
 pub fn seconds(time: SystemTime) -> u64 {
     time.duration_since(UNIX_EPOCH)
         .unwrap_or_default()
@@ -51,7 +51,7 @@ pub fn leaf(issued: &Issued) -> Option<CertificateDer<'static>> {
     CertificateDer::from_pem_slice(issued.chain.as_bytes()).ok()
 }
 
-/// The certificate that the authority has given, to be renewed when its time comes.
+/// The certificate that the CA has given, to be renewed when its time comes.
 pub fn issued(chain: String, key: String, now: u64) -> Result<Issued, Refusal> {
     let leaf = CertificateDer::from_pem_slice(chain.as_bytes());
     let leaf = leaf
@@ -79,7 +79,7 @@ fn challenge(proof: Proof) -> ChallengeType {
     }
 }
 
-/// How the order is, name by name while that matters.
+/// The status of the order, and of each name if that still matters.
 pub async fn seen(
     order: &mut instant_acme::Order,
     proof: Proof,
@@ -139,7 +139,7 @@ fn proven<'a>(
     }
 }
 
-/// Tells the authority that the answers are there.
+/// Reports the challenges as ready for validation.
 pub async fn tell(
     order: &mut instant_acme::Order,
     proof: Proof,

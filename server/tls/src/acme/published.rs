@@ -10,7 +10,7 @@ use super::host_key;
 use super::orders::{Answer, Issued, Record};
 use super::records::{Error, Vault};
 
-/// After records could not be read.
+/// The retry delay after a failed read.
 const RETRY: Duration = Duration::from_secs(5);
 
 /// This member's view of the ACME records, refreshed whenever they change.
@@ -19,16 +19,16 @@ pub struct Published {
     config: ConfigWatch,
     /// The answers of each host, with the version of the record that they are from.
     answers: Mutex<HashMap<String, (u64, Vec<Answer>)>>,
-    /// Certificates are taken up by one at a time, in the order of their records.
+    /// The installed certificates. The lock makes refreshes run one at a time, in the order of the records.
     presented: tokio::sync::Mutex<HashMap<String, Vec<Issued>>>,
     take: Take,
 }
 
-/// Shows the certificates of a host to clients from now on.
+/// Installs a host's certificates.
 type Take = Box<dyn Fn(&str, &[Issued]) + Send + Sync>;
 
 impl Published {
-    /// `take` is told of new certificates.
+    /// `take` is called with a host's certificates whenever they change.
     pub fn new(
         vault: Vault,
         config: ConfigWatch,
@@ -43,7 +43,7 @@ impl Published {
         }
     }
 
-    /// Where the records lie.
+    /// The storage of the records.
     pub fn vault(&self) -> &Vault {
         &self.vault
     }
@@ -60,7 +60,7 @@ impl Published {
                 continue;
             }
             let (record, version) = self.vault.open::<Record>(&key).await?;
-            // Kept under another secret, while that is being changed on all members: what is shown stays.
+            // The record may be encrypted with another secret during a rotation. Keep the current certificates.
             let Some(record) = record else {
                 let none = (version, Vec::new());
                 self.answers.lock().insert(host.name.clone(), none);
@@ -77,7 +77,7 @@ impl Published {
         Ok(())
     }
 
-    /// Goes on with that for ever.
+    /// Refreshes whenever the records or the configuration change.
     pub async fn follow(&self) {
         let (mut changes, mut config) = (self.vault.changes(), self.config.clone());
         loop {
@@ -93,8 +93,8 @@ impl Published {
         }
     }
 
-    /// The answer that fits. Who orders may have written it a moment ago, and the authority asks every member at once: all
-    /// that was written is waited for before anybody is told that there is none.
+    /// Finds a challenge response. The ordering member may have only just written it, and the CA can query any member, so this
+    /// catches up with the store before it returns `None`.
     pub async fn answer(&self, fits: impl Fn(&Answer) -> bool) -> Option<Answer> {
         if let Some(answer) = self.find(&fits) {
             return Some(answer);

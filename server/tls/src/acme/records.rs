@@ -18,7 +18,7 @@ use crate::{Error as TlsError, Seal, local};
 /// Why nothing was read or written.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Somebody else has written it since it was read: to be read again.
+    /// The record has changed since it was read, and must be read again.
     #[error("another member changed the ACME record")]
     Changed,
     /// The database or the cluster gives no answer.
@@ -26,26 +26,26 @@ pub enum Error {
     Away(String),
 }
 
-/// A value, and what tells whether it has been changed since.
+/// A value and its version.
 pub type Versioned = (Vec<u8>, u64);
 
-/// Where sealed records lie.
+/// A key-value store for encrypted records.
 #[async_trait]
 pub trait Records: Send + Sync + 'static {
-    /// What is under a key, as far as it is known here.
+    /// Reads a key from the local copy, which may be stale.
     async fn get(&self, key: &str) -> Result<Option<Versioned>, Error>;
 
-    /// Replaces what was read at this version (0: nothing was there). The new version.
+    /// Writes a value if the key is still at `version` (0 if absent). Returns the new version.
     async fn put(&self, key: &str, value: Vec<u8>, version: u64) -> Result<u64, Error>;
 
-    /// Waits until all is known here that anybody has put before.
+    /// Waits until all earlier writes are visible on this member.
     async fn catch_up(&self) -> Result<(), Error>;
 
     /// Changes whenever something may have been put.
     fn changes(&self) -> watch::Receiver<()>;
 }
 
-/// Reads and writes records, sealed.
+/// Reads and writes records with encryption.
 #[derive(Clone)]
 pub struct Vault {
     records: Arc<dyn Records>,
@@ -58,7 +58,7 @@ impl Vault {
         Vault { records, seal }
     }
 
-    /// What is under a key, and its version. `None`: nothing, or what was sealed under another secret.
+    /// Reads a record and its version. The record is `None` if it is absent or encrypted with another secret.
     pub async fn open<T: DeserializeOwned>(&self, key: &str) -> Result<(Option<T>, u64), Error> {
         let Some((sealed, version)) = self.records.get(key).await? else {
             return Ok((None, 0));
@@ -68,7 +68,7 @@ impl Vault {
         Ok((read, version))
     }
 
-    /// The same for who writes it next, and begins anew where nothing can be read.
+    /// Reads a record for an update. A missing or unreadable one is replaced by the default.
     pub async fn read<T: DeserializeOwned + Default>(&self, key: &str) -> Result<(T, u64), Error> {
         let (read, version) = self.open(key).await?;
         if read.is_none() && version > 0 {
@@ -80,13 +80,13 @@ impl Vault {
         Ok((read.unwrap_or_default(), version))
     }
 
-    /// The version of what is under a key; 0: nothing is.
+    /// A record's version, or 0 if it is absent.
     pub async fn version(&self, key: &str) -> Result<u64, Error> {
         let there = self.records.get(key).await?;
         Ok(there.map_or(0, |(_, version)| version))
     }
 
-    /// Replaces what was read at this version. The new version.
+    /// Writes a record if it is still at `version`. Returns the new version.
     pub async fn write(
         &self,
         key: &str,
@@ -106,10 +106,10 @@ impl Vault {
     }
 }
 
-/// Rows of a database that this server has for itself.
+/// The records of a single server, in its database.
 pub struct Rows {
     storage: Arc<dyn Storage>,
-    /// Everything read or written, and how often that changed.
+    /// A cache of the records and their versions.
     known: Mutex<HashMap<String, Option<Versioned>>>,
     changes: watch::Sender<()>,
 }
@@ -175,10 +175,10 @@ impl Records for Rows {
     }
 }
 
-/// The key file of a server's own records, made on first use. Without it, as after a restore elsewhere, they begin anew.
+/// Reads or creates a single server's key for its records. Without the file, for example after a restore, ACME starts over.
 ///
 /// # Errors
-/// [`TlsError::Io`] where it cannot be read or written.
+/// [`TlsError::Io`] if it cannot be read or written.
 pub fn own_seal(data_directory: &Path) -> Result<Seal, TlsError> {
     let path = data_directory.join("acme.key");
     let secret = match fs::read(&path) {

@@ -8,7 +8,7 @@ pub struct Window {
 }
 
 impl Window {
-    /// Where the authority suggests none: around the moment at which a third of the certificate's life is left.
+    /// The default if the CA suggests no window: around the time at which a third of the lifetime is left.
     pub fn of_life(begins: u64, ends: u64) -> Self {
         let life = ends.saturating_sub(begins);
         Window {
@@ -56,7 +56,7 @@ mod tests {
         assert_eq!(window.moment(Some(150), 7), 150);
         assert_eq!(window.moment(Some(250), 7), 107);
         assert_eq!(window.moment(Some(50), 7), 107);
-        // Nonsense of an authority is no reason to panic.
+        // Nonsense of a CA is no reason to panic.
         let turned = Window { start: 9, end: 3 };
         assert_eq!(turned.moment(None, 7), 9);
     }

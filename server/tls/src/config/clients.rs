@@ -18,7 +18,7 @@ use rustls::{
 
 use crate::{Error, pem};
 
-/// Adds the authorities of a PEM file, and returns their certificates.
+/// Adds the CAs of a PEM file, and returns their certificates.
 pub fn add_authorities(
     file: &Path,
     roots: &mut RootCertStore,
@@ -36,7 +36,7 @@ pub fn add_authorities(
     Ok(certificates)
 }
 
-/// The authorities whose client certificates log in.
+/// The CAs whose client certificates log in.
 #[derive(Debug)]
 pub struct ClientAuthorities(Arc<dyn ClientCertVerifier>);
 
@@ -55,7 +55,7 @@ impl ClientAuthorities {
         Ok(ClientAuthorities(verifier))
     }
 
-    /// Whether the first of a chain, which its client has the key of, may log anybody in now.
+    /// Checks that a chain's leaf, whose key the client holds, is currently valid for a login.
     pub fn check(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Result<(), TlsError> {
         let (certificate, others) = chain
             .split_first()

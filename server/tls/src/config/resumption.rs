@@ -13,8 +13,8 @@ use rustls::ServerConfig;
 use rustls::pki_types::CertificateDer;
 use rustls::server::{ProducesTickets, StoresServerSessions};
 
-/// The longest session that is kept or sealed. A session holds the certificates that its client showed, which may be
-/// any; of the longest the cache would take a gigabyte. Who shows so many does a full handshake each time.
+/// The maximum size of a cached session or ticket. Sessions contain the client's certificates, so without a limit the cache could
+/// take a gigabyte. A client that exceeds it does a full handshake each time.
 const MAX_BYTES: usize = 4 * 1024;
 
 /// Tells apart what may be resumed from what may not.

@@ -30,9 +30,9 @@ use super::{ALPN_SERVER, NEWER_VERSION};
 pub struct ServerConfigs {
     pub starttls: Arc<ServerConfig>,
     pub direct: Arc<ServerConfig>,
-    /// Where we connect.
+    /// For outbound connections.
     pub connecting: Arc<ClientConfig>,
-    /// The same, for those with whom nothing older than TLS 1.3 is spoken.
+    /// For outbound connections that require TLS 1.3.
     pub connecting_newer: Arc<ClientConfig>,
 }
 
@@ -70,7 +70,7 @@ impl ServerConfigs {
     }
 }
 
-/// Takes any certificate, and the signature of its key alone.
+/// Accepts any certificate, and verifies only the handshake signature.
 #[derive(Debug)]
 struct AnyCertificate(WebPkiSupportedAlgorithms);
 
@@ -158,7 +158,7 @@ impl ServerCertVerifier for AnyCertificate {
 }
 
 impl ClientCertVerifier for AnyCertificate {
-    /// Without one there is dialback.
+    /// A server without a certificate can still use dialback.
     fn client_auth_mandatory(&self) -> bool {
         false
     }

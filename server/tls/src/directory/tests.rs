@@ -63,7 +63,7 @@ impl Drop for Folder {
     }
 }
 
-/// An authority below a root, and what it signs.
+/// A CA below a root, and what it signs.
 struct Authority {
     pem: String,
     issuer: Issuer<'static, KeyPair>,

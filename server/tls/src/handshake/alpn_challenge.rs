@@ -19,13 +19,13 @@ use crate::{ClientSocket, Error, TlsContext};
 
 const PROTOCOL: &[u8] = b"acme-tls/1";
 
-/// Whether this is no client: §3 has the authority offer this protocol alone.
+/// Whether the peer is a validating CA, which offers only this ALPN protocol (§3).
 pub fn is_wanted(hello: &ClientHello<'_>) -> bool {
     let protocols = hello.alpn().map(Iterator::collect::<Vec<_>>);
     protocols.is_some_and(|all| all == [PROTOCOL])
 }
 
-/// Shows the certificate that is the proof, and closes. What it came to is no connection in any case.
+/// Presents the challenge certificate and closes. This never results in a usable connection.
 pub async fn give(
     context: &TlsContext,
     start: StartHandshake<ClientSocket>,

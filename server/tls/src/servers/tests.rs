@@ -27,7 +27,7 @@ fn params(names: &[&str]) -> CertificateParams {
     params
 }
 
-/// An authority that servers here trust.
+/// A CA that servers here trust.
 struct Authority {
     issuer: Issuer<'static, KeyPair>,
     trusted: ServerAuthorities,
@@ -258,7 +258,7 @@ fn an_authority_with_bounds_stays_within_them() {
     );
 }
 
-/// A server with the local authority's certificates, and what trusts that authority.
+/// A server with the local CA's certificates, and what trusts that CA.
 fn server(hosts: &[&str]) -> (TlsContext, ServerAuthorities) {
     let directory = Directory::new();
     let mut config = directory.config(hosts);

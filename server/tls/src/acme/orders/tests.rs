@@ -201,7 +201,7 @@ impl Dice {
     }
 }
 
-/// What an authority remembers.
+/// What a CA remembers.
 #[derive(Default)]
 struct Authority {
     /// When orders were made, by a clock that is right.
