@@ -5,7 +5,7 @@
 use eider_config::{Balancing, ExternalComponent};
 use eider_xmpp::jid::Jid;
 
-/// Shares where any number of connections serves. Up to six connections get exactly the same number.
+/// The number of shares if connections are unlimited. It divides evenly among up to six connections.
 const SHARES: u32 = 60;
 
 /// How many shares there are.
@@ -32,7 +32,7 @@ pub fn share(component: &ExternalComponent, from: &Jid, to: &Jid) -> u32 {
     (hash([from.as_bytes(), to.as_bytes()]) % u64::from(shares)) as u32
 }
 
-/// FNV-1a with the last step of MurmurHash3: nobody gains from addresses that fall together, and it is the same everywhere.
+/// FNV-1a with MurmurHash3's finaliser. Collisions give an attacker nothing, and the result is the same on every member.
 fn hash(parts: [&[u8]; 2]) -> u64 {
     let mut hash = 0xcbf2_9ce4_8422_2325_u64;
     for part in parts {
@@ -49,7 +49,6 @@ fn hash(parts: [&[u8]; 2]) -> u64 {
 /// A connection that serves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Candidate {
-    /// Which it is.
     pub key: u64,
     /// Its number among `instances`.
     pub number: u32,
@@ -129,7 +128,7 @@ pub fn place<T: Ord>(
     if let Some(free) = (0..component.instances()).find(is_free) {
         return (free, None);
     }
-    // Mostly it is dead, and nobody knows.
+    // That connection has probably died unnoticed.
     let silent = all.iter().min_by_key(|one| heard(one));
     silent.map_or((0, None), |one| (one.number, Some(one.key)))
 }

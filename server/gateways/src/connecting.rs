@@ -18,7 +18,7 @@ use tokio::time::{sleep, timeout};
 use crate::Shared;
 use crate::stream::{ComponentChannel, handshake, serve_as};
 
-/// Begins to connect wherever the configuration says so and nobody does.
+/// Starts a task for each configured outbound connection that has none.
 pub fn begin(shared: &Arc<Shared>, config: &Config) {
     for component in &config.components {
         for address in &component.connect {
@@ -30,7 +30,7 @@ pub fn begin(shared: &Arc<Shared>, config: &Config) {
     }
 }
 
-/// Is connected to an address, again and again, for as long as the configuration names it.
+/// Connects and reconnects to an address for as long as it is configured.
 async fn keep(shared: Arc<Shared>, target: (String, String)) {
     let (name, address) = (target.0.as_str(), target.1.as_str());
     let mut failures = 0;

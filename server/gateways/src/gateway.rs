@@ -22,9 +22,9 @@ use tokio_util::sync::CancellationToken;
 use crate::balance;
 use crate::balance::{Assignment, Candidate};
 
-/// A component that restarts is back within this time: what nobody keeps waits so long for it.
+/// How long stanzas that are not in the outbox wait for a component to reconnect.
 pub const RETURN: Duration = Duration::from_secs(10);
-/// Pairs of domains and shares that something waits for.
+/// The maximum number of queues, one for each pair of domains and share.
 const LINES_MAX: usize = 10_000;
 /// Unanswered requests of a component for which the asking connection is remembered.
 const REQUESTS_MAX: usize = 4_096;
@@ -38,21 +38,20 @@ enum Route {
     Connection(u64),
 }
 
-/// What goes from one domain here to one of the component's, as far as it is in one share.
+/// The queue from one local domain to one of the component's domains, for one route.
 pub struct Line {
-    /// Ours.
+    /// The local domain.
     pub from: String,
-    /// The component's.
+    /// The component's domain.
     pub to: String,
     route: Route,
-    /// What waits.
     pub queue: Queue,
     /// The connection that has stanzas of it which are not confirmed, and how many.
     held: Mutex<(u64, usize)>,
 }
 
 impl Line {
-    /// The next stanza for a connection. None as long as another one may not have all before it.
+    /// The next stanza for a connection. Returns `None` while another connection has unconfirmed stanzas from this line.
     pub fn take(&self, connection: u64) -> Option<Waiting> {
         let mut held = self.held.lock();
         if held.1 > 0 && held.0 != connection {
@@ -63,7 +62,7 @@ impl Line {
         Some(waiting)
     }
 
-    /// So many stanzas are confirmed, or wait again. Whether any other connection may go on.
+    /// Releases stanzas that were confirmed or requeued. Returns whether another connection may now take from this line.
     fn let_go(&self, stanzas: usize) -> bool {
         let mut held = self.held.lock();
         held.1 -= stanzas;
@@ -73,46 +72,43 @@ impl Line {
 
 /// A stanza that a connection has written.
 pub struct Written {
-    /// Where it waited.
+    /// The line that it came from.
     pub line: Arc<Line>,
-    /// Itself.
     pub waiting: Waiting,
 }
 
-/// A connection that serves.
+/// An authenticated connection of the component.
 pub struct Place {
     candidate: Candidate,
-    /// Where from.
     pub peer: SocketAddr,
-    /// When it came.
+    /// When it connected.
     pub since: Instant,
-    /// When it last said something.
+    /// When it last sent something.
     pub heard: Mutex<Instant>,
-    /// Something may wait for it.
+    /// Notified when stanzas may be queued for it.
     pub news: Notify,
-    /// The id of the request by which it is asked what it has.
+    /// The id of its unanswered ping.
     pub asked: Mutex<Option<String>>,
     /// It has sent its first stanza.
     pub spoke: Notify,
-    /// The request is answered.
+    /// Notified when the ping is answered.
     pub answered: Notify,
     ended: CancellationToken,
     why: Mutex<Option<StreamError>>,
 }
 
 impl Place {
-    /// Which connection it is.
     pub fn key(&self) -> u64 {
         self.candidate.key
     }
 
-    /// Has it end, and told why.
+    /// Tells the connection to close with this stream error.
     pub fn end(&self, why: StreamError) {
         self.why.lock().get_or_insert(why);
         self.ended.cancel();
     }
 
-    /// Why it has to end, once it has to.
+    /// Waits until the connection must close, and returns the reason.
     pub async fn ended(&self) -> StreamError {
         self.ended.cancelled().await;
         let why = self.why.lock().clone();
@@ -120,7 +116,6 @@ impl Place {
     }
 }
 
-/// Who speaks for a component.
 struct Inner {
     places: Vec<Arc<Place>>,
     lines: HashMap<(String, String, Route), Arc<Line>, RandomState>,
@@ -141,7 +136,7 @@ pub struct Gateway {
 }
 
 impl Gateway {
-    /// Nobody is connected. The bytes that wait count among those of all.
+    /// Creates the state without connections. `all_bytes` counts the queued bytes of all components.
     pub fn new(all_bytes: Arc<AtomicUsize>) -> Gateway {
         Gateway {
             inner: Mutex::new(Inner {
@@ -157,10 +152,10 @@ impl Gateway {
         }
     }
 
-    /// Takes a stanza.
+    /// Queues a stanza.
     ///
     /// # Errors
-    /// Where there is no room, or nobody has been connected for a while and nobody keeps it.
+    /// If the queue is full, or if the component has been disconnected for a while and the stanza is not in the outbox.
     pub fn push(
         &self,
         component: &ExternalComponent,
@@ -208,7 +203,7 @@ impl Gateway {
         inner.requests.push_back((request, place.key()));
     }
 
-    /// There may be something in the outbox from an earlier run.
+    /// Makes the queues for these domains check the outbox for messages from an earlier run.
     pub fn read_outbox(&self, component: &ExternalComponent, from: &str, to: &str) {
         let mut inner = self.inner.lock();
         for share in 0..balance::shares(component) {
@@ -219,7 +214,7 @@ impl Gateway {
         }
     }
 
-    /// A connection speaks for the component from now on; the one whose place it takes ends, being told `replaced`.
+    /// Registers a connection. If it replaces another, that one is closed with `replaced`.
     pub fn enter(
         &self,
         component: &ExternalComponent,
@@ -257,7 +252,7 @@ impl Gateway {
         place
     }
 
-    /// A connection has ended: what it has not confirmed is for whoever has its share now.
+    /// Removes a connection, and requeues its unconfirmed stanzas for the new owners of its shares.
     pub fn leave(&self, place: &Place, unconfirmed: impl DoubleEndedIterator<Item = Written>) {
         let mut inner = self.inner.lock();
         for Written { line, waiting } in unconfirmed.rev() {
@@ -286,12 +281,12 @@ impl Gateway {
         }
     }
 
-    /// What a connection has to look at for stanzas.
+    /// The lines that have work for this connection.
     pub fn lines_of(&self, component: &ExternalComponent, place: &Place) -> Vec<Arc<Line>> {
         self.lines(component, |has| has == Some(place.key()))
     }
 
-    /// What waits though nobody is there who gets it.
+    /// The lines that have work but no connection.
     pub fn lines_of_nobody(&self, component: &ExternalComponent) -> Vec<Arc<Line>> {
         self.lines(component, |has| has.is_none())
     }
@@ -317,12 +312,11 @@ impl Gateway {
         lines.cloned().collect()
     }
 
-    /// All there are.
     pub fn all_lines(&self) -> Vec<Arc<Line>> {
         self.inner.lock().lines.values().cloned().collect()
     }
 
-    /// Forgets lines that nothing waits in. Whether none is left, nor any connection.
+    /// Removes idle lines. Returns true if no lines and no connections are left.
     pub fn forget_idle(&self) -> bool {
         let mut inner = self.inner.lock();
         inner.lines.retain(|_, line| !line.queue.close_if_idle());
@@ -339,7 +333,7 @@ impl Gateway {
         self.inner.lock().answers_pings
     }
 
-    /// The connections there are.
+    /// The current connections.
     pub fn places(&self) -> Vec<Arc<Place>> {
         self.inner.lock().places.clone()
     }

@@ -41,17 +41,17 @@ use tokio_util::task::TaskTracker;
 
 use self::gateway::Gateway;
 
-/// What components are connected with.
+/// The dependencies of the component service.
 pub struct ComponentsParts {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: ConfigWatch,
     /// Certificates.
     pub tls: Arc<TlsContext>,
     /// The outbox.
     pub storage: Arc<dyn Storage>,
-    /// Takes what comes.
+    /// Routes incoming stanzas.
     pub arrivals: Arc<dyn InboundRoute>,
-    /// Who is here: some components are told.
+    /// Bound sessions, whose presence privileged components receive.
     pub sessions: Arc<Sessions>,
     /// Traffic classes.
     pub policy: Arc<Policy>,
@@ -77,7 +77,7 @@ struct Shared {
 pub struct Components(Arc<Shared>);
 
 impl Components {
-    /// Nobody is connected.
+    /// Creates the service without connections.
     pub fn new(parts: ComponentsParts) -> Components {
         let shared = Arc::new(Shared {
             parts,
@@ -100,10 +100,10 @@ impl Components {
         self.0.tasks.track_future(serving).await;
     }
 
-    /// Goes on with what an earlier run has left for components.
+    /// Resumes delivery of the messages that an earlier run left in the outbox.
     ///
     /// # Errors
-    /// Storage's.
+    /// If a database query fails.
     pub async fn take_up(&self) -> Result<(), eider_storage::Error> {
         let pairs = self.0.parts.storage.outbox_pairs().await?;
         let config = self.0.parts.config.borrow().clone();
@@ -116,7 +116,7 @@ impl Components {
         Ok(())
     }
 
-    /// To be held by whoever changes which components there are.
+    /// The lock to hold while adding or removing components.
     pub async fn in_turn(&self) -> impl Drop + '_ {
         self.0.turn.lock().await
     }
@@ -129,7 +129,7 @@ impl Components {
         self.0.cleared.write(&*self.0.parts.storage).await;
     }
 
-    /// Done once half of the room for a domain is free.
+    /// Waits until a domain's queue is at most half full.
     async fn half_empty(&self, domain: &str) {
         let config = self.0.parts.config.borrow().clone();
         let Some(component) = config.component(domain) else {

@@ -14,7 +14,7 @@ use eider_xmpp::payload::{delegation, privilege};
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 
-/// What a component is told when it connects: a message of each host whose accounts it may do something for.
+/// The messages for a component that connects: one from each host that grants it permissions.
 pub fn announcements(config: &Config, component: &ExternalComponent) -> Vec<Stanza> {
     let delegations = component.delegations.iter();
     let delegated = delegations.map(|one| (one.namespace.as_str(), one.attributes.as_slice()));
@@ -59,7 +59,7 @@ fn is_told_rosters(component: &ExternalComponent) -> bool {
     component.privileges.roster_push && component.privileges.roster.allows(false)
 }
 
-/// The presence of a client as a component is told it, where it may be.
+/// A client's presence for a component, if the component may receive it.
 pub fn presence_for(
     config: &Config,
     component: &ExternalComponent,
@@ -75,9 +75,9 @@ pub fn presence_for(
 
 /// Tells components what happens.
 pub struct Watcher {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: ConfigWatch,
-    /// The way to them.
+    /// The route to components.
     pub remote_domains: Arc<RemoteDomains>,
 }
 

@@ -17,7 +17,7 @@ use crate::gateway::{Gateway, Place};
 /// The receiving side of one component connection.
 pub struct Reading<'a> {
     shared: &'a Shared,
-    /// As the configuration has it now.
+    /// The component's current configuration.
     component: ExternalComponent,
     gateway: &'a Gateway,
     place: &'a Place,
@@ -43,7 +43,7 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// A reload holds for open streams too: for their names, their secret and their class.
+    /// Applies reloaded names, secret and traffic class to the open stream.
     fn follow(&mut self, config: &Config) -> Result<(), StreamEnd> {
         let now = config.component(&self.component.name);
         let now = now.filter(|now| now.name == self.component.name);
@@ -148,7 +148,7 @@ impl<'a> Reading<'a> {
         Ok(())
     }
 
-    /// Some forget an address now and then: that costs them the stanza, not the stream.
+    /// Some components occasionally omit an address. Only the stanza is rejected, and the stream stays open.
     fn refuse(&self, from: &Jid, stanza: &Stanza) {
         let condition = if stanza.bad_to() {
             StanzaCondition::JidMalformed

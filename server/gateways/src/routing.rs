@@ -14,7 +14,7 @@ use crate::Components;
 
 /// The [`OutboundRoute`] that chooses between components and federation.
 pub struct OutboundRouter {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: ConfigWatch,
     /// Other servers.
     pub servers: Arc<Federation>,

@@ -25,7 +25,7 @@ use crate::Shared;
 use crate::reading::Reading;
 use crate::writing::Writing;
 
-/// A component may take so long to confirm what it has when the server stops.
+/// How long a shutdown waits for a component's confirmations.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The log shows this much of a name that nobody has checked.
 const NAME_CHARS_MAX: usize = 253;
@@ -34,15 +34,14 @@ const NAME_CHARS_MAX: usize = 253;
 pub struct Accepted {
     /// Nothing was read from it.
     pub socket: Box<dyn Bytes>,
-    /// Where from.
+    /// The component's address.
     pub peer: SocketAddr,
-    /// Its place at the listener, where that is here.
+    /// The listener's permit, if the socket is on this member.
     pub permit: Option<ConnectionPermit>,
     /// Whether it begins with TLS.
     pub has_tls: bool,
 }
 
-/// A component's stream.
 pub type ComponentChannel = Channel<Box<dyn Bytes>>;
 
 /// Serves a connection to its end.
@@ -94,7 +93,7 @@ pub async fn serve(shared: Arc<Shared>, accepted: Accepted) {
     }
 }
 
-/// Serves a component that has shown who it is, to the end of its stream. `from`: where its socket is, and whether that is here.
+/// Serves an authenticated component until its stream ends. `from` is its address, and whether its socket is local.
 pub async fn serve_as(
     shared: &Arc<Shared>,
     component: &ExternalComponent,
@@ -137,7 +136,7 @@ fn advice(end: &StreamEnd) -> &'static str {
     }
 }
 
-/// Header and handshake: who it is. `asked_for` receives the name in the header.
+/// Reads the header and the handshake, and returns the component. `asked_for` receives the name in the header.
 async fn begin(
     config: &Config,
     channel: &mut ComponentChannel,
@@ -173,12 +172,12 @@ async fn begin(
         return Err(StreamError::with_text(StreamCondition::NotAuthorized, text).into());
     }
     let welcome = Element::new("handshake", ns::CLIENT).to_xml();
-    // It is written once the connection has its place: else one that has read it could be overtaken by the one before it.
+    // Flushed only after registration. Otherwise an earlier connection could register later and replace this one.
     channel.writer.send(welcome.as_bytes());
     Ok(component.clone())
 }
 
-/// What whoever knows the secret says on the stream with this id.
+/// The expected content of `<handshake/>` for this stream id and secret.
 pub fn handshake(id: &str, secret: &str) -> String {
     let text = format!("{id}{secret}");
     let hash = digest(&SHA1_FOR_LEGACY_USE_ONLY, text.as_bytes());

@@ -13,10 +13,9 @@ use tokio::time::{MissedTickBehavior, interval};
 use crate::gateway::{Gateway, Line, RETURN};
 use crate::{Shared, connecting};
 
-/// Between two looks at what waits.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Sees to what no connection does, for as long as the server runs.
+/// Runs the periodic work and the cleanup of the outbox until the server stops.
 pub async fn look_after(shared: Arc<Shared>) {
     tokio::select! {
         () = shared.cleared.run(&*shared.parts.storage) => {}
@@ -80,7 +79,7 @@ impl Shared {
         }
     }
 
-    /// Returns to their senders what `over` holds for.
+    /// Returns the stanzas that match `over` to their senders.
     async fn give_up(&self, line: &Line, error: &StanzaError, over: impl Fn(&Waiting) -> bool) {
         let given_up = line.queue.give_up(|one, _| over(one));
         outbox::give_back(&*self.parts.arrivals, &self.cleared, given_up, error).await;

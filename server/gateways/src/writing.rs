@@ -37,7 +37,7 @@ pub struct Writing<'a> {
     /// Whether it answers requests. Unset: it has not been asked yet.
     answers: Option<bool>,
     last_pinged: Instant,
-    /// The configuration by which the component was told what it may do.
+    /// The configuration from which the component's privileges were last announced.
     announced: Option<Arc<Config>>,
 }
 
@@ -62,7 +62,7 @@ impl<'a> Writing<'a> {
         }
     }
 
-    /// Writes what comes until the stream ends.
+    /// Writes queued stanzas until the stream ends.
     pub async fn run<T: AsyncRead + AsyncWrite + Unpin>(
         &mut self,
         writer: &mut Writer<T>,
@@ -96,14 +96,14 @@ impl<'a> Writing<'a> {
         }
     }
 
-    /// Tells of clients that are there already. Whoever leaves meanwhile stands behind them in the queue.
+    /// Sends the privileges, a ping, and the presence of existing clients. Later presence changes follow in the queue.
     async fn introduce<T: AsyncRead + AsyncWrite + Unpin>(
         &mut self,
         writer: &mut Writer<T>,
     ) -> Result<(), StreamEnd> {
         let config = self.shared.parts.config.borrow().clone();
         self.announce(&config, writer);
-        // Whether it answers has to be known before its silence can say that it is dead.
+        // A missing answer shows a failure only if the component is known to answer pings.
         self.probe(&config, writer);
         writer.flush().await?;
         // Some libraries (xmpp.js) fail on a stanza that they read together with the handshake.
@@ -123,7 +123,7 @@ impl<'a> Writing<'a> {
         Ok(())
     }
 
-    /// Says what the component may do, whenever that is something else.
+    /// Announces the component's privileges if they have changed.
     fn announce<T: AsyncRead + AsyncWrite + Unpin>(
         &mut self,
         config: &Arc<Config>,
@@ -154,7 +154,7 @@ impl<'a> Writing<'a> {
         self.announced = Some(config.clone());
     }
 
-    /// Writes what has come meanwhile, and waits for what the component has of it.
+    /// Writes the remaining stanzas, and waits for their confirmation.
     pub async fn finish<T: AsyncRead + AsyncWrite + Unpin>(&mut self, writer: &mut Writer<T>) {
         let config = self.shared.parts.config.borrow().clone();
         while self.write(&config, writer).await.is_ok() && !self.unconfirmed.is_empty() {
@@ -271,7 +271,7 @@ impl<'a> Writing<'a> {
         first.is_some_and(|first| first.waiting.breaks > 0)
     }
 
-    /// Components acknowledge nothing. But whoever answers a request has read all before it.
+    /// Sends a ping if stanzas need confirmation. Its answer shows that the component has read everything before it.
     fn ask<T: AsyncRead + AsyncWrite + Unpin>(&mut self, writer: &mut Writer<T>) {
         let is_asked = self.asked.is_some() || self.answers == Some(false);
         let Some(first) = self.unconfirmed.front().filter(|_| !is_asked) else {
@@ -279,7 +279,7 @@ impl<'a> Writing<'a> {
         };
         let mut unconfirmed = self.unconfirmed.iter();
         if !self.awaits_suspect() && !unconfirmed.any(|one| one.waiting.outbound.kept.is_some()) {
-            // Nothing among it is missed if it is lost.
+            // None of these stanzas is in the outbox, so losing them is acceptable.
             return self.confirm(self.written);
         }
         let line = first.line.clone();
@@ -310,7 +310,7 @@ impl<'a> Writing<'a> {
         self.last_pinged = Instant::now();
     }
 
-    /// The component has had its time to answer.
+    /// Handles a ping that has timed out.
     fn check_answer_timeout(&mut self, config: &Config) -> Result<(), StreamEnd> {
         let time_limit = seconds(config.federation.answer_seconds);
         let is_answered = self.place.asked.lock().is_none();
@@ -322,7 +322,7 @@ impl<'a> Writing<'a> {
                 "a ping was not answered within federation.ping_timeout_seconds",
             ));
         }
-        // It may be one that answers none: then it counts that all was written.
+        // The component may never answer pings. Written stanzas then count as confirmed.
         self.answers = Some(false);
         *self.place.asked.lock() = None;
         self.confirm_asked();
@@ -335,7 +335,7 @@ impl<'a> Writing<'a> {
         }
     }
 
-    /// The component has the first so many stanzas of this stream.
+    /// Confirms the first `up_to` stanzas of this stream.
     fn confirm(&mut self, up_to: u64) {
         while self.written - (self.unconfirmed.len() as u64) < up_to
             && let Some(confirmed) = self.unconfirmed.pop_front()
@@ -357,7 +357,7 @@ impl<'a> Writing<'a> {
         if self.has_stored(config) {
             wake_at = wake_at.min(now + RETRY);
         }
-        // Whatever else is wrong: no loop without a pause.
+        // Prevent a busy loop.
         wake_at.max(now + Duration::from_millis(10))
     }
 
