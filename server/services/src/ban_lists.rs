@@ -27,18 +27,18 @@ use crate::requests;
 
 /// Items read at once.
 const PAGE_ITEMS: u32 = 1_000;
-/// A list is read again after this time: notices of other servers get lost.
+/// How often a list is reread, because notifications from remote servers can be lost.
 const READ_AGAIN: Duration = Duration::from_secs(60 * 60);
-/// The same where it could not be read.
+/// The retry delay after a failed read.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
-/// What notices have changed is stored after this time, all at once.
+/// Changes from notifications are stored together after this delay.
 const STORE_PAUSE: Duration = Duration::from_secs(10);
 /// Notices that wait while a list is read.
 const NOTICES_MAX: usize = 256;
 
 /// Acts on new entries.
 pub trait Bans: Send + Sync {
-    /// From now on these are on the list.
+    /// Called with the entries that were added to a list.
     fn banned<'a>(&'a self, list: &'a Source, new: Hashes) -> BoxFuture<'a, ()>;
 }
 
@@ -48,13 +48,13 @@ pub struct Follower {
     pub storage: Arc<dyn Storage>,
     pub lists: Arc<BanLists>,
     pub bans: Arc<dyn Bans>,
-    /// Of this server, and to others.
+    /// The IQ routes for lists on this server.
     pub routes: Weak<Routes>,
     pub remote_domains: Arc<RemoteDomains>,
     pub metrics: Arc<Metrics>,
-    /// The keeper alone follows lists, and tells them.
+    /// Only the keeper follows lists. It sends their changes to the other members.
     pub peers: Peers,
-    /// The server stops.
+    /// Cancelled at shutdown.
     pub closing: CancellationToken,
     pub tasks: TaskTracker,
 }
@@ -82,13 +82,13 @@ pub fn entries_max(config: &Config, list: &Source) -> usize {
     max.unwrap_or(config.federation.ban_list_entries) as usize
 }
 
-/// Where the database keeps what a list says.
+/// The database key of a list's stored copy.
 fn key(list: &Source) -> String {
     format!("ban_list {} {}", list.reader, list.name())
 }
 
 impl Follower {
-    /// Follows the lists that the configuration names, until the server stops. Done once all that was stored of them holds.
+    /// Follows the configured lists until the server stops. Returns once their stored copies are in force.
     pub async fn start(self: Arc<Self>) {
         let mut config = self.config.clone();
         config.mark_unchanged();
@@ -105,7 +105,7 @@ impl Follower {
         });
     }
 
-    /// Goes by the lists that are named now, and by no others.
+    /// Starts and stops following lists to match the configuration.
     async fn apply_config(self: &Arc<Self>) {
         let wanted = wanted(&self.config.borrow());
         let mut known = HashMap::new();
@@ -124,7 +124,7 @@ impl Follower {
             });
     }
 
-    /// Follows one list until nobody goes by it any more.
+    /// Follows one list until it is no longer configured.
     async fn follow(
         self: Arc<Self>,
         list: Source,
@@ -140,7 +140,7 @@ impl Follower {
         let mut stored = self.lists.stored(&list).unwrap_or_default();
         let (mut config, mut is_known) = (self.config.clone(), false);
         loop {
-            // What the list says now is newer.
+            // The full read supersedes queued notifications.
             while notices.try_recv().is_ok() {}
             config.mark_unchanged();
             let read = self.closing.run_until_cancelled(self.read(&list));
@@ -188,7 +188,7 @@ impl Follower {
         }
     }
 
-    /// Takes what a list says.
+    /// Applies a change, and sends it to the other members.
     async fn change(&self, list: &Source, news: News) {
         let max = entries_max(&self.config.borrow(), list);
         self.peers.tell_all(|| {
@@ -207,7 +207,7 @@ impl Follower {
         }
     }
 
-    /// What the list said when it was stored.
+    /// Loads a list's stored copy.
     async fn restored(&self, list: &Source) -> Hashes {
         let stored = self.storage.meta_get(&key(list)).await;
         let stored = stored.unwrap_or_else(|error| {
@@ -217,7 +217,7 @@ impl Follower {
         restored(&stored.unwrap_or_default())
     }
 
-    /// Stores what the list says, where that is something new.
+    /// Stores a list if it has changed.
     async fn store(&self, list: &Source, stored: &mut Vec<u8>) {
         let Some(now) = self.lists.stored(list).filter(|now| now != stored) else {
             return;
@@ -276,7 +276,7 @@ impl Follower {
                 );
                 return Ok(banned.into_iter().take(max).collect());
             }
-            // A service that knows no pages says all at once.
+            // A service without paging returns everything at once.
             let set = page.child("set", ns::RSM);
             let last = set.and_then(|set| set.child_text("last", ns::RSM));
             if last.is_none() || last == after {
@@ -306,7 +306,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Nobody goes by the list any more.
+    /// Deletes the stored copy of a list that is no longer configured, and unsubscribes.
     async fn leave(&self, list: &Source) {
         if let Err(error) = self.storage.meta_set(&key(list), &[]).await {
             tracing::warn!(%error, list = list.name(), "cannot delete the stored copy of a ban list");

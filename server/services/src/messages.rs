@@ -24,7 +24,7 @@ use eider_xmpp::stanza::{Stanza, error_reply};
 
 /// Runs a message through the pipeline and the writer on behalf of a sender that has no session on this member.
 pub struct Post {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: ConfigWatch,
     /// The stages of messages.
     pub pipeline: Pipeline,
@@ -48,7 +48,7 @@ impl Post {
     /// Sends a message whose `from` is an address of the service; done once it is stored and delivered.
     ///
     /// # Errors
-    /// Why nobody gets it.
+    /// If the message is refused or cannot be confirmed.
     pub async fn send(&self, stanza: &Stanza, to: &Jid) -> Result<(), StanzaError> {
         // The last home of its room may have sent it before it died.
         self.send_again(stanza, to, self.peers.inherited()).await
@@ -57,7 +57,7 @@ impl Post {
     /// Like [`Post::send`]. With `repeated`, a member that has failed may have sent or stored the message since that time.
     ///
     /// # Errors
-    /// Why nobody gets it.
+    /// If the message is refused or cannot be confirmed.
     pub async fn send_again(
         &self,
         stanza: &Stanza,
@@ -103,10 +103,10 @@ impl Post {
         Err(error.map_or_else(unavailable, |error| StanzaError::from_element(&error)))
     }
 
-    /// Keeps the slot here whose home takes a message to this address.
+    /// Keeps the destination's slot on this member until the result is dropped.
     ///
     /// # Errors
-    /// The slot, where that is another home.
+    /// Returns the slot if its home is another member.
     pub fn enter(&self, to: &Jid, destination: Destination<'_>) -> Result<Stay, Slot> {
         match destination {
             Destination::Remote => self.peers.enter_slot(self.slot(to, destination)),
@@ -114,7 +114,7 @@ impl Post {
         }
     }
 
-    /// That slot, of an account or of another server.
+    /// The slot of the destination account or remote domain.
     pub fn slot(&self, to: &Jid, destination: Destination<'_>) -> Slot {
         match destination {
             Destination::Remote => self.peers.slot_of_domain(to.domain()),
@@ -122,10 +122,10 @@ impl Post {
         }
     }
 
-    /// What becomes of a message after its stages, once all is read that these need.
+    /// Runs the pipeline, loading the data that it needs, and returns its decision.
     ///
     /// # Errors
-    /// That could not be read.
+    /// If that data cannot be read.
     pub async fn staged(
         &self,
         stanza: &Stanza,
@@ -150,7 +150,7 @@ impl Post {
         }
     }
 
-    /// Has the account of its sender keep a message that a room has passed on.
+    /// Archives a message that a room has forwarded in its sender's account.
     pub async fn keep_own(&self, own: Message) {
         match self.peers.enter(&own.from) {
             Ok(_stay) => drop(self.commit(own).await),

@@ -17,7 +17,7 @@ use eider_xmpp::stanza::Stanza;
 /// Asks `to` in the name of the service `from`, and waits for the answer.
 ///
 /// # Errors
-/// What was answered, or why nobody could.
+/// The error in the response, or the reason why there was no response.
 pub async fn ask(
     (routes, remote_domains): (&Routes, &RemoteDomains),
     config: Arc<Config>,
