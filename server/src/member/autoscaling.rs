@@ -15,7 +15,7 @@ use eider_config::{Cloud, Cluster};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-/// Between two tries to reach the cloud, and two looks whether it wants the machine gone.
+/// The interval for retrying requests to AWS, and for checking the lifecycle state.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a hook is answered again while AWS says that it is not open. AWS can open the launch hook after the member is ready,
 /// and opens the termination hook only after the load balancer has deregistered the instance.
@@ -23,13 +23,12 @@ const HOOK_OPENS_WITHIN: Duration = Duration::from_secs(600);
 
 /// Tracks whether the Auto Scaling group is terminating this instance.
 pub(super) struct Machine {
-    /// The group, once it wants the machine gone.
+    /// Set once the group is terminating this instance.
     ends: watch::Receiver<Option<Arc<Group>>>,
 }
 
 impl Machine {
-    /// Tells the machine's group that the member serves, and gives the member's part to others when the group wants the machine
-    /// gone. Does nothing where the configuration names no cloud.
+    /// Completes the launch hook, and leaves the cluster when the group terminates this instance. Does nothing without a cloud.
     pub fn follow(
         config: &Cluster,
         cluster: Arc<dyn ClusterCommands>,
@@ -71,7 +70,7 @@ impl Machine {
         Machine { ends }
     }
 
-    /// Lets the group end the machine, where it wants to. To be called once all is drained.
+    /// Completes the termination hook if the instance is being terminated. Call it after the drain.
     pub async fn let_go(&self) {
         let ends = self.ends.borrow().clone();
         let Some(group) = ends else { return };
@@ -96,7 +95,7 @@ async fn complete(group: &Group, hook: &str) -> bool {
     true
 }
 
-/// Has the group keep a new machine whose member waits for a person. It would take that away, and each that comes after it.
+/// Extends the launch hook while the member waits for an operator. Otherwise the group would keep replacing the instance.
 pub(super) async fn kept(config: &Cluster, waits: impl Fn() -> bool) -> Infallible {
     if config.machine != Some(Cloud::Aws) {
         return std::future::pending().await;
@@ -124,8 +123,8 @@ async fn until_it_ends(group: &Group) {
     }
 }
 
-/// Takes the member out: another one gets its vote, and has it drain then. Until that can be done it serves on, and the group is
-/// told to wait.
+/// Removes this member: another one takes its vote, and then tells it to drain. Until then, it keeps serving and extends the
+/// termination hook.
 async fn leaves(
     group: &Group,
     cluster: &dyn ClusterCommands,
@@ -138,7 +137,7 @@ async fn leaves(
         if let Err(why) = group.wait(ENDS).await {
             tracing::warn!("cannot extend the Auto Scaling lifecycle hook: {why}");
         }
-        // Another member does it, and may end before it has: then it is asked for again.
+        // The member that performs the removal may exit first, so the request is repeated.
         if let Err(why) = cluster.remove(None).await {
             tracing::info!("this member cannot leave yet: {why}");
         }

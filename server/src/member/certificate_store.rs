@@ -13,13 +13,12 @@ use raft_store::{Expect, Store, WriteOutcome};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-/// What all keys begin with.
 const PREFIX: &str = "acme/";
-/// Owned by the run that orders: when that is dead, another one takes it.
+/// The lock of the run that orders certificates. Another run takes it if that one dies.
 const ORDERER: &[u8] = b"acme/orderer";
-/// What is asked of the store has to be done in.
+/// The timeout for an operation on the Raft store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Between two looks whether anybody orders.
+/// How often to check whether the lock is free.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The ACME records in the Raft store, with a notification for each change.
@@ -58,7 +57,7 @@ impl SharedRecords {
         }
     }
 
-    /// Waits until it is for this run to order.
+    /// Waits until this run has the lock for ordering.
     pub async fn turn(&self) {
         while !self.is_ours().await {
             sleep(POLL_INTERVAL).await;

@@ -27,12 +27,12 @@ use tokio::time::{Instant, timeout};
 use super::record;
 use super::requests::{self, COMMAND};
 
-/// How long the leader is waited for, where another member is asked what that alone knows.
+/// The timeout for a query that only the leader can answer.
 const ANSWER: Duration = Duration::from_secs(2);
 /// What is to be saved is read behind a round.
 const BARRIER: Duration = Duration::from_secs(20);
 
-/// Names that may be pinned: all stand in one record.
+/// The maximum number of pinned names. All are stored in one record.
 const PINS_MAX: usize = 100;
 /// Names that are shown as the busiest.
 const BUSIEST: usize = 20;
@@ -143,14 +143,14 @@ impl MemberCommands {
         }
     }
 
-    /// The way to the leader, where that is another member.
+    /// The link to the leader, if that is another member.
     fn leader(&self, status: &Status) -> Option<Arc<Link>> {
         let mut members = status.members.iter();
         let leader = members.find(|member| status.leader == Some(member.member))?;
         self.link(leader)
     }
 
-    /// The way to another member, while its run is there.
+    /// The link to another member, if it is running.
     pub(super) fn link(&self, member: &MemberStatus) -> Option<Arc<Link>> {
         let (run, _) = member.run?;
         self.links().into_iter().find(|link| link.peer == run)
@@ -171,7 +171,7 @@ impl MemberCommands {
             .ok_or_else(|| failure(format!("member {id} is down or cannot be reached")))
     }
 
-    /// The ways to all others.
+    /// The links to all other members.
     pub(super) fn links(&self) -> Vec<Arc<Link>> {
         let election = self.election.get();
         election
@@ -250,7 +250,7 @@ impl MemberCommands {
     }
 }
 
-/// What another member answers; `None` where it does not, or has failed.
+/// What another member answers; `None` if it does not, or has failed.
 pub(super) async fn ask<O: Operation>(link: &Link, operation: O) -> Option<O::Output> {
     let request = Request::new(operation);
     let (replies, mut answers) = mpsc::channel(1);

@@ -14,15 +14,15 @@ use tokio::sync::broadcast::{self};
 
 use super::requests::purpose;
 
-/// What a wire is for, in its first byte: what becomes of tries to log in.
+/// Wire kind (the first byte of a wire): results of login attempts.
 pub const FAILED_LOGINS: u8 = b'f';
 
-/// How often news are told.
+/// How often new results are sent.
 const PERIOD: Duration = Duration::from_secs(1);
-/// Who takes nothing for so many periods misses the first.
+/// A member that falls this many periods behind misses the oldest results.
 const PERIODS: usize = 16;
 
-/// Tells all other members, as long as the server runs.
+/// Sends this member's results to all others while the server runs.
 pub async fn tell(election: Arc<KeeperElection>, attempts: Arc<Attempts>) {
     let news = broadcast::Sender::<Arc<str>>::new(PERIODS);
     let mut known: Vec<Arc<Link>> = Vec::new();
@@ -44,7 +44,7 @@ pub async fn tell(election: Arc<KeeperElection>, attempts: Arc<Attempts>) {
     }
 }
 
-/// Tells one all that counts, then what is new. An older version takes nothing of it.
+/// Sends one member all known results, and then each new batch. An older version ignores them.
 async fn tell_one(
     mut wire: WireEnd,
     all: String,
@@ -61,7 +61,7 @@ async fn tell_one(
     }
 }
 
-/// Counts what another member tells.
+/// Applies the results that another member sends.
 pub async fn learn(attempts: &Attempts, config: &ConfigWatch, wire: WireEnd) {
     let mut lines = BufReader::new(wire).lines();
     while let Ok(Some(line)) = lines.next_line().await {

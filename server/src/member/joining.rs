@@ -11,7 +11,7 @@ use super::lost_cluster::LostCluster;
 use super::{EXIT_FENCED, autoscaling, unsupported};
 use crate::server::{Begun, Error, database};
 
-/// Finds the cluster, or founds it. `None` where the server is told to stop meanwhile.
+/// Finds the cluster, or founds it. `None` if the server is told to stop meanwhile.
 pub(super) async fn join(begun: &Begun) -> Result<Option<(Arc<Members>, Joined)>, Error> {
     let lifecycle = &begun.lifecycle;
     let joining = async {

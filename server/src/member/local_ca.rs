@@ -8,10 +8,10 @@ use eider_tls::{Authority, Seal};
 
 use crate::server::Error;
 
-/// Where it lies in the database, sealed under a key of the join secret.
+/// The database entry with the CA, encrypted with a key derived from the join secret.
 const KEY: &str = "local_authority";
 
-/// Makes the authority in the data directory that of the cluster.
+/// Synchronises the CA in the data directory with the cluster's.
 pub async fn share(storage: &dyn Storage, config: &Config, now: SystemTime) -> Result<(), Error> {
     if !config.tls.local_authority {
         return Ok(());
@@ -23,7 +23,7 @@ pub async fn share(storage: &dyn Storage, config: &Config, now: SystemTime) -> R
     match seal.open(&stored) {
         Some(pem) if pem != own.to_pem() => Authority::adopt(&config.data_directory, &pem)?,
         Some(_) => {}
-        // Written under another join secret: who starts next takes this one.
+        // It was encrypted with another join secret. Members that start later use this CA instead.
         None => storage.meta_set(KEY, &sealed).await?,
     }
     tracing::debug!(file = %eider_tls::authority_file(&config.data_directory).display(), "one authority for all members");

@@ -18,9 +18,8 @@ use raft_store::ids::{ClusterId, MemberId};
 use raft_store::random::SystemRandom;
 use tokio::time::{Instant, sleep};
 
-/// Nobody is left where nothing was heard for so long: each member says every ten seconds where it is.
+/// After this long without a sign, no member is running. Each announces its address every ten seconds.
 const SILENCE: Duration = Duration::from_secs(30);
-/// Between two looks into the database.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const PROGRESS: Duration = Duration::from_secs(1);
 
@@ -34,13 +33,13 @@ pub(super) struct LostCluster {
     watched: Mutex<Option<Watched>>,
 }
 
-/// What the database says of a cluster. It is compared with what it said before and with no clock: so neither rows that
-/// nobody has removed nor a database that was set back make anybody live, or hide who does.
+/// The signs of life in the database. They are compared with earlier readings and not with a clock, so stale rows or a restored
+/// database can neither fake nor hide a running member.
 #[derive(Debug, Clone, PartialEq)]
 struct Signs {
     /// Its UUID, and who may found it.
     founding: ([u8; 16], u64),
-    /// Where members have last said that they are.
+    /// The addresses that members have announced.
     announced: Vec<(String, Timestamp)>,
     /// From where members are connected.
     connected: Vec<String>,
@@ -50,9 +49,9 @@ struct Signs {
 #[derive(Debug, Clone, PartialEq)]
 struct Watched {
     signs: Signs,
-    /// Nothing was heard since then.
+    /// When the last sign of life was seen.
     since: Instant,
-    /// Who was heard then.
+    /// The addresses that it came from.
     heard: Vec<String>,
 }
 
@@ -75,7 +74,7 @@ impl Watched {
         }
     }
 
-    /// For how long nothing has to be heard yet until nobody is left.
+    /// The remaining silence after which the cluster counts as lost.
     fn rest(&self, now: Instant) -> Duration {
         SILENCE.saturating_sub(now - self.since)
     }
@@ -96,7 +95,7 @@ impl LostCluster {
         })
     }
 
-    /// Looks again and again who is there.
+    /// Polls the database for signs of other members.
     pub(super) async fn follow(&self) -> Infallible {
         let mut reported = false;
         loop {
@@ -133,7 +132,7 @@ impl LostCluster {
         self.store.belonging().cluster.is_none()
     }
 
-    /// What a person can do, once nobody is left.
+    /// The advice for the operator, once the cluster counts as lost.
     pub(super) fn advice(&self) -> Option<String> {
         let watched = self.watched.lock();
         let lost = watched.as_ref().filter(|_| self.waits())?;
@@ -147,8 +146,8 @@ impl LostCluster {
         })
     }
 
-    /// Puts another cluster into the place of `old`, for this member to found. Whatever of the old one comes back can write
-    /// nothing any more, also what has registered while the row changed.
+    /// Replaces `old` with a new cluster for this member to found. All runs of the old one are fenced, including any that
+    /// register while the row changes.
     async fn replace(&self, old: ClusterId) -> Result<ClusterId, Failure> {
         let new = raft_store::mint(&SystemRandom);
         self.members.kill_all(old.0).await?;

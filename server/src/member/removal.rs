@@ -13,11 +13,10 @@ use tokio::time::{Instant, sleep};
 
 use super::commands::{MemberCommands, ask, failure};
 
-/// A member that is told to stop has ended by then.
+/// How long to wait for a member to shut down.
 const DRAIN: Duration = Duration::from_secs(30);
-/// Between two looks whether it has.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// A removal waits for all that the member was granted.
+/// The timeout for a removal, which waits for the member's leases to expire.
 const REMOVAL: Duration = Duration::from_secs(20);
 
 impl MemberCommands {
@@ -29,7 +28,7 @@ impl MemberCommands {
             if member == status.member
                 && let Some(other) = self.links().pop()
             {
-                // This run has ended before it is done.
+                // Another member must do it, because this process exits before the removal completes.
                 let member = Some(member.to_string());
                 let removing = async move { ask(&other, ClusterRemove { member }).await };
                 tasks::spawn(removing);
@@ -47,7 +46,7 @@ impl MemberCommands {
         removed.await.map_err(failure)
     }
 
-    /// Has a member end. Who does not listen is taken out as it is.
+    /// Asks a member to shut down, and waits. If it does not, it is removed anyway.
     async fn drain(&self, link: &Arc<Link>) {
         ask(link, ClusterDrain { member: None }).await;
         let deadline = Instant::now() + DRAIN;
@@ -58,7 +57,7 @@ impl MemberCommands {
     }
 }
 
-/// Whether the others can do without it: where nobody can take its vote it stays, and goes on serving.
+/// Whether the cluster can spare the member. If no other can take its vote, it keeps running.
 fn can_go(status: &Status, member: MemberId) -> bool {
     let votes = |one: &&MemberStatus| matches!(one.role, Role::Leader | Role::Voter);
     let heir = |one: &&MemberStatus| {

@@ -29,11 +29,11 @@ use tokio::time::timeout;
 
 use super::commands::MemberCommands;
 
-/// What a wire is for, in its first byte: a registration.
+/// Wire kind (the first byte of a wire): a registration.
 pub const REGISTRATION: u8 = b'r';
 /// A command of an administrator.
 pub const COMMAND: u8 = b'a';
-/// A request of BOSH, whose session is not with the member that has got it.
+/// A BOSH request whose session is not on the member that received it.
 pub const BOSH: u8 = b'b';
 
 /// How long to wait for a keeper, and then for its answer.
@@ -41,7 +41,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest answer to a registration.
 const ANSWER_BYTES: u64 = 64 * 1024;
 
-/// What a wire is for, and what it begins with.
+/// Encodes a wire's purpose: its kind, followed by the payload.
 pub fn purpose(kind: u8, payload: &[u8]) -> Bytes {
     let mut bytes = BytesMut::with_capacity(1 + payload.len());
     bytes.put_u8(kind);
@@ -71,7 +71,7 @@ struct RegistrationRequest {
 
 /// Handles in-band registration on a member, which may not be the keeper.
 pub struct Registrations {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: ConfigWatch,
     /// Access rules.
     pub policy: Arc<Policy>,
@@ -109,7 +109,7 @@ impl BeforeLogin for Registrations {
                 is_whole = matches!(timeout(REQUEST_TIMEOUT, reading).await, Ok(Ok(_)));
             }
             if !is_whole {
-                // An answer that breaks off is none.
+                // Discard an incomplete answer.
                 answer.clear();
             } else if answer.is_empty() {
                 return None;
@@ -121,7 +121,7 @@ impl BeforeLogin for Registrations {
     }
 }
 
-/// Answers a registration that another member was asked for; without a word where the stanza is none.
+/// Answers a forwarded registration request. An invalid one gets no answer.
 pub async fn register(registration: &dyn BeforeLogin, payload: &[u8], mut asker: WireEnd) {
     let Ok(forwarded) = serde_json::from_slice::<RegistrationRequest>(payload) else {
         return;
@@ -133,7 +133,7 @@ pub async fn register(registration: &dyn BeforeLogin, payload: &[u8], mut asker:
         .answer(&forwarded.host, forwarded.peer, &stanza)
         .await;
     if let Some(answer) = answer {
-        // Who asked may be gone.
+        // The requester may be gone.
         let _ = asker.write_all(answer.as_bytes()).await;
     }
     // A shutdown would wait until a client has taken the answer.
@@ -151,7 +151,7 @@ pub struct AtHome {
 }
 
 impl AtHome {
-    /// A wire to the home of an account; `None` where that is this member.
+    /// A wire to the home of an account; `None` if that is this member.
     fn to_home(&self, account: &str) -> Option<Option<WireEnd>> {
         let slot = self.peers.slot(Jid::parse(account).ok()?.bare_str());
         let home = self.peers.views()?.borrow().home(slot);
@@ -202,7 +202,7 @@ impl CommandForwarder for AtHome {
     }
 }
 
-/// Asks the member at the other end of a wire for [`COMMAND`], and passes every reply on; false where the last is missing.
+/// Sends a request on a [`COMMAND`] wire, and forwards the replies. Returns false if the final reply is missing.
 pub async fn command(mut member: WireEnd, request: &Request, replies: &Replies) -> bool {
     let mut line = serde_json::to_vec(request).unwrap_or_default();
     line.push(b'\n');
@@ -244,7 +244,7 @@ fn explain_older(reply: Reply) -> Reply {
     }
 }
 
-/// The members among which a request's session may be: a balancer knows nothing of sessions.
+/// Forwards a BOSH request to all other members, because a load balancer does not know where its session is.
 pub struct OtherMembers(pub Arc<KeeperElection>);
 
 impl BoshForwarder for OtherMembers {
@@ -255,7 +255,7 @@ impl BoshForwarder for OtherMembers {
                 let mut member = link.open(purpose(BOSH, request));
                 Box::pin(async move {
                     let mut answer = Vec::new();
-                    // An answer that breaks off is none.
+                    // Discard an incomplete answer.
                     member.read_to_end(&mut answer).await.ok()?;
                     (!answer.is_empty()).then_some(answer)
                 })
@@ -271,10 +271,10 @@ impl BoshForwarder for OtherMembers {
     }
 }
 
-/// Answers a request that another member has got; without a word where its session is not here.
+/// Answers a forwarded BOSH request. Sends nothing if its session is not here.
 pub async fn bosh(bosh: &Bosh, request: &[u8], mut asker: WireEnd) {
     if let Some(answer) = bosh.ask(request).await {
-        // Who asked may be gone, and asks again.
+        // A requester that is gone repeats the request.
         let _ = asker.write_all(&answer).await;
     }
     asker.close();

@@ -26,18 +26,18 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use super::{Member, requests};
 use crate::server::listeners::StreamKind;
 
-/// What a wire is for, in its first byte: a component, whose TLS ends at the keeper.
+/// Wire kind (the first byte of a wire): a component, whose TLS terminates at the keeper.
 pub(crate) const COMPONENT: u8 = b'k';
-/// The same for another server, where one of both members knows no slots of domains.
+/// The same for a remote server, if either member does not support domain slots.
 pub(crate) const SERVER: u8 = b's';
-/// Another server behind TLS.
+/// A remote server whose TLS terminates at the sender.
 pub(crate) const SERVER_HANDED: u8 = b'S';
-/// Between two tries to find the home of a domain.
+/// The delay between attempts to reach a domain's home.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the home of a stream is given to end it when the member with its socket stops.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What the keeper is told of a connection.
+/// Describes a forwarded connection to the keeper.
 #[derive(Serialize, Deserialize)]
 struct RelayedConnection {
     peer: SocketAddr,
@@ -45,17 +45,15 @@ struct RelayedConnection {
     direct: bool,
 }
 
-/// What serves them.
+/// The handlers for streams of remote servers and components.
 #[derive(Clone)]
 pub(crate) struct Hosts {
-    /// Other servers.
     pub servers: Arc<Federation>,
-    /// External components.
     pub components: Arc<Components>,
 }
 
 impl Hosts {
-    /// Serves those that connect to listeners of a server that has its database for itself.
+    /// The connection handler for a single server.
     pub(crate) fn meet(
         self,
     ) -> impl Fn(Admitted, StreamKind) -> BoxFuture<'static, ()> + Clone + use<> {
@@ -122,7 +120,7 @@ async fn serve(
 }
 
 impl Member {
-    /// Serves who has connected to a listener here.
+    /// Serves or forwards a connection from a local listener.
     pub async fn meet(&self, connection: Admitted, stream_kind: StreamKind) -> Option<()> {
         let (place, views) = (self.election.get()?.found().await, self.peers.views()?);
         let is_keepers = |keeper: &Link| match stream_kind {
@@ -140,12 +138,12 @@ impl Member {
         }
     }
 
-    /// The same for a wire of one of the kinds above.
+    /// Serves a connection that another member has forwarded.
     pub async fn meet_relayed(&self, kind: u8, said: &Bytes, wire: WireEnd) -> Option<()> {
         let socket = Box::new(wire);
         if kind == SERVER_HANDED {
             let servers = self.core()?.dispatcher.servers.clone();
-            // One that is not served here is dropped, and its member looks anew.
+            // If the domain's home is not here, the wire is dropped and the sender tries again.
             return servers.accept_handed(said, socket).await.map(drop);
         }
         let RelayedConnection { peer, direct } = serde_json::from_slice(said).ok()?;
@@ -215,7 +213,7 @@ impl Member {
             let home = self.peers.views()?.borrow().home(slot);
             if let Some(link) = self.election.get()?.link(home) {
                 let mut wire = link.open(requests::purpose(SERVER_HANDED, &onward.said));
-                // Who takes it answers its header.
+                // A member that accepts the stream answers its header.
                 if let Ok(first) = timeout_at(deadline, wire.read_u8()).await.ok()? {
                     onward.connection.write_u8(first).await.ok()?;
                     return self.relay_handed(onward, (home, wire)).await;

@@ -18,7 +18,7 @@ use raft_store::Store;
 use super::Error;
 use crate::member::certificate_store::SharedRecords;
 
-/// Shows what lies in the records from now on: to clients, and to the authority.
+/// Starts serving the stored certificates to clients, and challenge responses to the CA.
 pub async fn show(vault: &Vault, reloader: &Arc<Reloader>, tls: &Arc<TlsContext>) {
     let (context, turns) = (tls.clone(), reloader.clone());
     let take = move |host: &str, issued: &[acme::Issued]| match turns
@@ -28,7 +28,7 @@ pub async fn show(vault: &Vault, reloader: &Arc<Reloader>, tls: &Arc<TlsContext>
         Err(error) => tracing::error!("cannot use a new certificate: {error}"),
     };
     let published = Arc::new(Published::new(vault.clone(), reloader.watch(), take));
-    // Before the first client comes, who would be shown another one.
+    // Load them before the first client connects, or it would get another certificate.
     if let Err(error) = published.refresh().await {
         tracing::warn!("cannot read the stored ACME certificates yet: {error}");
     }
@@ -37,7 +37,7 @@ pub async fn show(vault: &Vault, reloader: &Arc<Reloader>, tls: &Arc<TlsContext>
     tasks::spawn(async move { published.follow().await });
 }
 
-/// Does both for a member, with records that all members share.
+/// Serves and orders certificates on a member, using the cluster's shared records.
 pub async fn share(
     store: &Store,
     reloader: &Arc<Reloader>,

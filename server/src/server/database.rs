@@ -9,9 +9,9 @@ use eider_base::lifecycle::Lifecycle;
 use eider_config::Secret;
 use eider_storage::{Config, Error, Members, Password, Run, Storage};
 
-/// Between two tries to open a database that is away.
+/// The delay between attempts to open an unavailable database.
 const RETRY: Duration = Duration::from_secs(1);
-/// Reasons that the log names while it waits, each once: the first is often a time-out, and a later one its cause.
+/// Reasons that the log names while it waits, each once: the first is often a timeout, and a later one its cause.
 const REASONS_MAX: usize = 8;
 
 /// What the database is opened with, by a run of a cluster's member or by a server of its own. A password that is refused is
@@ -32,7 +32,7 @@ fn settings(reloader: &Arc<Reloader>, run: Option<Run>) -> Config {
 }
 
 /// Opens the database and takes it for this server, however long that takes: its tables may be those of an older
-/// version. `None` where the server is told to stop meanwhile.
+/// version. `None` if the server is told to stop meanwhile.
 pub(crate) async fn open(
     reloader: &Arc<Reloader>,
     lifecycle: &Lifecycle,
@@ -47,7 +47,7 @@ pub(crate) async fn open(
     }
 }
 
-/// One that is away, as after a reboot or in a failover, is waited for.
+/// Waits for a database that is unavailable, for example after a reboot or during a failover.
 async fn wait_for<T, F>(lifecycle: &Lifecycle, open: impl Fn() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Error>>,

@@ -40,13 +40,13 @@ use eider_xep::user_search::UserSearch;
 use eider_xep::vcard::VCards;
 use eider_xep::{Route, pep};
 
-/// What extensions are built over.
+/// The dependencies of the extensions.
 pub struct ExtensionParts {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: ConfigWatch,
     /// The database.
     pub storage: Arc<dyn Storage>,
-    /// What users upload, where there is a place for it.
+    /// The upload store, if there is one.
     pub files: Option<Arc<Files>>,
     /// The STUN and TURN servers.
     pub calls: Arc<Calls>,
@@ -68,13 +68,13 @@ pub struct ExtensionParts {
     pub notices: Arc<Notices>,
     /// Counters.
     pub metrics: Arc<Metrics>,
-    /// Says again what has changed; it knows the extensions, hence the weak handle.
+    /// Resends presence after a change. Weak, because it holds the extensions.
     pub presence: Weak<Presence>,
     /// Other servers.
     pub remote_domains: Arc<RemoteDomains>,
 }
 
-/// Extensions that are more than their routes.
+/// The extensions that are also used outside IQ routing.
 pub struct Extensions {
     /// Pubsub on accounts, and what clients want of it.
     pub pep: Arc<Pep>,
@@ -99,7 +99,7 @@ pub struct Extensions {
 }
 
 impl Extensions {
-    /// Builds every extension; with the routes of all.
+    /// Builds all extensions and their routes.
     pub fn build(parts: &ExtensionParts) -> (Extensions, Vec<Route>) {
         let storage = parts.storage.clone();
         let limits = parts.config.borrow().limits.clone();

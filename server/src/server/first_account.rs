@@ -8,9 +8,9 @@ use eider_config::Secret;
 use eider_core::account::changes::{AccountChanges, Change, Error};
 use eider_storage::Storage;
 
-/// The key under which the database knows that it has been made.
+/// The database entry that records the account's creation.
 const MADE: &str = "first_account";
-/// Between two tries where the database is away.
+/// The retry delay while the database is unavailable.
 const RETRY: Duration = Duration::from_secs(5);
 
 /// Creates the configured account, unless that was done before. In a cluster, the keeper calls this.
@@ -31,7 +31,7 @@ pub(super) async fn make(storage: &dyn Storage, changes: &AccountChanges, reload
         let add = Change::Add(Secret::reveal(password).to_owned());
         let added = changes.change(config.clone(), account.clone(), add, None);
         match added.await {
-            // Whoever died before it was noted had made it.
+            // An earlier run may have created it and crashed before recording that.
             Ok(_) | Err(Error::Exists(_)) => {}
             Err(error) => return Err(error),
         }

@@ -24,7 +24,7 @@ const TURN_SECRET: &str = "turn_secret";
 /// The kind of an incoming connection that is not from a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum StreamKind {
-    /// Another server, whose TLS begins so.
+    /// A remote server, with its TLS mode.
     Server(TlsMode),
     /// An external component, with TLS from the first byte or without.
     Component(WebTls),

@@ -13,7 +13,7 @@ use tokio::net::TcpListener;
 
 use super::Error;
 
-/// Opens those that are configured, until the hard stop. A line for each.
+/// Opens the configured listeners until the hard stop, and returns a description of each.
 pub(super) async fn serve(
     config: &Config,
     state: &Arc<http::Internal>,

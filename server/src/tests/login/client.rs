@@ -132,7 +132,7 @@ impl Server {
         client
     }
 
-    /// TLS over a socket, trusting the server's own authority.
+    /// TLS over a socket, trusting the server's own CA.
     pub async fn tls(&self, socket: TcpStream) -> Client<TlsStream<TcpStream>> {
         self.tls_as(socket, None).await.expect("handshake")
     }
@@ -148,7 +148,7 @@ impl Server {
         Ok(Client::new(connector.connect(name, socket).await?))
     }
 
-    /// The TLS settings of a client that trusts the server's own authority.
+    /// The TLS settings of a client that trusts the server's own CA.
     pub fn trusting(
         &self,
         versions: &[&'static SupportedProtocolVersion],

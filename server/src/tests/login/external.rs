@@ -15,7 +15,7 @@ use tokio::net::TcpStream;
 
 use super::client::{Client, HEADER, Identity, PASSWORD, Server};
 
-/// An authority for client certificates.
+/// A CA for client certificates.
 struct Authority {
     pem: String,
     issuer: Issuer<'static, KeyPair>,
