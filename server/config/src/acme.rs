@@ -65,7 +65,7 @@ impl Acme {
         self.dns.is_some() || !self.dns_command.is_empty()
     }
 
-    /// The proof that is given.
+    /// The challenge type in use.
     pub fn proof(&self) -> Proof {
         self.proof.unwrap_or(if self.has_dns() {
             Proof::Dns01

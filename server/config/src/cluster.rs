@@ -85,7 +85,7 @@ impl Cluster {
         self.listen_ip().or(own.filter(IpAddr::is_loopback))
     }
 
-    /// What keys of all members are derived from.
+    /// The secret from which all members derive their keys.
     pub fn secret(&self) -> &[u8] {
         let secret = self.join_secret.as_ref();
         secret.map_or("", Secret::reveal).trim().as_bytes()

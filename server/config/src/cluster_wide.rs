@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use crate::Config;
 
-/// What each machine has for itself: its size, and where its files, sockets and neighbours are. Secrets are shown all alike,
-/// so that they would tell nothing. Components that were added by command come to each member in its own time.
+/// Keys that are not compared: each machine's sizing, files, sockets and discovery; secrets, which all serialise alike; and
+/// components added by command, which reach members at different times.
 const OWN: &[&str] = &[
     "data_directory",
     "worker_threads",
@@ -29,7 +29,7 @@ const OWN: &[&str] = &[
     "cluster",
     "logging",
 ];
-/// The same of each listener.
+/// The keys of each listener that are not compared.
 const OF_LISTENERS: &[&str] = &["address", "port"];
 
 impl Config {

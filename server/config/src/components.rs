@@ -144,7 +144,7 @@ impl ExternalComponent {
         self.instances.unwrap_or(u32::from(!is_shared))
     }
 
-    /// By what they share the work.
+    /// How stanzas are distributed among the connections.
     pub fn balancing(&self) -> Balancing {
         self.balancing.unwrap_or(Balancing::Local)
     }
@@ -164,8 +164,7 @@ impl Config {
         all.find(|component| component.names().any(|name| name == domain))
     }
 
-    /// Components without a secret of their own may have one among the credentials: `components.NAME.secret`. One that cannot
-    /// be read is missed by whoever looks for faults.
+    /// Fills missing secrets from the credentials `components.NAME.secret`. Validation reports an unreadable one as missing.
     pub(crate) fn read_component_secrets(&mut self, directory: &Path, read: ReadSecret) {
         let lacking = self.components.iter_mut();
         for component in lacking.filter(|component| component.secret.is_none()) {
@@ -200,7 +199,7 @@ impl Config {
     }
 }
 
-/// What no single key shows.
+/// The problems that involve more than one key.
 pub(crate) fn faults(config: &Config) -> Vec<Fault> {
     let mut faults = Vec::new();
     let classes = config.traffic.all_classes();
@@ -247,7 +246,7 @@ pub(crate) fn faults(config: &Config) -> Vec<Fault> {
             .map(|namespace| ("delegations", namespace))
             .chain(requests.map(|namespace| ("privileges.requests", namespace)))
         {
-            // XEP-0355 §8: else nobody would answer what it is about itself.
+            // XEP-0355 §8: the delegation namespace itself cannot be delegated.
             if namespace.is_empty() || namespace == ns::DELEGATION {
                 let what = "needs the namespace of a request, for example http://jabber.org/protocol/pubsub";
                 fault(key, namespace.as_str().into(), what.to_owned());
@@ -273,7 +272,7 @@ fn is_local_account(config: &Config, text: &str) -> bool {
     jid.is_ok_and(|jid| jid.localpart().is_some() && config.host(jid.domain()).is_some())
 }
 
-/// Why the component in that place cannot have a name.
+/// Why the component at this index cannot use a name.
 pub fn name_fault(config: &Config, at: usize, name: &str) -> Option<String> {
     if prepare_domain(name).is_err() {
         return Some(domain_fault(name));

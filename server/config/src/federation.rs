@@ -155,14 +155,14 @@ impl Federation {
         self.name_server.as_ref()?.parse().ok()
     }
 
-    /// The pause after so many attempts have failed; `chance` is any share between 0 and 1.
+    /// The backoff after this many failures. `chance` is a random fraction between 0 and 1.
     pub fn pause(&self, failures: u32, chance: f64) -> Duration {
         let seconds = (self.pause_seconds).saturating_mul(1 << failures.min(16).saturating_sub(1));
         let longest = f64::from(seconds.min(self.pause_max_seconds));
         Duration::from_secs_f64(longest * (0.5 + chance / 2.0))
     }
 
-    /// What is set for a domain: by its own name, else by the nearest above it.
+    /// The settings for a domain, or else for its nearest configured parent.
     pub fn domain(&self, domain: &str) -> Option<&FederationDomain> {
         let above = |one: &&FederationDomain| is_within(domain, &one.name);
         let all = self.domains.iter().filter(above);
@@ -179,7 +179,7 @@ pub fn is_within(domain: &str, other: &str) -> bool {
 /// What is wrong with a key: its name, its value, and why.
 pub(crate) type Fault = (String, serde_json::Value, String);
 
-/// What no single key shows.
+/// The problems that involve more than one key.
 pub(crate) fn faults(config: &Config) -> Vec<Fault> {
     let federation = &config.federation;
     let mut faults = Vec::new();
@@ -238,7 +238,7 @@ pub(crate) fn faults(config: &Config) -> Vec<Fault> {
     faults
 }
 
-/// Of the last one.
+/// Adds the problems of the last entry in `domains`.
 fn domain_faults(domains: &[FederationDomain], faults: &mut Vec<Fault>) {
     let Some((domain, others)) = domains.split_last() else {
         return;

@@ -143,7 +143,7 @@ impl Layer {
         }
     }
 
-    /// Puts secrets that are kept elsewhere in the place of what refers to them.
+    /// Replaces references to external secrets with their values.
     pub fn ask_for_secrets(&mut self) {
         let mut failed = Vec::new();
         for (key, text) in written_secrets("", &mut self.values, &fields()) {
@@ -160,14 +160,14 @@ impl Layer {
         }
     }
 
-    /// A path, from the folder of the file, or from the user's own behind `~`.
+    /// Resolves a path relative to the file's directory, or to the home directory if it starts with `~`.
     fn path(&self, text: &str) -> PathBuf {
         let from = |path: &str| match &self.base {
             Some(base) => base.join(path),
             None => PathBuf::from(path),
         };
         match (text.strip_prefix("~/"), std::env::home_dir()) {
-            // Where there is a folder of that name, it has been in use.
+            // An existing directory named `~` is already in use, and takes precedence.
             (Some(below), Some(home)) if !from("~").exists() => home.join(below),
             _ => from(text),
         }
@@ -288,7 +288,7 @@ pub(crate) fn credentials(directory: &Path, read: ReadSecret) -> Layer {
 /// The text of a file.
 ///
 /// # Errors
-/// Why there is none, for people.
+/// If it cannot be read or decoded.
 pub(crate) fn read_text(path: &Path) -> Result<String, String> {
     let bytes = std::fs::read(path).map_err(|e| format!("cannot be read: {e}"))?;
     text::decode(bytes).map_err(|e| format!("cannot be read: {e}"))
@@ -466,7 +466,7 @@ pub(crate) fn join(prefix: &str, name: &str) -> String {
     }
 }
 
-/// A value as in TOML; what is no TOML value is text.
+/// Parses a TOML value. Anything else is taken as a string.
 fn value_of(text: &str) -> Value {
     let parsed = toml::from_str::<Dict>(&format!("value = {text}"));
     match parsed
@@ -510,7 +510,7 @@ fn line_of(text: &str, key: &str) -> Option<usize> {
     at.map(|at| text[..at].matches('\n').count() + 1)
 }
 
-/// How many letters must change to make one word of the other (Levenshtein).
+/// The Levenshtein distance between two words.
 pub fn distance(a: &str, b: &str) -> usize {
     let b: Vec<char> = b.chars().collect();
     let mut row: Vec<usize> = (0..=b.len()).collect();

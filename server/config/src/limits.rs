@@ -103,13 +103,13 @@ section! {
 }
 
 impl Limits {
-    /// No more stanzas of one sender are begun and not handled.
+    /// The maximum number of one sender's stanzas in progress.
     pub fn under_way(&self) -> usize {
         (self.session_inbox_stanzas as usize).max(256)
     }
 
-    /// No more are stored and not counted by its mirror: those, as many that the mirror is not told of yet, and a margin for
-    /// what is on the way there. A session that has handled so many is also through with what its client had to send again.
+    /// The maximum stanzas that are stored but not counted by the session's mirror: those in progress, as many again that are not
+    /// reported yet, and a margin for reports in transit. After this many, a session is also past its client's resends.
     pub fn uncounted(&self) -> usize {
         4 * self.under_way()
     }

@@ -40,7 +40,7 @@ section! {
     }
 }
 
-/// Declares a section for a kind of listener: what all have, around what is its own.
+/// Declares the section for a kind of listener, with the common options and its own.
 macro_rules! listener {
     (
         $(#[doc = $doc:expr])*
@@ -157,7 +157,7 @@ pub struct Accepting {
     pub max_connections_per_address: u32,
 }
 
-/// A listener by its place among those of its kind.
+/// Identifies a listener by its kind and index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Listener {
     /// One of `listeners.c2s`.
@@ -196,7 +196,7 @@ impl Listeners {
             .collect()
     }
 
-    /// What one accepts now; `None` where there is none in this place.
+    /// A listener's current settings, if it exists.
     pub fn accepting(&self, listener: Listener) -> Option<Accepting> {
         match listener {
             Listener::C2s(place) => self.c2s.get(place).map(C2sListener::accepting),
@@ -212,7 +212,7 @@ impl Listeners {
         }
     }
 
-    /// Whether it is one that is there without being named: it makes way for whatever has its port.
+    /// Whether this is a default listener, which yields to anything else that uses its port.
     pub fn is_unnamed(&self, listener: Listener) -> bool {
         match listener {
             Listener::C2s(_) => false,

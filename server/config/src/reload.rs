@@ -51,8 +51,7 @@ const OF_OPEN_LISTENERS: &[&str] = &[
 ];
 
 impl Config {
-    /// This configuration as far as a running server can follow it: what is read only at the start stays as
-    /// `running` has it.
+    /// This configuration, with the options that need a restart taken from `running`.
     pub fn followed_by(self, running: &Config) -> Config {
         Config {
             data_directory: running.data_directory.clone(),
@@ -140,7 +139,7 @@ fn open_listeners<L>(
         .collect()
 }
 
-/// What tells listeners apart: address and port; those whose port the system chooses are counted.
+/// Identifies each listener by address and port. Those with port 0 are numbered.
 fn listener_names(listeners: impl Iterator<Item = Accepting>) -> Vec<String> {
     let mut names: Vec<String> = Vec::new();
     for listener in listeners {
@@ -171,7 +170,7 @@ impl Changes {
     pub fn between(old: &Config, new: &Config) -> Self {
         let mut keys = BTreeSet::new();
         compare("", &tree(old), &tree(new), &mut keys);
-        // Secrets are all shown alike, so they are compared by themselves.
+        // All secrets serialise alike, so they are compared separately.
         for ((key, old), (_, new)) in secrets(old).into_iter().zip(secrets(new)) {
             if old != new {
                 keys.insert(key.to_owned());

@@ -27,8 +27,7 @@ pub fn example() -> String {
     text
 }
 
-/// Writes the keys of a section, then the sections below it. `shown` holds values to show in place of
-/// the defaults.
+/// Writes a section's keys, then its subsections. `shown` has values to show instead of the defaults.
 fn section(out: &mut String, path: &str, fields: &[Field], shown: Option<&toml::Table>) {
     let mark = if path.is_empty() || shown.is_none() {
         "#"
@@ -105,7 +104,7 @@ fn entry(out: &mut String, path: &str, fields: &[Field], values: &toml::Table, m
         let value = values.get(field.serde_name()).or(field.default.as_ref());
         assignment(out, field, value, mark);
     }
-    // Last: what stands behind a table's name belongs to that.
+    // Tables come last, because every key after a table's header belongs to it.
     for (field, below) in tables {
         let path = format!("{path}.{}", field.name);
         doc(out, &field.doc);

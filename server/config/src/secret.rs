@@ -15,7 +15,7 @@ pub const HIDDEN: &str = "(secret)";
 pub struct Secret(String);
 
 impl Secret {
-    /// Takes a text into custody.
+    /// Wraps a text.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }

@@ -20,7 +20,7 @@ impl Host {
 }
 
 impl Config {
-    /// Prepares every domain, JID and localpart; what is none stays as it is, to be named by who checks them.
+    /// Normalises every domain, JID and localpart. Invalid ones are left for validation to report.
     pub(crate) fn spell(&mut self) {
         self.hosts.iter_mut().for_each(Host::spell);
         self.alerts.recipients.iter_mut().for_each(account);
@@ -81,7 +81,7 @@ fn account(jid: &mut String) {
     }
 }
 
-/// Why a text is no domain.
+/// Why a text is not a domain.
 pub(crate) fn domain_fault(name: &str) -> String {
     let bare = name.split_once("://").map_or(name, |(_, rest)| rest);
     let bare = bare
@@ -100,7 +100,7 @@ pub(crate) fn domain_fault(name: &str) -> String {
     }
 }
 
-/// Why a text is no bare JID of an account.
+/// Why a text is not an account's bare JID.
 pub(crate) fn account_fault(jid: &str) -> String {
     const STRANGERS: &[char] = &['"', '&', '\'', ':', '<', '>', ' '];
     let (local, rest) = jid.split_once('@').unwrap_or((jid, ""));

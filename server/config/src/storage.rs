@@ -66,7 +66,7 @@ fn host(dsn: &str) -> Option<String> {
 }
 
 impl Config {
-    /// The same for a run of a cluster's member.
+    /// The storage settings for a run of a cluster member.
     pub fn storage_config_of(&self, run: Run) -> eider_storage::Config {
         match self.storage_config() {
             eider_storage::Config::Postgres(config) => {
@@ -79,7 +79,7 @@ impl Config {
         }
     }
 
-    /// What the storage is opened with.
+    /// The settings for opening the storage.
     pub fn storage_config(&self) -> eider_storage::Config {
         let storage = &self.storage;
         match storage.engine {

@@ -5,8 +5,8 @@ use crate::schema::{Field, Shape};
 /// What other programs and word processors take for quotation marks.
 const QUOTES: &[char] = &['“', '”', '„', '‟', '‘', '’', '«', '»', '`'];
 
-/// What to write instead; `error` is what the parser says of the line. What stands behind a key is not repeated, for it
-/// may be a secret; nor is a key that no option has, for it may be the rest of one.
+/// Advice for a line that the parser rejected with `error`. Values and unknown keys are not quoted, because they may be secrets
+/// or parts of one.
 pub(crate) fn fault(line: &str, error: &str, fields: &[Field]) -> String {
     let line = line.trim_ascii();
     let (name, rest) = key(line);
@@ -113,8 +113,7 @@ fn value_fault(value: &str, shape: Option<&Shape>) -> String {
     what.to_owned()
 }
 
-/// A character outside of texts and comments that looks like a space, or like nothing, and is no space to the parser:
-/// what comes along when lines are copied from a web page.
+/// Finds a special space or invisible character outside strings and comments, as often copied from web pages.
 fn stray_space(line: &str) -> Option<char> {
     let outside = line.split('"').step_by(2).flat_map(str::chars);
     let is_stray = |c: &char| match c {

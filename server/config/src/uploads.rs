@@ -75,7 +75,7 @@ pub enum UploadPlace<'a> {
 }
 
 impl Config {
-    /// Where files are; `None` where members of a cluster have not been told.
+    /// Where uploads are stored. `None` in a cluster without a configured store.
     pub fn upload_place(&self) -> Option<UploadPlace<'_>> {
         let (directory, bucket) = (&self.uploads.directory, &self.uploads.bucket);
         match (&bucket.name, directory) {
@@ -86,14 +86,14 @@ impl Config {
         }
     }
 
-    /// Whether accounts of this host may upload files: there has to be a place for them, and a way there.
+    /// Whether this host's accounts may upload files, which requires a store that clients can reach.
     pub fn takes_uploads(&self, host: &Host) -> bool {
         let is_served = !self.listeners.web.is_empty() && self.upload_place().is_some();
         host.has(Feature::Uploads) && is_served
     }
 }
 
-/// What a bucket takes at once.
+/// The maximum size of one S3 PUT request.
 const PUT_BYTES_MAX: u64 = 5 << 30;
 
 /// What is wrong with a bucket: key, value, and what would be right.

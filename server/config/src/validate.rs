@@ -167,7 +167,7 @@ fn listeners<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     }
 }
 
-/// Why a text is nothing to listen on.
+/// Why a text is not a valid listen address.
 pub(crate) fn address_fault(address: &str) -> String {
     match address.parse::<std::net::SocketAddr>() {
         Ok(both) => format!(

@@ -9,11 +9,11 @@ use ipnet::{IpNet, Ipv4Net};
 use crate::layers::distance;
 use crate::schema::Shape;
 
-/// A single value as its shape wants it: a number or switch in quotes, "10 minutes" for seconds, an address for a
-/// network, a word in capitals.
+/// Converts a value to its shape. Accepts quoted numbers and booleans, "10 minutes" for seconds, an address for a network, and
+/// choices in upper case.
 ///
 /// # Errors
-/// What would be right.
+/// A description of the expected value.
 pub(crate) fn meant(key: &str, value: Value, shape: &Shape) -> Result<Value, String> {
     match shape {
         Shape::Switch => switch(value),
@@ -128,7 +128,7 @@ fn plain(value: &Value) -> String {
     }
 }
 
-/// An address is the network of itself; IPv4 in IPv6 form is what clients are compared as.
+/// Parses a network or a single address. IPv4-mapped addresses become IPv4, as those of clients do.
 fn network(value: &Value) -> Result<Value, String> {
     let text = value.as_str().unwrap_or_default().trim();
     let address = || {
@@ -199,7 +199,7 @@ const TIMES: &[(&[&str], u128)] = &[
     (&["w", "week", "weeks"], 604_800_000),
 ];
 
-/// Those that mean the same to everybody: `M` is a thousand here and 1024 there.
+/// Only unambiguous units: a bare `M` can be decimal or binary.
 const SIZES: &[(&[&str], u128)] = &[
     (&["b", "byte", "bytes"], 1),
     (&["kb"], 1_000),

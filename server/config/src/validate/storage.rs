@@ -36,7 +36,7 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
     found.range("storage.deadline_ms", storage.deadline_ms, 100..=4_500);
 }
 
-/// Why a text is no address of a database; it is not repeated.
+/// Why a DSN is invalid. The message does not quote it.
 fn dsn_fault(dsn: &str) -> Option<&'static str> {
     let scheme = dsn.trim().split_once("://").filter(|(scheme, _)| {
         scheme.starts_with(|first: char| first.is_ascii_alphabetic())
