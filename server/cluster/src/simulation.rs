@@ -4,7 +4,7 @@
 //! clocks and database. `raft-store/tests/README.md` describes the simulated parts, and why a seed is reproducible. In the names
 //! and comments of the simulation, "the home" without a slot means the keeper.
 //!
-//! `SEEDS=n FIRST=k SCENARIO=name cargo test -p eider --lib simulation` runs n seeds of each scenario, or of one.
+//! `SEEDS=n FIRST=k SCENARIO=name cargo test -p eider-cluster --lib simulation` runs n seeds of each scenario, or of one.
 //!
 //! These invariants are checked continuously: only one run can write to a slot; there is only one keeper, the one in the record;
 //! and no healthy, connected run is declared dead. After the faults stop, every slot must soon have a home and stay there.
@@ -24,9 +24,9 @@ use raft_store::simulation::{self, Failure};
 use tokio::time::{Instant, sleep};
 use world::World;
 
-/// From the first start to members that all know the home.
+/// The time limit from the first start until all members know the keeper.
 const FORMING: Duration = Duration::from_secs(60);
-/// Then members become voters: any one of them may end.
+/// The time for members to become voters, after which any one may fail.
 const STEADY: Duration = Duration::from_secs(10);
 /// For so long after it has the database again, a home may still wait for an answer that never comes, and be taken for dead.
 const UNHEARD: Duration = Duration::from_secs(6);
@@ -35,34 +35,33 @@ const SETTLING: Duration = Duration::from_secs(30);
 /// …and nobody else takes its place in this.
 const STAYS: Duration = Duration::from_secs(15);
 
-/// Between two members that are told to end in a rolling restart.
+/// The interval between shutdowns in a rolling restart.
 const ROLLING: Duration = Duration::from_secs(5);
 
 /// A scenario, and the guards in `keeper.rs` and `keeper/takeover.rs` that it tests: it fails without them.
 #[derive(Debug, Clone, Copy)]
 enum Plan {
-    /// The home ends, again and again, while all else is well: another serves within a time of its own. Holds the mark in
-    /// the database, and that a home which has lost that alone is given up.
+    /// The keeper fails repeatedly without other faults, and another must take over in time. Tests fencing, and that a keeper
+    /// which has lost only the database is replaced.
     Deaths,
     /// The new keeper panics as it starts. Its process must exit instead of keeping the role. Tests `spawn_essential`.
     Bug,
     /// A rolling restart of all members. The keeper changes at most twice. Tests the order of the candidates.
     Rolling,
-    /// One member is updated, an older one starts again, and the home ends: the newest version serves. Holds the order of the
-    /// tries too.
+    /// One member is upgraded, an older one restarts, and the keeper fails. The newest version must win. Tests the order too.
     Update,
     /// Only the database fails, for all members, and the keeper must not change. Tests that a keeper is replaced only after a
     /// long silence.
     Database,
-    /// One member after the other is killed while all else is well: its slots go to who has their mirrors. Holds that
-    /// the heirs of a home that is not heard stay who they were.
+    /// Members are killed one at a time, and their slots must go to the members with the mirrors. Tests that the successors of an
+    /// unreachable home do not change.
     InTurn,
-    /// Faults of these kinds, which may meet. Holds the mark, the compare-and-set, the look at the home's connections where
-    /// its link is closed, and the read barrier before it is declared dead.
+    /// Overlapping faults of these kinds. Tests fencing, the compare-and-set, the check of a home's database connections after
+    /// its link closes, and the read barrier before it is declared dead.
     Trouble(&'static [Fault]),
 }
 
-/// What a run came to, for people.
+/// The printed summary of a simulation.
 #[derive(Debug, Default)]
 #[allow(dead_code)] // Read by people.
 struct Report {

@@ -14,7 +14,7 @@ use raft_store::random::{Random, Seeded};
 use raft_store::simulation::Trace;
 use tokio::time::sleep;
 
-/// A member, by its place in the world.
+/// A member's index in the world.
 pub type Number = usize;
 
 /// A call that is not answered ends after this.
@@ -28,7 +28,7 @@ const TRANSACTION_MS: u64 = 60;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Connection(u64);
 
-/// Clones are handles to the same.
+/// Clones share the same state.
 #[derive(Clone)]
 pub struct Database(Arc<Shared>);
 
@@ -40,7 +40,7 @@ struct Shared {
 
 #[derive(Default)]
 struct State {
-    /// Whose they are. A run that has one holds the lock of its run.
+    /// The owner of each connection. A run holds its lock while it has one.
     connections: BTreeMap<Connection, (Number, u64)>,
     last: u64,
     dead: BTreeSet<u64>,
@@ -57,7 +57,7 @@ struct State {
     away: bool,
     /// These members do not reach it.
     cut: BTreeSet<Number>,
-    /// Longest way there, and back.
+    /// The maximum network delay.
     late_ms: u64,
 }
 
@@ -80,7 +80,7 @@ impl Database {
         }))
     }
 
-    /// The way there, or back.
+    /// Waits for a one-way network delay.
     async fn road(&self, from: Number) -> Result<(), Error> {
         let reaches = || {
             let state = self.0.state.lock();
@@ -214,7 +214,6 @@ impl Database {
         Ok(())
     }
 
-    /// See `Runs`.
     pub async fn is_connected(&self, from: Number, run: u64) -> Result<bool, Error> {
         self.road(from).await?;
         let connected = {
@@ -224,7 +223,6 @@ impl Database {
         self.road(from).await.map(|()| connected)
     }
 
-    /// See `Runs`.
     pub async fn kill(&self, from: Number, run: u64) -> Result<(), Error> {
         self.road(from).await?;
         self.0.state.lock().dead.insert(run);
@@ -239,7 +237,7 @@ impl Database {
         state.connections.retain(|_, (_, of)| *of != run);
     }
 
-    /// The machine of a run is gone without a word.
+    /// Simulates a machine that vanishes without closing its connections.
     pub fn hang_up_late(&self, run: u64) {
         let database = self.clone();
         tokio::spawn(async move {
@@ -276,7 +274,7 @@ impl Database {
         });
     }
 
-    /// It does again.
+    /// Restores a member's access to the database.
     pub fn heal(&self, number: Number) {
         self.0.state.lock().cut.remove(&number);
     }

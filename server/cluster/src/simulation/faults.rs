@@ -8,30 +8,29 @@ use tokio::time::sleep;
 use super::database::Number;
 use super::world::World;
 
-/// One kind of trouble.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
     /// SIGKILL.
     Kill,
-    /// The machine is gone without a word.
+    /// The machine loses power.
     PowerCut,
     /// SIGSTOP, for longer than a lease at times.
     Freeze,
     /// SIGTERM.
     Stop,
-    /// No other member hears it, and it hears none.
+    /// The member is partitioned from all others.
     Isolate,
     /// The same, and it does not reach the database either.
     CutOff,
-    /// Two members do not hear each other.
+    /// A partition between two members.
     Partition,
-    /// One member does not hear another.
+    /// A one-way partition between two members.
     OneWay,
     /// All streams between two are reset.
     Reset,
     /// One member does not reach the database.
     NoDatabase,
-    /// Nobody does.
+    /// No member reaches the database.
     DatabaseAway,
     /// The database answers late.
     DatabaseLate,
@@ -70,7 +69,7 @@ impl World {
         Duration::from_millis(self.random.below(most_ms))
     }
 
-    /// Does it to a member, and takes it back after `time`.
+    /// Injects the fault, and undoes it after `time`.
     pub async fn happens(self, fault: Fault, number: Number, time: Duration) {
         let count = self.count();
         let other = (number + 1 + self.random.below(count as u64 - 1) as usize) % count;

@@ -27,11 +27,11 @@ use crate::{KeeperLocation, Rebalancer, Serving, Standing, Version, WireEnd};
 
 /// Connections that a process keeps to the database.
 const CONNECTIONS: usize = 2;
-/// Between two tries to begin as the home, and to connect.
+/// The retry delay for connecting and for starting as the keeper.
 const RETRY: Duration = Duration::from_millis(500);
 /// Longest time between two writes of a home.
 const PAUSE_MS: u64 = 200;
-/// Between two looks of a member that is not the home whether the database answers.
+/// How often a member other than the keeper checks the database.
 const PING: Duration = Duration::from_secs(1);
 /// Longest time that sessions take to be saved.
 const DRAIN_MS: u64 = 1500;
@@ -42,7 +42,7 @@ const BUSY: u64 = 8;
 const SETTLE: Duration = Duration::from_secs(3);
 /// For giving slots away at the end.
 const GRACE: Duration = Duration::from_secs(5);
-/// What a member may say of itself, by number.
+/// The standings that a member can publish, by number.
 const STANDINGS: [Standing; 3] = [Standing::Together, Standing::Waits, Standing::Takes];
 /// What may be waited for at the end.
 const LEADERSHIP: Duration = Duration::from_secs(5);

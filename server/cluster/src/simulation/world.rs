@@ -25,9 +25,9 @@ use crate::keeper_record::{KEY, Record, State};
 
 /// Directory of a member on its own disk.
 const DIR: &str = "member";
-/// Whoever keeps processes running starts one that has ended after this.
+/// The delay before the simulated supervisor restarts a process.
 const RESTART: Duration = Duration::from_secs(2);
-/// Behind a fault a member is no longer excused after this.
+/// How long after a fault a member may still be declared dead.
 const MARGIN: Duration = Duration::from_secs(12);
 
 struct Member {
@@ -53,7 +53,7 @@ struct Running {
     process: Option<Arc<Process>>,
 }
 
-/// Clones are handles to the same.
+/// Clones share the same state.
 #[derive(Clone)]
 pub struct World(Arc<Inner>);
 
@@ -182,7 +182,7 @@ impl World {
         tasks.spawn(process::live(self.clone(), number, parts, stop));
     }
 
-    /// A process is a run now.
+    /// Records that a process has registered its run.
     pub fn runs(&self, number: Number, process: &Arc<Process>) {
         self.trace
             .note(format_args!("{number} is run {}", process.run));
@@ -257,7 +257,7 @@ impl World {
         }
     }
 
-    /// A newer program is there once a member starts again.
+    /// Upgrades a member's binary for its next start.
     pub fn update(&self, number: Number) {
         self.members.lock()[number].version += 1;
     }
@@ -270,7 +270,7 @@ impl World {
         running.map_or(0, |running| running.version)
     }
 
-    /// Something is wrong with a member for so long: nobody is blamed who takes it for dead.
+    /// Marks a member as faulty for this long, so that declaring it dead is no violation.
     pub fn excuse(&self, number: Number, time: Duration) {
         let member = &mut self.members.lock()[number];
         member.calm_from = member.calm_from.max(Instant::now() + time + MARGIN);
@@ -319,7 +319,7 @@ impl World {
             && (!self.spreads || processes.iter().all(|one| is_even(one.run)))
     }
 
-    /// Waits until `holds`; how long that took, `None` where it was longer than `limit`.
+    /// Waits until `holds`; how long that took, `None` if it was longer than `limit`.
     pub async fn wait(&self, limit: Duration, holds: impl Fn() -> bool) -> Option<Duration> {
         let began = Instant::now();
         while !holds() {
@@ -331,7 +331,7 @@ impl World {
         Some(began.elapsed())
     }
 
-    /// A run begins to serve: it is the one in the record.
+    /// Checks that a run which starts as the keeper is the one in the record.
     pub fn begins(&self, number: Number, run: u64) {
         self.trace
             .note(format_args!("{number} begins to serve as run {run}"));
@@ -346,7 +346,7 @@ impl World {
         }
     }
 
-    /// Somebody has the database refuse a run.
+    /// Called when a run is fenced.
     pub fn is_killed(&self, by: Number, run: u64) {
         self.trace
             .note(format_args!("{by} has run {run} declared dead"));
