@@ -47,9 +47,9 @@ const STUBBORN_NAMED: usize = 10;
 /// The current limits. 0 means no limit.
 #[derive(Clone, Copy, Debug)]
 pub struct AttemptLimits {
-    /// Failed tries for one account in a window.
+    /// Failed attempts for one account in a window.
     pub per_account: u32,
-    /// Failed tries from one address in a window.
+    /// Failed attempts from one address in a window.
     pub per_address: u32,
     /// The window.
     pub window: Duration,
@@ -79,7 +79,7 @@ impl AttemptLimits {
     }
 }
 
-/// Counts tries over all streams.
+/// Counts attempts over all streams.
 #[derive(Debug, Default)]
 pub struct Attempts {
     state: Mutex<State>,
@@ -101,7 +101,7 @@ struct State {
     logins: Windows<String>,
     /// Where accounts have logged in lately.
     known: Windows<(String, IpAddr)>,
-    /// Wrong tries by account and address.
+    /// Wrong attempts by account and address.
     stubborn: Windows<(String, IpAddr)>,
     /// Results to send to the other members; `None` on a single server.
     news: Option<Vec<News>>,
@@ -114,7 +114,7 @@ pub struct Stubborn {
     pub account: String,
     /// The address; of IPv6 the /64.
     pub address: IpAddr,
-    /// Wrong tries within the last hour.
+    /// Wrong attempts within the last hour.
     pub tries: u32,
 }
 
@@ -139,7 +139,7 @@ impl Attempts {
     /// Starts an attempt when a client names an account.
     ///
     /// # Errors
-    /// How long to wait before the next try.
+    /// How long to wait before the next attempt.
     pub fn begin(
         self: &Arc<Self>,
         account: &str,
@@ -201,7 +201,7 @@ impl Attempts {
 }
 
 impl State {
-    /// How long until there is room for one more wrong try of an account from an address.
+    /// How long until there is room for one more wrong attempt of an account from an address.
     fn wait(&mut self, attempt: &Attempt, now: Instant) -> Option<Duration> {
         let limits = &attempt.limits;
         let account = self.accounts.lanes.get_mut(&attempt.account)?;
@@ -264,7 +264,7 @@ impl Attempt {
     /// Checks the limits. Call it before any response that depends on whether the password is right.
     ///
     /// # Errors
-    /// How long to wait before the next try, which is all that may be told.
+    /// How long to wait before the next attempt, which is all that may be told.
     pub fn may_tell(&self, now: Instant) -> Result<(), Duration> {
         let mut state = self.attempts.state.lock();
         let logins = self.limits.logins_per_minute;
@@ -276,7 +276,7 @@ impl Attempt {
     /// reveals the failure.
     ///
     /// # Errors
-    /// How long to wait before the next try, which is all that may be told.
+    /// How long to wait before the next attempt, which is all that may be told.
     pub fn failed(&mut self, password: Option<Mark>, now: Instant) -> Result<Duration, Duration> {
         let attempts = self.attempts.clone();
         let mut state = attempts.state.lock();
@@ -343,7 +343,7 @@ impl Attempt {
         state.tell(self, at, What::GivenBack { mark });
     }
 
-    /// Counts a login; its account's failed tries are forgotten.
+    /// Counts a login; its account's failed attempts are forgotten.
     pub fn succeeded(mut self, now: Instant) {
         self.expected_until = None;
         let (account, address) = (&self.account.0, self.address.0);

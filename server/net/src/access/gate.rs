@@ -59,7 +59,7 @@ impl WeightedGate {
     /// Takes a place, waiting for one if need be.
     ///
     /// # Errors
-    /// [`Shed`] where too many wait and this one is the lightest.
+    /// [`Shed`] if too many wait and this one is the lightest.
     pub async fn enter(self: &Arc<Self>, weight: u32) -> Result<Pass, Shed> {
         let (served, waiter) = oneshot::channel();
         {

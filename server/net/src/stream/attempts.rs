@@ -40,7 +40,7 @@ impl StreamAttempts {
         1
     }
 
-    /// Remembers a proof that was counted as a wrong try.
+    /// Remembers a proof that was counted as a wrong attempt.
     pub fn remember(&mut self, proof: WrongProof) {
         self.proofs.push(proof);
     }

@@ -76,7 +76,7 @@ pub struct GoesOn {
 
 /// Parts of the server that a stream needs where its session is.
 pub struct Home<'a> {
-    /// The configuration valid now.
+    /// The current configuration.
     pub config: &'a Config,
     /// Accounts.
     pub storage: &'a dyn Storage,

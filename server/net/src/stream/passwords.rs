@@ -35,7 +35,7 @@ impl PasswordWorkers {
     /// Runs `work`, which takes milliseconds, on a thread where it blocks nobody.
     ///
     /// # Errors
-    /// [`Overloaded`] where the queue is full or the runtime is going down.
+    /// [`Overloaded`] if the queue is full or the runtime is going down.
     pub async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,

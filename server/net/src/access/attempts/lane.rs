@@ -93,7 +93,7 @@ impl Lane {
         self.is_clean() && self.expected.is_empty() && self.under_way == 0
     }
 
-    /// The time of the last wrong try.
+    /// The time of the last wrong attempt.
     pub fn last(&self) -> Option<Instant> {
         self.wrong.back().map(|wrong| wrong.at)
     }
@@ -150,12 +150,12 @@ impl Lane {
         self.wrong.drain(..above);
     }
 
-    /// All wrong tries that are remembered.
+    /// All wrong attempts that are remembered.
     pub fn wrong(&self) -> impl Iterator<Item = &Wrong> {
         self.wrong.iter()
     }
 
-    /// Takes back a wrong try.
+    /// Takes back a wrong attempt.
     pub fn give_back(&mut self, mark: Mark) {
         if let Some(place) = self.wrong.iter().rposition(|wrong| wrong.mark == mark) {
             self.wrong.remove(place);

@@ -1,6 +1,6 @@
 //! Simulates hours of logins by forgotten devices, account owners and attackers, and compares pacing with a plain limit.
 //!
-//! `cargo test -p eider --lib simulation -- --nocapture` prints the numbers.
+//! `cargo test -p eider-net --lib simulation -- --nocapture` prints the numbers.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -47,7 +47,7 @@ impl Rules {
 struct Person {
     address: IpAddr,
     is_right: bool,
-    /// Between an answer and the next try.
+    /// Between an answer and the next attempt.
     gap: Duration,
     /// How long a client waits for an answer.
     patience: Duration,
