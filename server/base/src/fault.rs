@@ -31,13 +31,13 @@ pub enum Point {
     OutboxConfirmed,
     /// Its row is deleted.
     OutboxCleared,
-    /// The key of an account with an authority is kept.
+    /// The key of an account with a CA is kept.
     AccountKept,
-    /// The authority has made the account.
+    /// The CA has made the account.
     AccountMade,
     /// The key and names of an order are kept.
     OrderKept,
-    /// The authority has made the order.
+    /// The CA has made the order.
     OrderMade,
     /// The order's URL is stored.
     OrderNoted,

@@ -190,7 +190,7 @@ impl Lifecycle {
 /// process, and PID 1 of a container ignores SIGTERM.
 ///
 /// # Errors
-/// Where the system refuses a handler.
+/// If the system refuses a handler.
 pub fn watch_signals(
     lifecycle: &Lifecycle,
     reload: impl Fn() + Send + 'static,
@@ -251,7 +251,7 @@ fn reload_with_systemd(lifecycle: &Lifecycle, reload: impl Fn()) {
 /// Makes a command exit on SIGTERM and SIGINT if it is PID 1 of a container, which has no default signal actions.
 ///
 /// # Errors
-/// Where the system refuses a handler.
+/// If the system refuses a handler.
 pub fn end_on_signals() -> std::io::Result<()> {
     if std::process::id() != 1 {
         return Ok(());
@@ -395,7 +395,7 @@ pub fn raise_file_limit() -> Option<u64> {
 /// The runtime that serves: as many threads as configured, else one per core.
 ///
 /// # Errors
-/// Where the system refuses threads.
+/// If the system refuses threads.
 pub fn runtime(worker_threads: u32) -> std::io::Result<tokio::runtime::Runtime> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let threads = match worker_threads {

@@ -79,14 +79,14 @@ impl<M> ByKind<M> {
     }
 }
 
-/// How a try to log in ended.
+/// How a login attempt ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LoginOutcome {
     /// Logged in.
     Success,
     /// Wrong credentials, or no such account.
     Refused,
-    /// Too many tries; told to wait.
+    /// Too many attempts; told to wait.
     Throttled,
     /// Refused by an access rule, a limit or because the account is disabled.
     Forbidden,
@@ -352,7 +352,7 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// Counts one try to log in. `mechanism` as in SASL: `SCRAM-SHA-256-PLUS`.
+    /// Counts one login attempt. `mechanism` as in SASL: `SCRAM-SHA-256-PLUS`.
     pub fn login(&self, mechanism: &'static str, outcome: LoginOutcome) {
         self.logins
             .get_or_create(&[("mechanism", mechanism), ("outcome", outcome.as_str())])
