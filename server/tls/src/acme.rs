@@ -24,7 +24,7 @@ pub use records::{Error, PURPOSE, Records, Rows, Vault, Versioned, own_seal};
 
 use crate::ascii;
 
-/// The key of a host's record.
+/// The key prefix of the hosts' records.
 pub const HOSTS: &str = "host/";
 
 fn host_key(host: &str) -> String {
