@@ -5,7 +5,7 @@
 //!
 //! The layers, from the bottom up:
 //!
-//! 1. **Slots** (`eider_base::slots`). Names are hashed into slots, and each slot has one home. Only whole slots move between members.
+//! 1. **Slots** (`eider_base::slots`). Names are hashed into slots, each with one home. Only whole slots move between members.
 //! 2. **Raft store and lease** (`store.rs`, `copies.rs`, `lease.rs`). Members agree on membership and on a few small records in
 //!    the Raft store. A run may serve only while it holds its lease there.
 //! 3. **Keeper election** (`keeper.rs`, `keeper_record.rs`). One run, the keeper, runs what a cluster has only once, and has all
@@ -14,7 +14,7 @@
 //!    slot, placement computes where each slot should be, and the rebalancer moves slots and takes over those of failed runs.
 //! 5. **Wires and links** (`wire.rs`, `wire_frame.rs`, `link.rs`, `relay.rs`). A link connects two runs and carries many wires. A
 //!    wire is one byte stream with flow control, for example a forwarded client stream.
-//! 6. **Peers** (`eider_core::peers`). Typed, ordered messages between homes, sent over wires. The rest of the server uses this layer to
+//! 6. **Peers** (`eider_core::peers`). Typed, ordered messages between homes, sent over wires. The server uses this layer to
 //!    find out whether a name is served locally, and to send work to its home if it is not.
 //! 7. **Member** (`eider::member`). Connects these layers to the rest of the server: startup, forwarded streams, the
 //!    handlers of peer messages, and the `eider cluster` commands.
