@@ -1,4 +1,4 @@
-//! Eider, an XMPP server. This crate builds the server from the parts in the other crates, and runs it alone or as a cluster member.
+//! Eider, an XMPP server. This crate builds the server from the other crates, and runs it alone or as a cluster member.
 
 mod member;
 pub mod serve;

@@ -29,7 +29,7 @@ use super::requests::{self, COMMAND};
 
 /// The timeout for a query that only the leader can answer.
 const ANSWER: Duration = Duration::from_secs(2);
-/// What is to be saved is read behind a round.
+/// The timeout for the read barrier before the store is saved.
 const BARRIER: Duration = Duration::from_secs(20);
 
 /// The maximum number of pinned names. All are stored in one record.
