@@ -100,8 +100,7 @@ impl Compiled {
     }
 }
 
-/// The address by which connections are counted: IPv4 as it is, of IPv6 the /64
-/// that one customer usually holds.
+/// The address by which connections are counted: an IPv4 address, or the IPv6 /64 that one customer usually has.
 pub fn counted_address(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => {

@@ -1,6 +1,6 @@
 //! STUN and TURN for calls: the built-in relay's life cycle, and the servers and credentials that clients are told of.
 //!
-//! The relay itself is the crate `eider-turn`, and `xep/src/external_services.rs` answers the clients. Each member of a cluster runs
+//! The relay is the crate `eider-turn`, and `xep/src/external_services.rs` answers the clients. Each member of a cluster runs
 //! its own relay. They share only the secret, so any member can issue credentials for all.
 
 mod addresses;

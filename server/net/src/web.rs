@@ -56,7 +56,7 @@ fn host_at<'a>(config: &'a Config, domain: &str) -> Option<&'a Host> {
     hosts.find(|host| eider_tls::ascii(&host.name) == domain)
 }
 
-/// The host that a page is for: the one in the request, its parent domain (`chat.example.org` serves `example.org`), or the first.
+/// The host for a page: the one in the request, its parent domain (`chat.example.org` serves `example.org`), or the first.
 fn host_for<'a>(config: &'a Config, headers: &HeaderMap) -> Option<&'a Host> {
     let domain = asked_domain(headers).unwrap_or_default();
     let parent = domain.split_once('.').map_or("", |(_, parent)| parent);

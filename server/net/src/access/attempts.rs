@@ -51,7 +51,6 @@ pub struct AttemptLimits {
     pub per_account: u32,
     /// Failed attempts from one address in a window.
     pub per_address: u32,
-    /// The window.
     pub window: Duration,
     /// Successful logins of one account in a minute.
     pub logins_per_minute: u32,
@@ -60,7 +59,6 @@ pub struct AttemptLimits {
 }
 
 impl AttemptLimits {
-    /// As configured.
     pub fn new(login: &Login, limits: &Limits) -> Self {
         AttemptLimits {
             per_account: login.attempts_per_account,

@@ -85,9 +85,8 @@ impl Rules {
         }
     }
 
-    /// Whether the action is allowed: as the first fitting rule says; where none
-    /// fits, everyone may connect, log in, register and send outside, and only a
-    /// host's `admins` may administer.
+    /// Whether the action is allowed. The first matching rule decides. Without one, everyone may connect, log in, register and
+    /// send to remote domains, and only a host's `admins` may administer.
     pub fn allows(&self, action: Action, subject: &Subject<'_>) -> bool {
         let rule = self
             .rules

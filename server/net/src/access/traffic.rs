@@ -80,8 +80,7 @@ impl Classes {
         named.unwrap_or_else(|| Arc::new(Class::from(&TrafficClass::default())))
     }
 
-    /// The class of the first assignment that fits, else `admin` for admins of
-    /// their host and `normal` for all others.
+    /// The class of the first matching assignment, or else `admin` for a host's admins and `normal` for all others.
     pub fn of(&self, subject: &Subject<'_>, rules: &Rules) -> Arc<Class> {
         let assigned = self
             .assign
@@ -101,8 +100,7 @@ impl Classes {
     }
 }
 
-/// Tokens that refill at a steady rate up to one window's worth. Taking more than
-/// there are leaves a debt that time pays.
+/// A token bucket that refills steadily, up to one window's worth. Taking more than it has leaves a debt.
 #[derive(Clone, Debug)]
 struct Bucket {
     tokens: f64,

@@ -1,6 +1,6 @@
 //! Generates and checks device passwords.
 //!
-//! A SCRAM challenge has one salt, so all passwords of an account share their salts, and a proof is tried against the keys of each.
+//! A SCRAM challenge has one salt, so all passwords of an account share their salts, and a proof is tried against each.
 
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use eider_base::metrics::LoginOutcome;

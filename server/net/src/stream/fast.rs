@@ -1,7 +1,7 @@
 //! XEP-0484: FAST, the login with a token.
 //!
 //! Tokens are not stored. Each is an HMAC, under a key outside the database, of its client, its mechanism, its expiry and a
-//! fingerprint of the account's password keys. A stolen backup therefore contains no token, and a password change ends all of them.
+//! fingerprint of the account's password keys. A stolen backup therefore contains no token, and a password change ends them all.
 
 use aws_lc_rs::hmac;
 use base64::Engine as _;

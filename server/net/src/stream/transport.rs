@@ -15,8 +15,7 @@ use tokio_rustls::server::TlsStream;
 
 use crate::access::{ConnectionPermit, SessionPermit};
 
-/// One pointer wide. Holds no buffer of its own: a session reads into memory that
-/// it has only while there is something to read.
+/// One pointer wide, without a buffer: a session allocates memory only while there is something to read.
 pub struct Transport(Box<Inner>);
 
 /// Checked before each write, because a member that has been replaced must not send anything. `None` means that the member does

@@ -18,7 +18,6 @@ pub type Mark = u64;
 pub struct Rate {
     /// The maximum number of failures.
     pub limit: u32,
-    /// The window.
     pub window: Duration,
 }
 
