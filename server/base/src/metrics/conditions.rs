@@ -1,4 +1,4 @@
-//! The conditions that raise alerts. Each is declared once, as data. The server's evaluator (`admin/src/monitoring/alerts/`) and the
+//! The conditions that raise alerts. Each is declared once, as data. The evaluator (`admin/src/monitoring/alerts/`) and the
 //! Prometheus rules both read these declarations.
 
 use serde::{Deserialize, Serialize};
