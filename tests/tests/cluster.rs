@@ -392,7 +392,7 @@ async fn nothing_is_lost_when_members_end() -> Result<()> {
         &["--hits=0", "--hits=1 --only=committed"]
     };
     // Three members that are not optimised share two cores with another test.
-    let common = "loss --members=3 --rooms --together --rate=80 --blind=1 --drains=1 --freezes=1";
+    let common = "loss --members=3 --rooms --together --rate=80 --window=32 --blind=1 --drains=1 --freezes=1";
     for points in runs {
         let arguments = common.split(' ').chain(points.split(' '));
         loss::run(loss::Options::try_parse_from(arguments)?).await?;
@@ -403,7 +403,6 @@ async fn nothing_is_lost_when_members_end() -> Result<()> {
 /// The same with people of another server, which is killed too.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nothing_is_lost_between_members_and_another_server() -> Result<()> {
-    let arguments =
-        "loss --members=3 --remote --together --rate=80 --hits=0 --blind=1 --drains=1 --freezes=0";
+    let arguments = "loss --members=3 --remote --together --rate=80 --window=32 --hits=0 --blind=1 --drains=1 --freezes=0";
     loss::run(loss::Options::try_parse_from(arguments.split(' '))?).await
 }
