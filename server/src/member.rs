@@ -495,7 +495,7 @@ impl Member {
         match kind {
             REGISTRATION => {
                 if let Some(registration) = registration(&self.core) {
-                    eider_xep::register(&*registration, &payload, asker).await;
+                    requests::register(&*registration, &payload, asker).await;
                 }
             }
             COMMAND => {

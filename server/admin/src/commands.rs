@@ -136,7 +136,7 @@ pub enum ConfigSource {
 }
 
 impl ConfigSource {
-    pub(crate) fn get(&self) -> Arc<Config> {
+    pub fn get(&self) -> Arc<Config> {
         match self {
             Self::Fixed(config) => config.clone(),
             Self::Watched(watch) => watch.borrow().clone(),

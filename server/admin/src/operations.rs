@@ -22,14 +22,14 @@ macro_rules! inputs {
             pub $field: $kind,
         )*}
 
-        impl crate::Input for $name {
+        impl super::Input for $name {
             const SUMMARY: &'static str = concat!($($summary),+);
             const FIELDS: &'static [(&'static str, &'static str)] =
                 &[$((stringify!($field), concat!($($description),+))),*];
 
             #[inline(never)]
-            fn into_request(self) -> crate::Request {
-                crate::Request(Box::new(self))
+            fn into_request(self) -> super::Request {
+                super::Request(Box::new(self))
             }
         }
     )+};
@@ -39,7 +39,7 @@ macro_rules! inputs {
 macro_rules! concerns {
     ($($field:ident),+ $(,)?) => {
         fn concerns(&self) -> Vec<&str> {
-            crate::addresses_in(&[$(crate::AddressField::values(&self.$field)),+])
+            super::addresses_in(&[$(super::AddressField::values(&self.$field)),+])
         }
     };
 }

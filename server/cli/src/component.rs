@@ -45,7 +45,6 @@ pub enum Component {
 
 /// The command-line spelling of [`Balancing`].
 #[derive(Debug, Clone, Copy, ValueEnum)]
-#[expect(missing_docs, reason = "each is documented where it is configured")]
 pub enum BalancingArg {
     Local,
     Random,

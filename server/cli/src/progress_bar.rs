@@ -37,11 +37,6 @@ impl ProgressBar {
         }
     }
 
-    /// Corrects the size of the work.
-    pub fn set_total(&self, total: u64) {
-        self.bar.set_length(total);
-    }
-
     /// Shows how many units are done.
     pub fn show(&mut self, done: u64) {
         let total = self.bar.length().unwrap_or(0).max(1);

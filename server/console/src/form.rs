@@ -49,7 +49,7 @@ impl Offer {
         if !visit.may(name) {
             return Err(layout::forbidden(name));
         }
-        let inputs = crate::inputs(visit, entry).await?;
+        let inputs = tailor::inputs(visit, entry).await?;
         let key = wording::key(entry.declaration.name, &visit.query);
         Ok(Self { entry, inputs, key })
     }

@@ -256,7 +256,7 @@ impl BanLists {
     }
 
     /// The total number of entries.
-    pub fn len(&self) -> usize {
+    pub fn entry_count(&self) -> usize {
         let lists = self.0.read();
         lists.values().map(|list| list.banned.len()).sum()
     }
@@ -310,6 +310,6 @@ mod tests {
         };
         assert_eq!((change(gone), listed("a@x")), (entries(&[]), None));
         lists.keep(HashMap::new(), 1, |_, _, _| {});
-        assert_eq!((lists.len(), lists.stored(&source)), (0, None));
+        assert_eq!((lists.entry_count(), lists.stored(&source)), (0, None));
     }
 }

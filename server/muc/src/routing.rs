@@ -4,7 +4,6 @@ use std::sync::{Arc, Weak};
 
 use eider_base::errors::unconfirmed;
 use eider_core::messages::writer::Stored;
-use eider_core::peers::payload::Order;
 use eider_core::peers::{handled, messages};
 use eider_core::presence::{RoomOrder, RoomPresence};
 use eider_core::sessions::SessionHandle;
@@ -91,10 +90,13 @@ impl Rooms {
     }
 }
 
-impl RoomPresence for Weak<Shared> {
+/// The group chat service as presence handling holds it.
+pub struct WeakRooms(pub Weak<Shared>);
+
+impl RoomPresence for WeakRooms {
     fn presence<'a>(&'a self, from: &'a Arc<SessionHandle>, stanza: Stanza) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            let (Some(rooms), Some(to)) = (self.upgrade().map(Rooms), stanza.to()) else {
+            let (Some(rooms), Some(to)) = (self.0.upgrade().map(Rooms), stanza.to()) else {
                 return;
             };
             let (sessions, enters) = (&rooms.0.sessions, stanza.has("x", ns::MUC));
@@ -130,7 +132,7 @@ impl RoomPresence for Weak<Shared> {
 
     fn awake<'a>(&'a self, client: &'a Arc<SessionHandle>, room: &'a BareJid) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            let Some(rooms) = self.upgrade().map(Rooms) else {
+            let Some(rooms) = self.0.upgrade().map(Rooms) else {
                 return;
             };
             let sessions = &rooms.0.sessions;
@@ -149,7 +151,7 @@ impl RoomPresence for Weak<Shared> {
 
     fn account_gone<'a>(&'a self, account: &'a BareJid) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            if let Some(rooms) = self.upgrade().map(Rooms) {
+            if let Some(rooms) = self.0.upgrade().map(Rooms) {
                 rooms.account_gone_locally(account).await;
                 let gone = messages::AccountGone {
                     account: account.clone(),
@@ -161,7 +163,7 @@ impl RoomPresence for Weak<Shared> {
 
     fn order<'a>(&'a self, room: &'a BareJid, order: RoomOrder) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            let Some(rooms) = self.upgrade().map(Rooms) else {
+            let Some(rooms) = self.0.upgrade().map(Rooms) else {
                 return;
             };
             let peers = &rooms.0.sessions.peers;

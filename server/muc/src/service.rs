@@ -180,7 +180,7 @@ impl Rooms {
     /// Returns the handle through which presence reaches rooms. It is weak: the code that changes accounts keeps the presence
     /// service alive for longer than the archive writer may run.
     pub fn for_presence(&self) -> Arc<dyn RoomPresence> {
-        Arc::new(Arc::downgrade(&self.0))
+        Arc::new(crate::routing::WeakRooms(Arc::downgrade(&self.0)))
     }
 
     /// Queues a message for a room or an occupant, after the sender's rules have been applied. `failed` lists the sessions that

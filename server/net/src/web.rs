@@ -57,7 +57,7 @@ fn host_at<'a>(config: &'a Config, domain: &str) -> Option<&'a Host> {
 }
 
 /// The host for a page: the one in the request, its parent domain (`chat.example.org` serves `example.org`), or the first.
-fn host_for<'a>(config: &'a Config, headers: &HeaderMap) -> Option<&'a Host> {
+pub fn host_for<'a>(config: &'a Config, headers: &HeaderMap) -> Option<&'a Host> {
     let domain = asked_domain(headers).unwrap_or_default();
     let parent = domain.split_once('.').map_or("", |(_, parent)| parent);
     let host = host_at(config, &domain).or_else(|| host_at(config, parent));

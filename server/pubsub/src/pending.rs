@@ -13,7 +13,7 @@ use crate::{Answer, Call, Engine, Problem, form};
 /// The maximum number of an owner's nodes that are examined for the form.
 const NODES_MAX: usize = 1_000;
 /// The maximum number of requests sent at once. The owner must answer these to get more.
-pub(crate) const REQUESTS_MAX: usize = 100;
+pub const REQUESTS_MAX: usize = 100;
 /// Subscriptions read at once.
 const PAGE: u32 = 1_000;
 

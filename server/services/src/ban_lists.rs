@@ -201,7 +201,9 @@ impl Follower {
             })
         });
         let new = self.lists.change(list, news, max);
-        self.metrics.ban_list_entries.set(self.lists.len() as i64);
+        self.metrics
+            .ban_list_entries
+            .set(self.lists.entry_count() as i64);
         if !new.is_empty() {
             self.bans.banned(list, new).await;
         }

@@ -59,8 +59,6 @@ use foldhash::fast::RandomState;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
-use crate::upload;
-
 /// Everything supported, by number.
 pub const SPECS: &[&Spec] = &[
     &last_activity::SPEC,

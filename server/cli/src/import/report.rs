@@ -2,7 +2,6 @@
 
 pub use eider_admin::migration::import::failure::printable;
 use eider_admin::protocol::{Failure, FailureKind};
-use eider_base::text::is_printable;
 use eider_import::Kind;
 use eider_import::staging::{Note, Staging};
 use serde_json::json;

@@ -193,7 +193,7 @@ pub struct AccountChanges {
     pub sessions: Arc<Sessions>,
     pub(super) cache: Arc<AccountCache>,
     /// Tells contacts of accounts that are removed.
-    pub(super) presence: Arc<Presence>,
+    pub(crate) presence: Arc<Presence>,
     pub(super) storage: Arc<dyn Storage>,
 }
 
