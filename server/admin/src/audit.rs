@@ -45,9 +45,10 @@ pub struct Backlog(Mutex<VecDeque<AuditEntry>>);
 impl Backlog {
     /// Stores a finished entry, now or when the database is back.
     pub async fn record(self: &Arc<Self>, storage: &Arc<dyn Storage>, entry: AuditEntry) {
-        match put(&**storage, &entry).await {
-            true => log(&entry, true),
-            false => self.retry(storage, entry),
+        if put(&**storage, &entry).await {
+            log(&entry, true);
+        } else {
+            self.retry(storage, entry);
         }
     }
 
@@ -99,8 +100,8 @@ fn log(entry: &AuditEntry, is_stored: bool) {
         outcome,
         ..
     } = entry;
-    match is_stored {
-        true => tracing::debug!(
+    if is_stored {
+        tracing::debug!(
             id,
             caller,
             front_end,
@@ -109,8 +110,9 @@ fn log(entry: &AuditEntry, is_stored: bool) {
             arguments,
             outcome,
             "audit entry"
-        ),
-        false => tracing::warn!(
+        );
+    } else {
+        tracing::warn!(
             id,
             caller,
             front_end,
@@ -119,7 +121,7 @@ fn log(entry: &AuditEntry, is_stored: bool) {
             arguments,
             outcome,
             "an audit entry is waiting for the database"
-        ),
+        );
     }
 }
 

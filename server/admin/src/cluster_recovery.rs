@@ -179,11 +179,12 @@ impl Offline {
         let (new, place) = (self.directory.join(made), self.directory.join(MEMBER));
         let before = self.directory.join(self.free(BEFORE));
         let had = place.exists();
-        let moved = match had {
-            true => renameat_with(CWD, &new, CWD, &place, RenameFlags::EXCHANGE)
+        let moved = if had {
+            renameat_with(CWD, &new, CWD, &place, RenameFlags::EXCHANGE)
                 .map_err(std::io::Error::from)
-                .and_then(|()| std::fs::rename(&new, &before)),
-            false => std::fs::rename(&new, &place),
+                .and_then(|()| std::fs::rename(&new, &before))
+        } else {
+            std::fs::rename(&new, &place)
         };
         let moved = moved.and_then(|()| self.parts.disk.sync_dir(Path::new("")));
         moved.map_err(|error| {
@@ -258,9 +259,10 @@ async fn others(config: &Config, members: &Members) -> Failure {
     let mut others = members.addresses().await.unwrap_or_default();
     others.retain(|address| Some(address) != own.as_ref());
     let what = "other members of the cluster are running";
-    failed(match others.is_empty() {
-        true => what.to_owned(),
-        false => format!("{what}: {}", others.join(", ")),
+    failed(if others.is_empty() {
+        what.to_owned()
+    } else {
+        format!("{what}: {}", others.join(", "))
     })
     .hint("run the command on one of their machines, or start this member first: eider serve")
 }

@@ -72,9 +72,10 @@ impl Grant {
             identity,
             front_end: FrontEnd::Http,
             scopes: Limit::Only(self.scopes),
-            hosts: match self.hosts.is_empty() {
-                true => Limit::All,
-                false => Limit::Only(self.hosts),
+            hosts: if self.hosts.is_empty() {
+                Limit::All
+            } else {
+                Limit::Only(self.hosts)
             },
             peer: None,
         }

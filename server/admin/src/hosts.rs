@@ -187,9 +187,10 @@ pub(crate) async fn show(
     options.insert(KEEP_TOGETHER.to_owned(), is_together.into());
     let mut changed = Vec::from_iter(options.keys().cloned());
     changed.retain(|key| options.get(key) != defaults.get(key));
-    let findings = match check {
-        true => check::hosts::check_one(context, &snapshot.config, &name, true).await,
-        false => Vec::new(),
+    let findings = if check {
+        check::hosts::check_one(context, &snapshot.config, &name, true).await
+    } else {
+        Vec::new()
     };
     let (storage, mut accounts, mut upload_bytes) = (context.storage(), None, None);
     if has_usage {

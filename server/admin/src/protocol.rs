@@ -17,13 +17,13 @@ use crate::operations::sessions::listing::SessionInfo;
 /// The longest line either side reads.
 pub const LINE_BYTES: usize = 4 * 1024 * 1024;
 
-/// A line of the server.
+/// One line of the server's response.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "reply", rename_all = "kebab-case")]
 pub enum Reply {
-    /// The work goes on.
+    /// The request is still running.
     Progress {
-        /// What is worked on, as a table.
+        /// The current step, for example a table's name.
         what: String,
         /// How much of it is done.
         done: u64,
@@ -36,14 +36,14 @@ pub enum Reply {
         /// Its header.
         event: TraceEvent,
     },
-    /// The work is done.
+    /// The request succeeded.
     Done {
-        /// As the request says.
+        /// The result, whose type depends on the request.
         result: serde_json::Value,
     },
-    /// The work is not done.
+    /// The request failed.
     Failed {
-        /// Why.
+        /// The cause.
         failure: Failure,
     },
 }
@@ -109,7 +109,7 @@ impl FailureKind {
     }
 }
 
-/// Why a request failed, and what to type next.
+/// Why a request failed, and how to fix it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{what}")]
 pub struct Failure {
@@ -117,7 +117,7 @@ pub struct Failure {
     pub kind: FailureKind,
     /// What is wrong.
     pub what: String,
-    /// What to type next.
+    /// A suggested fix, often a command.
     pub hint: Option<String>,
     /// How a database error is reported to an XMPP client. It stays in this process.
     #[serde(skip)]
@@ -147,7 +147,7 @@ impl Failure {
             || (self.kind == FailureKind::Database && self.what.starts_with(&lost_commit))
     }
 
-    /// The same with what to type next.
+    /// Adds a suggested fix.
     pub fn hint(self, hint: impl Into<String>) -> Self {
         Self {
             hint: Some(hint.into()),

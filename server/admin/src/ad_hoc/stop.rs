@@ -42,12 +42,13 @@ impl Submission<'_> {
             }
         }
         let verb = if restart { "restart" } else { "shut down" };
-        Ok(match failed.is_empty() {
-            true => Outcome::Done(format!("The service will {verb}.")),
-            false => Outcome::Failed(format!(
+        Ok(if failed.is_empty() {
+            Outcome::Done(format!("The service will {verb}."))
+        } else {
+            Outcome::Failed(format!(
                 "all members will {verb} except {}",
                 failed.join(", ")
-            )),
+            ))
         })
     }
 

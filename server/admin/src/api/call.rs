@@ -45,9 +45,10 @@ impl Default for Slots {
 
 impl Slots {
     fn take(&self, streams: bool) -> Result<OwnedSemaphorePermit, Failure> {
-        let (slots, most, what) = match streams {
-            true => (&self.streams, STREAMS_AT_ONCE, "streams"),
-            false => (&self.operations, OPERATIONS_AT_ONCE, "API requests"),
+        let (slots, most, what) = if streams {
+            (&self.streams, STREAMS_AT_ONCE, "streams")
+        } else {
+            (&self.operations, OPERATIONS_AT_ONCE, "API requests")
         };
         slots.clone().try_acquire_owned().map_err(|_| {
             let what = format!("the limit of {most} concurrent {what} has been reached");
@@ -109,9 +110,10 @@ async fn respond(
     if declaration.streams {
         return Ok(stream::respond(call, arguments, slot).await?);
     }
-    let key = match declaration.changes && has_scope {
-        true => Key::of(&call, &head.headers, &arguments)?,
-        false => None,
+    let key = if declaration.changes && has_scope {
+        Key::of(&call, &head.headers, &arguments)?
+    } else {
+        None
     };
     // In its own task, so that a client that disconnects cannot stop a change halfway.
     let work = tasks::spawn(async move {

@@ -68,9 +68,10 @@ impl Endpoint {
             |schema: &Value| ["string", "integer", "boolean"].contains(&type_of(schema));
         let is_flat =
             fields(&input).all(|(_, field, _)| is_scalar(field) || is_scalar(&field["items"]));
-        let method = match is_flat && !entry.declaration.changes {
-            true => Method::GET,
-            false => Method::POST,
+        let method = if is_flat && !entry.declaration.changes {
+            Method::GET
+        } else {
+            Method::POST
         };
         Self {
             entry,

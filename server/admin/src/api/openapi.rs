@@ -88,11 +88,10 @@ fn reference<T: ToSchema>() -> Value {
 
 fn operation(endpoint: &Endpoint, named: &mut Schemas) -> Value {
     let declaration = endpoint.entry.declaration;
-    let content = match declaration.streams {
-        true => {
-            json!({ JSON_LINES: { "schema": { "type": "array", "items": reference::<Line>() } } })
-        }
-        false => json!({ JSON: { "schema": success(endpoint, named) } }),
+    let content = if declaration.streams {
+        json!({ JSON_LINES: { "schema": { "type": "array", "items": reference::<Line>() } } })
+    } else {
+        json!({ JSON: { "schema": success(endpoint, named) } })
     };
     let mut operation = json!({
         "operationId": declaration.name,

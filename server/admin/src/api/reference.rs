@@ -62,9 +62,10 @@ fn reference() -> Reference {
     let mut areas = BTreeMap::<_, Vec<_>>::new();
     for endpoint in Endpoint::all() {
         let declaration = endpoint.entry.declaration;
-        let output = match declaration.streams {
-            true => schema_of::<Line>(&mut Schemas::new()),
-            false => (endpoint.entry.output)(&mut Schemas::new()),
+        let output = if declaration.streams {
+            schema_of::<Line>(&mut Schemas::new())
+        } else {
+            (endpoint.entry.output)(&mut Schemas::new())
         };
         let mut arguments = rows(&endpoint.input, &named, "");
         arguments.sort_by_key(|row| !row.is_required && !row.name.contains('.'));

@@ -19,7 +19,7 @@ use super::finding::{Finding, Kind, Severity, Symptom};
 use super::handshake::{XMPP, handshake};
 use crate::operations::certificates::CertificateInfo;
 
-/// How long a port may take.
+/// The timeout for probing a port.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Redirects that Let's Encrypt follows.
@@ -93,7 +93,7 @@ pub const KINDS: &[&Kind] = &[
     &FORBIDDEN,
 ];
 
-/// What the running server says of orders that failed.
+/// Reports the running server's failed certificate orders.
 pub fn check_orders(all: &[CertificateInfo]) -> Vec<Finding> {
     let failed = all.iter().filter_map(|one| {
         let reason = one.problem.as_ref()?;
@@ -103,8 +103,8 @@ pub fn check_orders(all: &[CertificateInfo]) -> Vec<Finding> {
     failed.collect()
 }
 
-/// What stands in the way of a proof, for every public name that has no public certificate yet. `shown`: what the running
-/// server shows.
+/// Reports obstacles to validation, for each public name that has no public certificate yet. `shown` lists the certificates that
+/// the running server presents.
 pub async fn check(dns: &Dns, config: &Config, shown: &[CertificateInfo]) -> Vec<Finding> {
     let is_wanted = |one: &&CertificateInfo| one.from.as_deref() == Some("local");
     let names = shown.iter().filter(is_wanted);
@@ -129,14 +129,14 @@ pub async fn check(dns: &Dns, config: &Config, shown: &[CertificateInfo]) -> Vec
     findings
 }
 
-/// Goes the way of the authority to a name.
+/// Tries to reach a name as the CA would.
 async fn find(dns: &Dns, config: &Config, one: &CertificateInfo) -> Option<Finding> {
     let port = match config.acme.proof() {
         Proof::Dns01 => return None,
         Proof::Http01 => 80,
         Proof::TlsAlpn01 => 443,
     };
-    // Where the DNS gives no answer, its own checks say so.
+    // The DNS checks report failed lookups.
     let addresses = dns.addresses(&one.name).await.ok()?;
     if addresses.is_empty() {
         return Some(NO_ADDRESS.found(&[("name", &one.name)]));
@@ -249,7 +249,7 @@ fn redirect(answer: &str, url: &Uri) -> Option<Uri> {
     }
 }
 
-/// The CAA records that count for a name: those nearest to it (RFC 8659 §3). What lets authorities issue, by their domain.
+/// The issuers that the closest CAA records of a name allow (RFC 8659 §3), keyed by the records' domain.
 async fn caa(dns: &Dns, name: &str) -> BTreeMap<String, Vec<String>> {
     let mut domain = name;
     loop {
@@ -279,7 +279,7 @@ async fn caa(dns: &Dns, name: &str) -> BTreeMap<String, Vec<String>> {
     }
 }
 
-/// `authority`: the domains by which it knows itself in such records.
+/// `authority` lists the domains that identify the CA in CAA records.
 fn judge_caa(
     name: &str,
     records: &BTreeMap<String, Vec<String>>,
@@ -308,7 +308,7 @@ mod tests {
         let own = ["letsencrypt.org".to_owned()];
         let judge = |records| judge_caa("a.example.org", &records, &own);
         assert_eq!(judge(BTreeMap::new()), None);
-        // Records of another kind alone, as `iodef`.
+        // There are only records with other tags, such as `iodef`.
         assert_eq!(judge(records("example.org", &[])), None);
         assert_eq!(
             judge(records("example.org", &["x.test", "letsencrypt.org"])),

@@ -13,9 +13,9 @@ use tokio::time::timeout;
 
 use super::handshake::handshake;
 
-/// How long an answer may take, with all that comes before it.
+/// The timeout of a request, including connecting.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// The longest body read: what is looked for is short.
+/// The size limit of a response body. The expected responses are short.
 const BODY_BYTES: usize = 64 * 1024;
 /// The number of redirects to follow; browsers allow more.
 const REDIRECTS: usize = 5;
@@ -29,7 +29,7 @@ pub struct Browser<'a> {
     pub now: i64,
 }
 
-/// What a page is answered.
+/// An HTTP response.
 #[derive(Debug)]
 pub struct Answer {
     pub status: StatusCode,
@@ -38,10 +38,10 @@ pub struct Answer {
 }
 
 impl Browser<'_> {
-    /// Gets what is at an address. Each place that sends on to another has answered too; the last answer counts.
+    /// Sends a GET request and follows redirects. Returns all responses, with the final one last.
     ///
     /// # Errors
-    /// What a browser would say in its console.
+    /// The reason, as a browser's console would report it.
     pub async fn get(&self, address: &str) -> Result<Vec<Answer>, String> {
         let mut address: Uri = address
             .parse()
@@ -63,7 +63,7 @@ impl Browser<'_> {
         Err("it redirects too many times".to_owned())
     }
 
-    /// Asks whether a page may post XML, as browsers do before they let it.
+    /// Sends the CORS preflight request for posting XML.
     ///
     /// # Errors
     /// As [`Browser::get`].
@@ -78,7 +78,7 @@ impl Browser<'_> {
         self.ask(Method::OPTIONS, &address, &wish, "").await
     }
 
-    /// A request that is sent nowhere else.
+    /// Sends one request, without following redirects.
     ///
     /// # Errors
     /// As [`Browser::get`].
@@ -157,13 +157,13 @@ impl Browser<'_> {
                 body: String::from_utf8_lossy(&body).into_owned(),
             })
         };
-        // The connection ends once nobody has the sender any more.
+        // The connection closes when the sender is dropped.
         let (answer, _) = tokio::join!(answered, connection);
         answer
     }
 }
 
-/// Another path at the same place.
+/// Replaces the path of a URL.
 fn with_path(address: &Uri, path: &str) -> Option<Uri> {
     let mut parts = address.clone().into_parts();
     parts.path_and_query = path.parse().ok();

@@ -15,8 +15,8 @@ use x509_parser::public_key::PublicKey;
 use super::finding::{Finding, Kind, Severity, Symptom};
 use super::permissions;
 
-/// The part of a certificate's life that is left when it should have been renewed. Whoever renews by itself does so when a
-/// third is left, be that a month or two days.
+/// Renewal is overdue when only this fraction of a certificate's lifetime is left. Automatic renewal starts when a third is left,
+/// whether that is a month or two days.
 const RENEWED_PART: i64 = 6;
 
 const MISSING: Kind = Kind {
@@ -149,21 +149,21 @@ pub const KINDS: &[&Kind] = &[
     &KEY_SLOW,
 ];
 
-/// What is looked at in one certificate.
+/// The properties of a certificate that are checked.
 struct Inspected {
     /// Seconds since 1970.
     not_before: i64,
     not_after: i64,
-    /// As `RSA 2048`.
+    /// For example `RSA 2048`.
     key: String,
     key_bits: usize,
     is_rsa: bool,
-    /// Who is missing from the chain.
+    /// The issuer that is missing from the chain.
     missing_issuer: Option<String>,
 }
 
-/// Checks the certificate of each host at a time, in seconds since 1970. `ordered`: names for which the running server shows
-/// one of a public authority, so that no file matters.
+/// Checks each host's certificate at the given Unix time. `ordered` lists the names for which the running server presents a
+/// certificate from a public CA; their files do not matter.
 pub fn check(config: &Config, now: i64, ordered: &[String]) -> Vec<Finding> {
     let directory = config.certificate_directory();
     let time = SystemTime::UNIX_EPOCH + Duration::from_secs(now.unsigned_abs());
@@ -286,14 +286,14 @@ fn key_kind(leaf: &X509Certificate<'_>) -> (String, usize, bool) {
     }
 }
 
-/// Who signed the last certificate of the chain, where that is neither itself nor in the chain in order.
+/// The issuer whose certificate is missing from the chain, or is out of order.
 fn missing_issuer(chain: &[X509Certificate<'_>]) -> Option<String> {
     for pair in chain.windows(2) {
         if pair[0].issuer() != pair[1].subject() {
             return Some(pair[0].issuer().to_string());
         }
     }
-    // A leaf alone is complete only where it signed itself; longer chains end before the root on purpose.
+    // A single certificate is complete only if it is self-signed. Longer chains omit the root on purpose.
     match chain {
         [leaf] if leaf.issuer() != leaf.subject() => Some(leaf.issuer().to_string()),
         _ => None,

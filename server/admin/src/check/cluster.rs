@@ -126,11 +126,11 @@ pub fn check_configuration(config: &Config) -> Vec<Finding> {
         .collect()
 }
 
-/// Whether the others are elsewhere, and told an address that leads them to themselves.
+/// Reports a member that announces a loopback address although the others are probably on other machines.
 fn loopback_address(config: &Config) -> Option<Finding> {
     let is_local = |host: &str| match host.parse::<IpAddr>() {
         Ok(address) => address.is_loopback(),
-        // Empty, or a folder: a socket of this machine.
+        // An empty host or a directory means a Unix socket.
         Err(_) => host.is_empty() || host.starts_with('/') || host == "localhost",
     };
     let address = config.cluster.address.as_ref()?;
@@ -150,7 +150,7 @@ pub fn nobody_serves() -> Finding {
     NOBODY_SERVES.found(&[])
 }
 
-/// Judges what the running server says of its cluster, and tries the way to the other members.
+/// Checks the cluster status that the running server reports, and connects to the other members.
 pub async fn check(status: &ClusterStatus) -> Vec<Finding> {
     let mut findings = judge(status);
     let others = status.members.iter();
@@ -178,7 +178,7 @@ fn judge(status: &ClusterStatus) -> Vec<Finding> {
     findings
 }
 
-/// Whether the member's port accepts a connection, as that of one that is up does; nothing is said on it.
+/// Checks that the member's port accepts a connection. No data is sent.
 async fn probe(member: &ClusterMember) -> Option<Finding> {
     let mut reason = Some("it has not announced an address".to_owned());
     for address in member
@@ -257,7 +257,7 @@ mod tests {
         drop(shut);
         let all = |closed_is_up| {
             vec![
-                // Itself: nobody needs a way there.
+                // The local member is not probed.
                 member("a", &closed, true),
                 member("b", &open, true),
                 member("c", &closed, closed_is_up),

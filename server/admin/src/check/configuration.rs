@@ -162,14 +162,14 @@ pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
     findings
 }
 
-/// A file that others can read though it holds a secret itself.
+/// Reports a configuration file that contains a secret and is readable by other users.
 fn readable(config: &Config, file: &Path) -> Option<Finding> {
     let text = text::decode(std::fs::read(file).ok()?).ok()?;
     let values = toml::Value::Table(text.parse().ok()?);
     let holds = |section: &toml::Value, key: &String| {
         let value = key.split('.').try_fold(section, |at, name| at.get(name));
         let text = value.map(|value| value.as_str().unwrap_or_default());
-        // The name of a secret that is kept elsewhere is none.
+        // A reference to an external secret is not itself secret.
         text.is_some_and(|text| !text.starts_with(SECRET_REFERENCE))
     };
     let (hosts, of_host) = (
@@ -242,7 +242,7 @@ mod tests {
         let config = Config::default();
         mode(0o644);
         assert!(readable(&config, &file).unwrap().remedy.contains("`chown "));
-        // As a packaged file is: of root, and of the server's group.
+        // Like a packaged file, which belongs to root and the server's group.
         for closed in [0o640, 0o600] {
             mode(closed);
             assert!(readable(&config, &file).is_none());

@@ -5,7 +5,7 @@ use eider_config::Standby;
 use super::finding::{Finding, Kind, Severity, Symptom};
 use crate::protocol::{DatabaseInfo, Failure};
 
-/// Microseconds over which one round trip is slow.
+/// A round trip counts as slow above this many microseconds.
 const SLOW_US: u64 = 20_000;
 
 const UNREACHABLE: Kind = Kind {
@@ -182,7 +182,7 @@ pub fn unreachable(failure: &Failure) -> Finding {
     UNREACHABLE.found(&[("reason", failure)])
 }
 
-/// Judges what the database says of itself, and what the configuration says of it.
+/// Checks the database's reported state and its configuration.
 pub fn check(info: &DatabaseInfo, standby: Standby) -> Vec<Finding> {
     let settings: Vec<_> = info
         .durability
@@ -216,7 +216,7 @@ pub fn check(info: &DatabaseInfo, standby: Standby) -> Vec<Finding> {
         (!utf8, &ENCODING),
         (info.schema_version > info.schema_expected, &SCHEMA_NEW),
         (info.schema_version < info.schema_expected, &SCHEMA_OLD),
-        // What SQLite lacks, it says itself.
+        // SQLite reports its own problems.
         (postgres && !info.durable, &NOT_DURABLE),
         (is_alone && standby == Standby::Visible, &PRIMARY_ALONE),
         (is_alone && standby == Standby::Managed, &PRIMARY_NOT_ALONE),
@@ -238,7 +238,7 @@ pub fn check(info: &DatabaseInfo, standby: Standby) -> Vec<Finding> {
     findings
 }
 
-/// Judges accounts: a host without any, and those that are disabled.
+/// Reports disabled accounts, and hosts without accounts.
 pub fn check_accounts(empty_hosts: &[String], disabled: &[String]) -> Vec<Finding> {
     let mut findings: Vec<_> = empty_hosts
         .iter()

@@ -108,22 +108,22 @@ pub const KINDS: &[&Kind] = &[
 /// One SRV record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Srv {
-    /// Without its last dot; empty for ".", which says that there is no such service (RFC 2782).
+    /// Without the trailing dot. Empty for ".", which means that the service is not offered (RFC 2782).
     target: String,
     port: u16,
 }
 
-/// What the DNS says of a host; `Err` where it could not be asked.
+/// A host's DNS records. `Err` means that the lookup failed.
 #[derive(Debug, Clone, Default)]
 struct Records {
     services: BTreeMap<&'static str, Result<Vec<Srv>, String>>,
-    /// Of the host and of all targets.
+    /// The addresses of the host and of all SRV targets.
     addresses: BTreeMap<String, Result<Vec<IpAddr>, String>>,
 }
 
 const CLIENT: &str = "_xmpp-client._tcp";
 
-/// The four services, with the port where no listener says another.
+/// The four SRV services, each with its default port and the finding for a missing record.
 const SERVICES: [(&str, u16, &Kind); 4] = [
     (CLIENT, 5222, &CLIENT_MISSING),
     ("_xmpps-client._tcp", 5223, &DIRECT_MISSING),
@@ -131,13 +131,13 @@ const SERVICES: [(&str, u16, &Kind); 4] = [
     ("_xmpps-server._tcp", 5270, &SERVER_MISSING),
 ];
 
-/// That there is no DNS to ask.
+/// Reports that no DNS resolver is available.
 pub fn unreachable(config: &Config, reason: &str) -> Option<Finding> {
     let host = config.hosts.iter().find(|host| is_public(&host.name))?;
     Some(UNREACHABLE.found(&[("name", &host.name), ("reason", &reason)]))
 }
 
-/// Asks about every host that the DNS can know.
+/// Checks the records of every host with a public name.
 pub async fn check(dns: &Dns, config: &Config) -> Vec<Finding> {
     let mut findings = Vec::new();
     let hosts = config.hosts.iter().map(|host| &host.name);
@@ -239,7 +239,7 @@ fn judge(config: &Config, host: &str, records: &Records) -> Vec<Finding> {
             .get(service)
             .and_then(|found| found.as_ref().ok());
         let found = found.map(Vec::as_slice).unwrap_or_default();
-        // A record for what is not listened to would be wrong; RFC 6120 has a target "." for "not here".
+        // A service without a listener needs no record. RFC 6120 uses the target "." for a service that is not offered.
         if found.is_empty() && !ports.is_empty() {
             findings.push(missing.found(&[("record", &record), ("host", &host), ("line", &line)]));
         }
@@ -280,11 +280,12 @@ fn judge_addresses(server: &str, records: &Records) -> Option<Finding> {
     }
 }
 
-/// The ports of listeners that a service can mean.
+/// The ports of the listeners that provide an SRV service.
 fn ports(config: &Config, service: &str) -> Vec<u16> {
-    let mode = match service.starts_with("_xmpps-") {
-        true => TlsMode::Direct,
-        false => TlsMode::Starttls,
+    let mode = if service.starts_with("_xmpps-") {
+        TlsMode::Direct
+    } else {
+        TlsMode::Starttls
     };
     let listeners = &config.listeners;
     if service.ends_with("-server._tcp") {
@@ -293,7 +294,7 @@ fn ports(config: &Config, service: &str) -> Vec<u16> {
         return s2s.map(|one| one.port).collect();
     }
     let c2s = listeners.c2s.iter().filter(|one| one.tls == mode);
-    // The port for browsers takes clients with direct TLS too.
+    // The web port also accepts XMPP clients with direct TLS.
     let web = listeners.web.iter();
     let web = web.filter(|one| mode == TlsMode::Direct && one.tls == WebTls::Direct);
     let ports = c2s.map(|one| one.port).chain(web.map(|one| one.port));

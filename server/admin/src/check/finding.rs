@@ -19,7 +19,7 @@ pub enum Severity {
     Error,
 }
 
-/// Under which complaint of users the troubleshooting page shows a finding.
+/// The symptom under which the troubleshooting page lists a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Symptom {
@@ -31,13 +31,13 @@ pub enum Symptom {
     Certificates,
     /// Clients connect but cannot log in.
     Authentication,
-    /// Pages do not connect, files are not sent or seen.
+    /// Web clients cannot connect, or uploads and downloads fail.
     Web,
     /// Calls do not connect.
     Calls,
     /// Messages are slow, refused or could be lost.
     Messages,
-    /// One of several servers is missing, or they do not find each other.
+    /// A cluster member is missing, or the members cannot reach each other.
     Members,
 }
 
@@ -108,7 +108,7 @@ fn fill(template: &str, values: &[(&str, &dyn Display)]) -> String {
     text
 }
 
-/// Something found.
+/// A problem or remark that a check reports.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Finding {
     /// The stable identifier for scripts.

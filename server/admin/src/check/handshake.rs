@@ -14,12 +14,12 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-/// The ALPN of XEP-0368.
+/// The ALPN protocol for clients (XEP-0368).
 pub const XMPP: &str = "xmpp-client";
-/// The same of servers.
+/// The ALPN protocol for servers.
 pub const XMPP_SERVER: &str = "xmpp-server";
 
-/// What a listener shows a client.
+/// The certificate that a listener presents.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PresentedCertificate {
     /// Domains the certificate names.
@@ -47,8 +47,8 @@ impl PresentedCertificate {
     }
 }
 
-/// Takes any certificate and keeps it: it is judged afterwards, and nothing secret is ever sent over the connection. Whoever
-/// shows it must have its key all the same.
+/// Accepts any certificate and saves it for inspection; nothing secret is sent over the connection. The server must still prove
+/// that it has the private key.
 #[derive(Debug)]
 struct LeafRecorder {
     provider: CryptoProvider,
@@ -95,10 +95,10 @@ impl ServerCertVerifier for LeafRecorder {
     }
 }
 
-/// Makes the handshake for a host, naming the protocol that is to follow.
+/// Performs the TLS handshake for a host, with the given ALPN protocol.
 ///
 /// # Errors
-/// What fails in it.
+/// If the handshake fails.
 pub async fn handshake(
     stream: TcpStream,
     host: &str,

@@ -15,7 +15,7 @@ use super::finding::{Finding, Kind, Severity, Symptom};
 use super::handshake::{XMPP, XMPP_SERVER, handshake};
 use crate::protocol::Failure;
 
-/// How long an answer may take.
+/// The timeout for probing a listener.
 pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 const NOT_RUNNING: Kind = Kind {
@@ -167,13 +167,12 @@ pub const KINDS: &[&Kind] = &[
     &HTTP_OPEN,
 ];
 
-/// A server that is there and cannot be asked.
+/// Reports a server that is running but cannot be queried.
 pub fn unasked(failure: &Failure) -> Finding {
     UNASKED.found(&[("reason", failure)])
 }
 
-/// Checks all listeners at a time in seconds since 1970: with the server running by talking to them, else by trying
-/// to open them.
+/// Connects to each listener if the server is running, and otherwise tries to bind its port. `now` is Unix time.
 pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
     let mut findings = Vec::new();
     if !running {
@@ -188,17 +187,19 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
         let first = addresses
             .first()
             .map(|address| reachable(*address, ipv6_alone));
-        let found = match running {
-            true => answers(config, listener, first, now).await,
-            false => can_open(&addresses).into_iter().collect(),
+        let found = if running {
+            answers(config, listener, first, now).await
+        } else {
+            can_open(&addresses).into_iter().collect()
         };
-        // The server starts without the one that nobody has named.
+        // The server starts even if it cannot open a default listener.
         let is_away = |one: &Finding| [REFUSED.id, MUTE.id, TAKEN.id].contains(&one.id);
-        match config.listeners.is_unnamed(listener) && found.iter().any(is_away) {
-            true => findings.extend(
+        if config.listeners.is_unnamed(listener) && found.iter().any(is_away) {
+            findings.extend(
                 without(config, listener).map(|kind| kind.found(&[("port", &accepting.port)])),
-            ),
-            false => findings.extend(found),
+            );
+        } else {
+            findings.extend(found);
         }
     }
     let loopback = |l: &C2sListener| {
@@ -227,7 +228,7 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
     findings
 }
 
-/// What it means that the server goes without a listener that nobody has named.
+/// The finding for a default listener that could not be opened.
 fn without(config: &Config, listener: Listener) -> Option<&'static Kind> {
     match listener {
         Listener::C2s(_) | Listener::Web(_) => Some(&NO_BROWSERS),
@@ -250,7 +251,7 @@ pub(super) fn reachable(address: SocketAddr, ipv6_alone: bool) -> SocketAddr {
     SocketAddr::new(ip, address.port())
 }
 
-/// What a client of each host meets on the way to its login.
+/// Connects to the listener as a client of each host would, stopping before authentication.
 async fn answers(
     config: &Config,
     listener: Listener,
@@ -261,7 +262,7 @@ async fn answers(
     let (Some(address), Some(accepting)) = (address, config.listeners.accepting(listener)) else {
         return findings;
     };
-    // A free port taken at the start is not in the configuration; networks of proxies may include us.
+    // Port 0 is only chosen at startup, and a listener that takes us for a proxy expects a PROXY header.
     let mut proxies = accepting.proxy_networks.iter();
     if address.port() == 0 || proxies.any(|network| network.contains(&address.ip())) {
         return findings;
@@ -273,7 +274,7 @@ async fn answers(
             WebTls::None => None,
         },
         Listener::S2s(place) => Some(config.listeners.s2s[place].tls),
-        // It says nothing before it is told a component's name.
+        // This listener sends nothing until it receives a component's name.
         Listener::Component(_) => None,
     };
     let speech = match listener {
@@ -293,7 +294,7 @@ async fn answers(
             ("port", &port),
             ("host", &host.name),
         ]));
-        // No host's doing: the others meet the same.
+        // These failures would be the same for every host.
         if *kind == REFUSED || *kind == MUTE {
             break;
         }
@@ -301,7 +302,7 @@ async fn answers(
     findings
 }
 
-/// Connects to the host with this namespace and ALPN, up to and with TLS where there is any; what is wrong and why.
+/// Connects to the host with this namespace and ALPN protocol, including TLS if any. Returns the problem and its cause.
 async fn meet(
     mode: Option<TlsMode>,
     (namespace, protocol): (&str, &'static str),
@@ -369,7 +370,7 @@ async fn starts_tls(stream: &mut TcpStream) -> io::Result<bool> {
     Ok(String::from_utf8_lossy(&answer[..n]).contains("<proceed"))
 }
 
-/// Tries to listen, first address that works; without one the first problem.
+/// Tries to bind each address. Returns the first problem if none can be bound.
 pub(super) fn can_open(addresses: &[SocketAddr]) -> Option<Finding> {
     let mut problem = None;
     for address in addresses {

@@ -38,9 +38,10 @@ pub const KINDS: &[&Kind] = &[&WRONG_PASSWORDS, &KEYS_MISSING, &NO_COMMON_MECHAN
 
 /// Reports a host whose accounts lack keys.
 pub fn check_keys(host: &HostMechanisms) -> Option<Finding> {
-    let kind = match host.has_common_mechanism {
-        true => &KEYS_MISSING,
-        false => &NO_COMMON_MECHANISM,
+    let kind = if host.has_common_mechanism {
+        &KEYS_MISSING
+    } else {
+        &NO_COMMON_MECHANISM
     };
     (host.lacking_accounts > 0).then(|| {
         kind.found(&[
@@ -51,7 +52,7 @@ pub fn check_keys(host: &HostMechanisms) -> Option<Finding> {
     })
 }
 
-/// Checks what the running server says of logins.
+/// Checks the failed logins that the running server reports.
 pub fn check(running: &Status) -> Vec<Finding> {
     let findings = running.wrong_passwords.iter().map(|wrong| {
         WRONG_PASSWORDS.found(&[

@@ -218,9 +218,10 @@ fn entry(kind: &Kind) -> String {
         .next()
         .unwrap_or_default()
         .contains(['.', '/']);
-    let what = match is_name {
-        true => what.to_owned(),
-        false => upper_first(what),
+    let what = if is_name {
+        what.to_owned()
+    } else {
+        upper_first(what)
     };
     let severity = match kind.severity {
         Severity::Note => "note",

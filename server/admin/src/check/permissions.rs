@@ -5,9 +5,9 @@ use std::path::Path;
 
 use eider_config::Config;
 
-/// Whether every user of this machine can read a file: by its own rights, and by those of each folder above it.
+/// Whether every local user can read a file, given its permissions and those of its parent directories.
 pub fn is_open_to_all(file: &Path) -> bool {
-    // A link may lead to where nobody else gets.
+    // A symbolic link may point into a private directory.
     let Ok(file) = file.canonicalize() else {
         return false;
     };
@@ -25,7 +25,7 @@ fn allows(path: &Path, right: u32) -> bool {
     path.metadata().is_ok_and(|found| found.mode() & right != 0)
 }
 
-/// The user that the server runs as: who has its data directory, else who asks.
+/// The user that the server runs as: the owner of its data directory, or else the current user.
 pub fn server_user(config: &Config) -> String {
     let owner = config.data_directory.metadata().map(|found| found.uid());
     let id = owner.unwrap_or_else(|_| rustix::process::geteuid().as_raw());
@@ -33,7 +33,7 @@ pub fn server_user(config: &Config) -> String {
     name_of(id, &users).unwrap_or_else(|| id.to_string())
 }
 
-/// The name in lines as `eider:x:998:998::/var/lib/eider:/usr/sbin/nologin`.
+/// Finds a user's name in passwd lines such as `eider:x:998:998::/var/lib/eider:/usr/sbin/nologin`.
 fn name_of(id: u32, users: &str) -> Option<String> {
     let id = id.to_string();
     users.lines().find_map(|line| {

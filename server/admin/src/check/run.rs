@@ -64,11 +64,12 @@ async fn all_findings(server: &dyn Server, config: &Config, check: &Options<'_>)
     let status = match server.ask(ServerStatus { member: None }).await {
         Ok(status) => Some(status),
         Err(failure) if failure.kind == FailureKind::NotRunning => None,
-        // It has not started, and waits for the database, or a member for others.
+        // The server is still starting: it waits for the database or for other members.
         Err(failure) if failure.kind == FailureKind::Database => {
-            findings.push(match config.cluster.is_on() {
-                true => cluster::waits(&failure),
-                false => database::unreachable(&failure),
+            findings.push(if config.cluster.is_on() {
+                cluster::waits(&failure)
+            } else {
+                database::unreachable(&failure)
             });
             return findings;
         }
@@ -85,9 +86,10 @@ async fn all_findings(server: &dyn Server, config: &Config, check: &Options<'_>)
     // Without an answer it has just stopped, or is of an older version.
     let (host, after, limit) = (None, None, None);
     let all = CertificateList { host, after, limit };
-    let shown = match running {
-        true => server.ask(all).await.unwrap_or_default(),
-        false => Vec::new(),
+    let shown = if running {
+        server.ask(all).await.unwrap_or_default()
+    } else {
+        Vec::new()
     };
     let ordered = shown
         .iter()
@@ -131,7 +133,7 @@ async fn service_findings(
 ) -> Vec<Finding> {
     let mut findings = Vec::new();
     if config.cluster.is_on() {
-        // Without an answer it has just stopped, or runs with another configuration: both are told elsewhere.
+        // Without an answer, the server has just stopped or uses another configuration. Other checks report both.
         if let Ok(status) = server.ask(ClusterShow { seen_here: false }).await {
             findings.extend(cluster::check(&status).await);
         }
@@ -159,7 +161,7 @@ async fn call_findings(server: &dyn Server, config: &Config, check: &Options<'_>
     findings
 }
 
-/// Sends a file to each host that takes some and that the DNS knows.
+/// Uploads a test file to each host that has uploads and a public name.
 async fn file_findings(server: &dyn Server, dns: &Dns, config: &Config, now: i64) -> Vec<Finding> {
     let mut findings = Vec::new();
     let hosts = config
@@ -170,7 +172,7 @@ async fn file_findings(server: &dyn Server, dns: &Dns, config: &Config, now: i64
         let request = UploadSlot { host: host.clone() };
         let found = match server.ask(request).await {
             Ok(slot) => uploads::check(dns, config, (host, &slot), now).await,
-            // Without an account nobody sends files.
+            // Only accounts can upload files.
             Err(failure) if failure.kind == FailureKind::NotFound => None,
             Err(failure) => Some(uploads::not_served(config, &failure)),
         };

@@ -6,7 +6,7 @@ use super::finding::{Finding, Kind, Severity, Symptom};
 use crate::about::{About, Certificate, Clock};
 use crate::protocol::{ClusterMember, ClusterStatus};
 
-/// Clocks that are further apart are a finding.
+/// The largest tolerated difference between clocks.
 const MAX_SKEW_MS: u64 = 1_000;
 
 const VERSION: Kind = Kind {
@@ -50,14 +50,14 @@ const CLOCK: Kind = Kind {
 /// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[&VERSION, &CONFIGURATION, &CERTIFICATE, &CLOCK];
 
-/// A member that is up, and what it says of itself.
+/// A running member and its self-description.
 struct Member<'a> {
     name: String,
     is_local: bool,
     about: &'a About,
 }
 
-/// Compares what the members say of themselves.
+/// Compares the members' self-descriptions.
 pub fn check(status: &ClusterStatus) -> Vec<Finding> {
     let silent = About {
         version: "older".to_owned(),
@@ -68,13 +68,13 @@ pub fn check(status: &ClusterStatus) -> Vec<Finding> {
     let all: Vec<_> = up.map(member).collect();
     let mut findings = versions(&all);
     findings.extend(clocks(&all));
-    // What another version says of its configuration is of other options.
+    // Other versions have other options, so their configurations cannot be compared.
     let own = all.iter().find(|one| one.is_local).map(|own| own.about);
     let of_this_version =
         |one: &Member<'_>| own.is_some_and(|own| own.version == one.about.version);
     let same: Vec<_> = all.into_iter().filter(of_this_version).collect();
     findings.extend(configurations(&same));
-    // Who has other hosts has other certificates too.
+    // A member with different hosts is expected to have different certificates.
     let hosts = own.and_then(|own| own.configuration.get("hosts"));
     let of_these_hosts = |one: &Member<'_>| one.about.configuration.get("hosts") == hosts;
     let same: Vec<_> = same.into_iter().filter(of_these_hosts).collect();
@@ -84,9 +84,10 @@ pub fn check(status: &ClusterStatus) -> Vec<Finding> {
 
 fn of<'a>(member: &'a ClusterMember, own: &str, silent: &'a About) -> Member<'a> {
     let is_local = member.member == own;
-    let name = match is_local {
-        true => "this member".to_owned(),
-        false => format!("the member {} ({})", member.member, member.address),
+    let name = if is_local {
+        "this member".to_owned()
+    } else {
+        format!("the member {} ({})", member.member, member.address)
     };
     Member {
         name,
@@ -95,8 +96,7 @@ fn of<'a>(member: &'a ClusterMember, own: &str, silent: &'a About) -> Member<'a>
     }
 }
 
-/// What most members say, and the names of those who say something else, by what that is. Where no more say the one than the
-/// other, this member is right.
+/// The majority's value, and the names of the other members grouped by their value. In a tie, the local member's value wins.
 fn odd<'a, T: Ord>(
     all: &'a [Member<'_>],
     say: impl Fn(&'a About) -> T,
@@ -181,7 +181,7 @@ fn certificates(all: &[Member<'_>]) -> Vec<Finding> {
 fn clocks(all: &[Member<'_>]) -> Vec<Finding> {
     let known = all.iter().filter_map(|one| Some((one, one.about.clock?)));
     let known: Vec<_> = known.collect();
-    // The database's own is one more witness: of two clocks alone nobody knows which is right.
+    // The database's clock also votes, because two clocks alone cannot show which is right.
     let database = Clock {
         ahead_ms: 0,
         within_ms: 0,
@@ -241,7 +241,7 @@ mod tests {
         }
     }
 
-    /// What is found where the members `a` (which is asked), `b`, `c` say this.
+    /// The findings for these descriptions of the members `a` (the local one), `b` and `c`.
     fn found(all: Vec<Option<About>>) -> Vec<String> {
         let member = |(name, about): (char, Option<About>)| ClusterMember {
             slots: 0,
@@ -295,7 +295,7 @@ mod tests {
             found(vec![other.clone(), good(), good()]),
             what("this member", "0.2")
         );
-        // The database's clock decides, whose answer is taken for exact.
+        // The database's clock breaks the tie, and is treated as exact.
         assert_eq!(found(vec![good(), other]), what(b, "0.1"));
         let local = found(vec![good(), good(), Some(about("1.0", "7", None, 0))]);
         assert!(

@@ -43,9 +43,9 @@ fn names(config: &Config) -> impl Iterator<Item = (&Host, String)> {
     })
 }
 
-/// Names that lack the certificate which their host has. `ordered`: those that have one of a public authority.
+/// Reports service domains that lack a certificate although their host has one. Names in `ordered` have one from a public CA.
 pub fn check_certificates(config: &Config, now: SystemTime, ordered: &[String]) -> Vec<Finding> {
-    // What is wrong with the directory is told elsewhere.
+    // The certificate checks report problems with the directory.
     let Ok(found) = Directory::read(config, now) else {
         return Vec::new();
     };
@@ -57,7 +57,7 @@ pub fn check_certificates(config: &Config, now: SystemTime, ordered: &[String]) 
         .collect()
 }
 
-/// Names of which the DNS says clearly that there is nothing.
+/// Reports service domains that definitely have no DNS records.
 pub async fn check_dns(dns: &Dns, config: &Config) -> Vec<Finding> {
     let Some(listener) = config.listeners.s2s.first() else {
         return Vec::new();

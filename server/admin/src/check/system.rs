@@ -9,9 +9,9 @@ use rustix::process::{Resource, getrlimit};
 use super::finding::{Finding, Kind, Severity, Symptom};
 use crate::protocol::Status;
 
-/// Files the server needs besides one per connection.
+/// File descriptors that the server needs in addition to one per connection.
 const FILES_BESIDES: u64 = 256;
-/// Bytes of disk under which it gets tight.
+/// Free disk space below this is reported.
 const DISK_BYTES: u64 = 1 << 30;
 
 const FILES: Kind = Kind {
@@ -54,7 +54,7 @@ const CLOCK_BACK: Kind = Kind {
 /// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[&FILES, &DISK, &CLOCK_UNSYNCHRONISED, &CLOCK_BACK];
 
-/// Checks the machine at a time; with the server running, what it says of itself.
+/// Checks the machine. If the server is running, the file limit comes from its status.
 pub fn check(config: &Config, now: SystemTime, running: Option<&Status>) -> Vec<Finding> {
     let connections: u64 = config
         .listeners
@@ -63,7 +63,7 @@ pub fn check(config: &Config, now: SystemTime, running: Option<&Status>) -> Vec<
         .map(|l| u64::from(l.max_connections))
         .max()
         .unwrap_or(0);
-    // The server raises its limit to the hard one; that of this shell may be another.
+    // The server raises its soft limit to its hard limit, which may differ from this shell's.
     let limit = match running {
         Some(status) => status.files_max,
         None => getrlimit(Resource::Nofile).maximum,
@@ -81,7 +81,7 @@ pub fn check(config: &Config, now: SystemTime, running: Option<&Status>) -> Vec<
 fn files(limit: Option<u64>, connections: u64) -> Option<Finding> {
     let limit = limit?;
     let wanted = connections + FILES_BESIDES;
-    // The default allows more than most machines ever see; only a limit for a handful is a finding by itself.
+    // The default connection limit is more than most servers need, so only a low file limit is reported.
     if limit >= wanted.min(65_536) {
         return None;
     }
@@ -100,7 +100,7 @@ fn disk(directory: &Path) -> Option<Finding> {
     (free < DISK_BYTES).then(finding)
 }
 
-/// A file of ours from the future says that the clock went back.
+/// A data file with a modification time in the future shows that the clock was set back.
 fn written_ahead(directory: &Path, now: SystemTime) -> Option<Finding> {
     let entries = std::fs::read_dir(directory).ok()?;
     let newest = entries
@@ -118,7 +118,7 @@ fn written_ahead(directory: &Path, now: SystemTime) -> Option<Finding> {
     (ahead > 60).then(finding)
 }
 
-/// What systemd says of the clock; `None` where there is no systemd to ask.
+/// Whether systemd reports the clock as synchronised; `None` without systemd.
 fn synchronised() -> Option<bool> {
     let asked = std::process::Command::new("timedatectl")
         .args(["show", "-p", "NTPSynchronized", "--value"])

@@ -68,7 +68,7 @@ const VERSIONED: Kind = Kind {
     remedy: "add a lifecycle rule with NoncurrentVersionExpiration to {bucket}, or suspend versioning",
 };
 
-/// The rules that a bucket needs: a browser that is sent there does not say from which page.
+/// The CORS rules that a bucket needs. They allow any origin, because a redirected browser sends `Origin: null`.
 pub(super) const RULES: &str = concat!(
     r#"{"CORSRules": [{"AllowedOrigins": ["*"], "#,
     r#""AllowedMethods": ["GET", "PUT"], "AllowedHeaders": ["*"]}]}"#
@@ -84,9 +84,9 @@ pub const KINDS: &[&Kind] = &[
     &VERSIONED,
 ];
 
-/// What a bucket says where the key is not the right one, or may not do enough.
+/// S3 error codes for a wrong key or missing permissions.
 const KEY_ERRORS: [&str; 3] = ["SignatureDoesNotMatch", "AccessDenied", "Forbidden"];
-/// All say this of an access key that nobody has, each below another code.
+/// Stores use different codes for an unknown access key, but all their messages contain this text.
 const NO_SUCH_KEY: &str = "access key id";
 
 /// Warns of a bucket that keeps deleted files. Other checks report a bucket that does not answer.
@@ -101,7 +101,7 @@ pub async fn check_versioning(config: &Config) -> Option<Finding> {
     keeps.then(|| VERSIONED.found(&[("bucket", &name)]))
 }
 
-/// Why the server gives no address for a file.
+/// Reports that the server refused an upload slot.
 pub fn not_served(config: &Config, failure: &Failure) -> Finding {
     let reason = &failure.what;
     let command = match config.upload_place() {
@@ -123,8 +123,7 @@ pub fn not_served(config: &Config, failure: &Failure) -> Finding {
     NOT_SERVED.found(&[("reason", reason), ("command", &command)])
 }
 
-/// Puts a small file where the server says, and gets it again, at a time in seconds since 1970. Where the DNS does not know the
-/// way there, its own checks say so.
+/// Uploads a small file to the server's slot and downloads it again. `now` is Unix time. The DNS checks report failed lookups.
 pub async fn check(
     dns: &Dns,
     config: &Config,
@@ -150,7 +149,7 @@ pub async fn check(
             origin: allowed.cloned().unwrap_or_else(own),
             now,
         },
-        // Who is sent on to another server does not say from which page.
+        // After a cross-origin redirect, browsers send `Origin: null`.
         sent_on: Browser {
             dns,
             origin: "null".to_owned(),
@@ -169,7 +168,7 @@ struct Exchange<'a> {
 
 impl Exchange<'_> {
     async fn run(&self, slot: &Slot) -> Result<(), Finding> {
-        // A browser asks first, for a page would else not be let send such a request.
+        // A browser sends a CORS preflight request first.
         let wish = [
             (header::ACCESS_CONTROL_REQUEST_METHOD, "PUT"),
             (header::ACCESS_CONTROL_REQUEST_HEADERS, "content-type"),
@@ -191,17 +190,18 @@ impl Exchange<'_> {
                 .send(sent_on, bucket, Method::GET, &address, &[], "")
                 .await?;
         }
-        match got.body == CONTENT {
-            true => Ok(()),
-            false => Err(self.refused(
+        if got.body == CONTENT {
+            Ok(())
+        } else {
+            Err(self.refused(
                 &Method::GET,
                 &address,
                 "the downloaded content differs from the upload",
-            )),
+            ))
         }
     }
 
-    /// A request, and whether the page may read its answer; where the server itself answers, other checks see to that.
+    /// Sends a request, and checks that CORS lets the page read the response. Other checks cover the server's own headers.
     async fn send(
         &self,
         page: &Browser<'_>,
@@ -253,7 +253,7 @@ fn is_refusal(status: StatusCode) -> bool {
     status.is_client_error() || status.is_server_error()
 }
 
-/// Why something is refused: in a bucket's words, or in the first line.
+/// The reason for a refusal: the message of an S3 error, or else the body's first line.
 fn words(body: &str) -> &str {
     let inside = |name: &str| {
         let (_, behind) = body.split_once(&format!("<{name}>"))?;

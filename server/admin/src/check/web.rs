@@ -90,7 +90,7 @@ pub const KINDS: &[&Kind] = &[
     &SITE_CLOSED,
 ];
 
-/// What the server says of itself to pages, and whether it has to come once for them to work; else it may also be missing.
+/// The server's CORS headers, and whether each is required. None may appear twice.
 static HEADERS: [(HeaderName, bool); 4] = [
     (header::ACCESS_CONTROL_ALLOW_ORIGIN, true),
     (header::ACCESS_CONTROL_ALLOW_METHODS, false),
@@ -98,7 +98,7 @@ static HEADERS: [(HeaderName, bool); 4] = [
     (header::ACCESS_CONTROL_EXPOSE_HEADERS, false),
 ];
 
-/// Goes the way of browsers to every host that the DNS can know, of a server that runs, at a time in seconds since 1970.
+/// Connects to the running server as a browser would, for every host with a public name. `now` is Unix time.
 pub async fn check(dns: &Dns, config: &Config, now: i64) -> Vec<Finding> {
     let mut findings = Vec::new();
     if config.listeners.web.is_empty() {
@@ -115,7 +115,7 @@ pub async fn check(dns: &Dns, config: &Config, now: i64) -> Vec<Finding> {
         let mut found = port(&browser, config, &host).await;
         found.retain(|one| !findings.contains(one));
         findings.extend(found);
-        // Else the site is this server.
+        // Otherwise this server is the domain's website.
         if config.web_authority(&host) != host {
             for path in [host_meta::XML, host_meta::JSON] {
                 findings.extend(site(&browser, config, &host, path).await);
@@ -125,7 +125,7 @@ pub async fn check(dns: &Dns, config: &Config, now: i64) -> Vec<Finding> {
     findings
 }
 
-/// The server as browsers are told to reach it.
+/// Checks the web address that is advertised to browsers.
 async fn port(browser: &Browser<'_>, config: &Config, host: &str) -> Vec<Finding> {
     let address = config.web_authority(host);
     let found = |kind: &Kind, reason: &dyn Display| {
@@ -136,7 +136,7 @@ async fn port(browser: &Browser<'_>, config: &Config, host: &str) -> Vec<Finding
         Ok(answers) => answers,
         Err(reason) => return found(&UNREACHABLE, &reason),
     };
-    // Who sends browsers on is not this server.
+    // Only the first response counts, because this server would not redirect.
     let answer = &answers[0];
     if !names_us(config, host, &answer.body) {
         return found(&WRONG_SERVER, &answer.status);
@@ -160,25 +160,26 @@ async fn port(browser: &Browser<'_>, config: &Config, host: &str) -> Vec<Finding
         .collect()
 }
 
-/// How often a header is there; some proxies put two into one line.
+/// Counts a header's values. Some proxies join two in one line.
 fn count(headers: &HeaderMap, name: &HeaderName) -> usize {
     let lines = headers.get_all(name).iter();
-    match *name == header::ACCESS_CONTROL_ALLOW_ORIGIN {
-        true => lines
+    if *name == header::ACCESS_CONTROL_ALLOW_ORIGIN {
+        lines
             .map(|line| line.as_bytes().split(|byte| *byte == b',').count())
-            .sum(),
-        false => lines.count(),
+            .sum()
+    } else {
+        lines.count()
     }
 }
 
-/// What the domain's web site says, where that is none of this server's.
+/// Checks a host-meta file on the domain's website, which another server hosts.
 async fn site(browser: &Browser<'_>, config: &Config, host: &str, path: &str) -> Option<Finding> {
     let address = format!("https://{host}{path}");
     let is_open = |one: &Answer| count(&one.headers, &header::ACCESS_CONTROL_ALLOW_ORIGIN) > 0;
     let (kind, said) = match browser.get(&address).await {
         Err(reason) => (&SITE_SILENT, reason),
         Ok(answers) => {
-            // As some programs write JSON.
+            // Some JSON encoders escape slashes.
             let last = answers.last()?;
             let body = last.body.replace("\\/", "/");
             match other_way(&body) {
@@ -201,13 +202,13 @@ async fn site(browser: &Browser<'_>, config: &Config, host: &str, path: &str) ->
     Some(kind.found(&values))
 }
 
-/// Whether a file names a way to this server.
+/// Whether a host-meta file contains one of this server's endpoints.
 fn names_us(config: &Config, host: &str, file: &str) -> bool {
     let mut ways = host_meta::ways(config, host).into_iter();
     ways.any(|(_, way)| file.contains(&way))
 }
 
-/// The first address of a WebSocket in a file.
+/// The first WebSocket URL in a host-meta file.
 fn other_way(file: &str) -> Option<&str> {
     let begins = file.find("wss://")?;
     file[begins..].split(['"', '\'', '<', ' ']).next()

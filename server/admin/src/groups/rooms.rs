@@ -94,9 +94,10 @@ impl SharedGroups {
         let mut grants: Vec<Grant> = Vec::new();
         for grant in serde_json::from_str::<Vec<Grant>>(&progress.rooms).unwrap_or_default() {
             let mut rooms = groups.iter().filter_map(|group| group.room.as_ref());
-            match rooms.any(|(_, room_id)| room_id.0 == grant.room_id) {
-                true => grants.push(grant),
-                false => self.revoke(account, id, &grant).await?,
+            if rooms.any(|(_, room_id)| room_id.0 == grant.room_id) {
+                grants.push(grant);
+            } else {
+                self.revoke(account, id, &grant).await?;
             }
         }
         for group in groups {

@@ -117,9 +117,10 @@ async fn replace(
     expected: Option<&StoredHost>,
     row: Row,
 ) -> Result<Applied, Failure> {
-    let edit = |snapshot: &Snapshot| match snapshot.row(name) == expected {
-        true => Ok(row.clone()),
-        false => {
+    let edit = |snapshot: &Snapshot| {
+        if snapshot.row(name) == expected {
+            Ok(row.clone())
+        } else {
             let what = format!("another command is changing {name} at the same time");
             Err(Failure::new(FailureKind::Failed, what).hint("try again"))
         }

@@ -89,9 +89,12 @@ impl Operation for MetricHistory {
             return Err(failure.hint(format!("choose one of: {}", names.join(", "))));
         }
         let is_member = context.live()?.cluster.is_some();
-        let is_wanted = |chart: &&Chart| match self.charts.is_empty() {
-            true => is_member || chart.group != Group::Cluster,
-            false => self.charts.iter().any(|name| name == chart.name),
+        let is_wanted = |chart: &&Chart| {
+            if self.charts.is_empty() {
+                is_member || chart.group != Group::Cluster
+            } else {
+                self.charts.iter().any(|name| name == chart.name)
+            }
         };
         let charts: Vec<&Chart> = CHARTS.iter().filter(is_wanted).collect();
         history(context, &charts, seconds, self.member.as_deref()).await

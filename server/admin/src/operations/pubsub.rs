@@ -130,9 +130,10 @@ impl Operation for PubsubPublish {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let is_pep = acting::address(&self.service)?.localpart().is_some();
-        let service = match is_pep {
-            true => acting::account(context, &self.service).await?,
-            false => named(&self.service, &context.config)?,
+        let service = if is_pep {
+            acting::account(context, &self.service).await?
+        } else {
+            named(&self.service, &context.config)?
         };
         let publisher = match &self.from {
             Some(from) => acting::account(context, from).await?,

@@ -218,9 +218,10 @@ impl Operation for ServerStop {
         tracing::warn!(restart, seconds, "stopping by command");
         tasks::spawn(async move {
             tokio::time::sleep(Duration::from_secs(seconds.into())).await;
-            match restart {
-                true => lifecycle.restart(),
-                false => lifecycle.stop(),
+            if restart {
+                lifecycle.restart();
+            } else {
+                lifecycle.stop();
             }
         });
         Ok(())

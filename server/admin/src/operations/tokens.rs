@@ -374,9 +374,10 @@ impl Operation for ConsoleLink {
             token,
             expires,
         });
-        let listener = match bound.ip().is_unspecified() {
-            true => SocketAddr::from((Ipv4Addr::LOCALHOST, bound.port())),
-            false => bound,
+        let listener = if bound.ip().is_unspecified() {
+            SocketAddr::from((Ipv4Addr::LOCALHOST, bound.port()))
+        } else {
+            bound
         };
         let scheme = if listener.ip().is_loopback() {
             "http"

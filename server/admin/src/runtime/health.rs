@@ -15,11 +15,11 @@ use tokio::time::Instant;
 /// The time between two checks of the database.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long another server may have the database before this one ends. One that cannot start lets go of it at once, and a
-/// connection of our own that got lost holds it for 11 s at most.
+/// How long another server may hold the database before this one exits. A server that fails to start releases it at once, and a
+/// lost connection of our own holds it for at most 11 s.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// What is written to see whether anything can be, and how long it is: more than one message would take.
+/// The key and size of the test write. It is larger than a typical message.
 const TRIAL_KEY: &str = "written";
 const TRIAL_BYTES: usize = 32 * 1024;
 
@@ -50,7 +50,7 @@ pub async fn trouble(storage: &dyn Storage, writer: &Pulse) -> Option<String> {
         ));
     }
     let trouble = writer.trouble(Instant::now())?;
-    // Where nobody is sent to a server that is not ready, no other commit would show that it can write again.
+    // Load balancers send no clients to a server that is not ready, so no other commit would show that it has recovered.
     if matches!(trouble, Trouble::Failed(_)) {
         match try_writing(storage).await {
             Ok(()) => {
@@ -63,7 +63,7 @@ pub async fn trouble(storage: &dyn Storage, writer: &Pulse) -> Option<String> {
     Some(trouble.to_string())
 }
 
-/// Writes something that is not there yet: what changes nothing would succeed on a full disk. Durable on return.
+/// Writes random data durably. A write that changes nothing would succeed even on a full disk.
 async fn try_writing(storage: &dyn Storage) -> Result<(), eider_storage::Error> {
     let mut trial = vec![0; TRIAL_BYTES];
     SystemRandom::new()
@@ -72,40 +72,40 @@ async fn try_writing(storage: &dyn Storage) -> Result<(), eider_storage::Error> 
     storage.meta_set(TRIAL_KEY, &trial).await
 }
 
-/// Looks at the database and at the archive writer until the drain begins: while one does not answer or write,
-/// the server is degraded. To be started once the server is ready.
+/// Checks the database and the archive writer until the drain begins, and marks the server as degraded while either fails. Start
+/// it once the server is ready.
 pub async fn watch(
     storage: Arc<dyn Storage>,
     writer: Arc<Pulse>,
     metrics: Arc<Metrics>,
     lifecycle: Lifecycle,
 ) {
-    let mut well = true;
+    let mut healthy = true;
     loop {
         tokio::select! {
             () = tokio::time::sleep(POLL_INTERVAL) => {}
             () = lifecycle.soft_stop().cancelled() => return,
         }
         match check(storage.as_ref(), &writer, &metrics).await {
-            None if well => {}
+            None if healthy => {}
             None => {
-                well = true;
+                healthy = true;
                 tracing::info!("the database is reachable and writable again");
                 lifecycle.set_readiness(Readiness::Ready);
             }
             Some(trouble) => {
-                if well {
+                if healthy {
                     tracing::error!("not ready: {trouble}; run `eider check` for details");
                 }
-                well = false;
+                healthy = false;
                 lifecycle.set_readiness(Readiness::Degraded(trouble));
             }
         }
     }
 }
 
-/// Returns once another server has taken the database and kept it, or the cluster has declared this member dead: what this one
-/// knows of rosters, blocks and sessions need not hold any more, and nothing that it is sent is stored.
+/// Returns once another server has taken over the database, or the cluster has declared this member dead. From then on, cached
+/// rosters, blocklists and sessions may be stale, and nothing can be stored.
 pub async fn database_lost(storage: &dyn Storage) -> Error {
     let mut ours = Instant::now();
     loop {
@@ -119,7 +119,7 @@ pub async fn database_lost(storage: &dyn Storage) -> Error {
     }
 }
 
-/// Has the metrics show the pools of the database.
+/// Publishes the metrics of the database's connection pools.
 pub fn show_pools(metrics: &Metrics, storage: Arc<dyn Storage>) {
     metrics.on_scrape(move |metrics| {
         for state in storage.pools() {
@@ -136,9 +136,9 @@ pub fn show_pools(metrics: &Metrics, storage: Arc<dyn Storage>) {
     });
 }
 
-/// Has the metrics show what waits for sessions and in sessions.
+/// Publishes how much data is queued for sessions and held by them.
 pub fn show_queues(metrics: &Metrics, sessions: &Arc<Sessions>) {
-    // Weak: metrics outlive the sessions by the last scrape, and must not keep them.
+    // The metrics can outlive the sessions, and must not keep them alive.
     let sessions = Arc::downgrade(sessions);
     metrics.on_scrape(move |metrics| {
         let Some(sessions) = sessions.upgrade() else {

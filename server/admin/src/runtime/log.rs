@@ -26,7 +26,7 @@ pub struct LogControl {
 
 struct State {
     configured: Logging,
-    /// Changes by command: module (empty: everything), level, number of the change.
+    /// Overrides set by command: the module (empty for all), the level, and a sequence number.
     changed: BTreeMap<String, (Level, u64)>,
     changes: u64,
 }
@@ -46,7 +46,7 @@ pub fn start(logging: &Logging) -> LogControl {
             .with_writer(Output::JSON)
     });
     let subscriber = Registry::default().with(filter).with(human).with(json);
-    // Fails only where a log is set up already.
+    // Fails only if logging is already set up.
     let _ = tracing::subscriber::set_global_default(subscriber);
     let state = State {
         configured: logging.clone(),
@@ -67,8 +67,7 @@ impl LogControl {
         self.apply(&state);
     }
 
-    /// Changes the level of everything or of one module, for good (until the restart) or for a time.
-    /// Needs a runtime where a time is given.
+    /// Changes the level of all modules or of one, either until the restart or for a duration. A duration needs a Tokio runtime.
     pub fn set(&self, level: Level, module: Option<&str>, lasting: Option<Duration>) {
         let module = module.unwrap_or_default().to_owned();
         let number = {
@@ -88,7 +87,7 @@ impl LogControl {
         }
     }
 
-    /// The levels that hold now, as `info, eider::stream=debug`.
+    /// The current levels, for example `info, eider::stream=debug`.
     pub fn levels(&self) -> String {
         let state = self.state.lock();
         let (all, modules) = effective(&state.configured, &state.changed);
@@ -98,7 +97,7 @@ impl LogControl {
         std::iter::once(all.to_string()).chain(modules).collect()
     }
 
-    /// Takes a change back unless a later one replaced it.
+    /// Reverts a change, unless a later one has replaced it.
     fn revert(&self, module: &str, number: u64) {
         let mut state = self.state.lock();
         if state.changed.get(module).is_some_and(|(_, n)| *n == number) {
@@ -108,7 +107,7 @@ impl LogControl {
     }
 
     fn apply(&self, state: &State) {
-        // Fails only where the log itself is gone.
+        // Fails only if the subscriber has been dropped.
         let _ = self
             .handle
             .reload(Filter(filter(&state.configured, &state.changed)));
@@ -144,12 +143,12 @@ fn filter(logging: &Logging, changed: &BTreeMap<String, (Level, u64)>) -> Target
         .map(|(module, level)| (module, level_filter(level)));
     Targets::new()
         .with_default(level_filter(all))
-        // It tells of each heartbeat what it thinks, and of each that a member misses: what follows, others say.
+        // openraft logs every heartbeat, sent or missed. Our own modules log the consequences.
         .with_target(
             "openraft",
             library_level(all, LevelFilter::OFF, LevelFilter::WARN),
         )
-        // PostgreSQL says what it did not have to do.
+        // PostgreSQL sends a notice for each statement that it skips.
         .with_target(
             "sqlx::postgres::notice",
             library_level(all, LevelFilter::WARN, LevelFilter::INFO),
@@ -157,14 +156,14 @@ fn filter(logging: &Logging, changed: &BTreeMap<String, (Level, u64)>) -> Target
         // Anyone can make it warn, by sending a malformed packet.
         .with_target("stun_types", LevelFilter::OFF)
         .with_targets(modules)
-        // It repeats what it does not know of the database's address, as a password behind a mistyped name.
+        // sqlx logs unknown parameters of the database URL, which could be a password under a mistyped name.
         .with_target("sqlx_postgres::options::parse", LevelFilter::OFF)
 }
 
-/// At most so much of what is told for programmers; more where whoever reads the log is one.
-fn library_level(all: Level, most: LevelFilter, to_programmers: LevelFilter) -> LevelFilter {
+/// The level for a noisy library: `when_debugging` if the log is at debug or trace, and otherwise at most `most`.
+fn library_level(all: Level, most: LevelFilter, when_debugging: LevelFilter) -> LevelFilter {
     match all {
-        Level::Debug | Level::Trace => to_programmers,
+        Level::Debug | Level::Trace => when_debugging,
         _ => level_filter(all).min(most),
     }
 }

@@ -12,9 +12,9 @@ use eider_storage::{AccountId, Error, Keep, RoomsListed, Storage, Timestamp};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// Accounts looked at in one step.
+/// Accounts checked in one step.
 const ACCOUNTS_PER_STEP: u32 = 200;
-/// Pubsub nodes looked at in one step.
+/// Pubsub nodes checked in one step.
 const NODES_PER_STEP: u32 = 200;
 /// Items of a pubsub node removed in one step.
 const ITEMS_PER_STEP: u32 = 500;
@@ -24,26 +24,26 @@ const SUBSCRIPTIONS_PER_STEP: u32 = 500;
 const ROWS_PER_STEP: u32 = 500;
 /// Pause between two steps that changed something.
 const PAUSE: Duration = Duration::from_millis(20);
-/// Between two looks at what has been delivered.
+/// How often delivered messages are deleted.
 const DELIVERED_INTERVAL: Duration = Duration::from_secs(60);
-/// A clock that has gone evenly for so long is believed, and one that moves by more at once was set.
+/// The clock is trusted after running this long without a jump of more than `CLOCK_JUMP`.
 const CLOCK_STEADY_TIME: Duration = Duration::from_secs(3_600);
 const CLOCK_JUMP: Duration = Duration::from_secs(60);
-/// Keys by which messages sent again are recognised are kept for so long: longer than they are looked at.
+/// How long the keys that identify resent messages are kept. This exceeds the time during which they are checked.
 const RESEND_KEYS_SECONDS: u64 = 24 * 60 * 60;
 
-/// Steps of a round of [`forget_paid`] that may find nothing: 64 accounts each. Those of a large server that wait for
-/// longer have their turn in the next round.
+/// How many steps of [`forget_paid`], of 64 accounts each, may find nothing in one round. On a large server, the next round
+/// continues with the remaining accounts.
 const IDLE_STEPS_PER_ROUND: u32 = 200;
 
-/// Whether the clock can be believed: what is deleted by a wrong one does not come back.
+/// Tracks whether the system clock can be trusted, because data that is deleted by a wrong clock is lost.
 struct Steadiness {
-    /// The last look at the clock.
+    /// The last reading of the system clock and the monotonic clock.
     last: (Timestamp, Instant),
-    /// Since when it has not been set.
+    /// When the clock last jumped, or when tracking began.
     since: Instant,
-    /// By how many seconds the last look found it set.
-    set_by: Option<i64>,
+    /// The jump in seconds, if the last reading found one.
+    jump_seconds: Option<i64>,
 }
 
 impl Steadiness {
@@ -51,26 +51,26 @@ impl Steadiness {
         Steadiness {
             last: (time, now),
             since: now,
-            set_by: None,
+            jump_seconds: None,
         }
     }
 
-    /// Whether the clock, which shows `time`, has gone evenly for long enough.
-    fn lasts(&mut self, time: Timestamp, now: Instant) -> bool {
+    /// Records the reading `time`, and returns whether the clock has run long enough without a jump.
+    fn is_steady(&mut self, time: Timestamp, now: Instant) -> bool {
         let (last, at) = std::mem::replace(&mut self.last, (time, now));
         let passed = i64::try_from((now - at).as_micros()).unwrap_or(i64::MAX);
         let moved = time.0.saturating_sub(last.0.saturating_add(passed));
-        self.set_by =
+        self.jump_seconds =
             (moved.unsigned_abs() > CLOCK_JUMP.as_secs() * 1_000_000).then_some(moved / 1_000_000);
-        if self.set_by.is_some() {
+        if self.jump_seconds.is_some() {
             self.since = now;
         }
         now - self.since >= CLOCK_STEADY_TIME
     }
 }
 
-/// Does everything in turn, every `archive.cleaning_interval_hours`, and deletes every minute what was stored only until it
-/// was delivered, until the token is cancelled.
+/// Runs all maintenance every `archive.cleaning_interval_hours`, until `stop` is cancelled. Messages that were stored only for
+/// delivery are deleted every minute.
 pub async fn run(storage: Arc<dyn Storage>, config: ConfigWatch, stop: CancellationToken) {
     let mut due = Instant::now();
     let mut walk = AccountId(0);
@@ -80,8 +80,8 @@ pub async fn run(storage: Arc<dyn Storage>, config: ConfigWatch, stop: Cancellat
         let now = config.borrow().clone();
         let work = async {
             let time = clock::timestamp();
-            let is_steady = steadiness.lasts(time, Instant::now());
-            if let Some(seconds) = steadiness.set_by {
+            let is_steady = steadiness.is_steady(time, Instant::now());
+            if let Some(seconds) = steadiness.jump_seconds {
                 tracing::warn!(
                     seconds,
                     "the system clock jumped; deleting expired data is paused for an hour"
@@ -91,18 +91,18 @@ pub async fn run(storage: Arc<dyn Storage>, config: ConfigWatch, stop: Cancellat
                 due = Instant::now();
             }
             was_steady = is_steady;
-            let believed = is_steady.then_some(time);
+            let trusted_time = is_steady.then_some(time);
             let _turn = match storage.upkeep_turn().await {
                 Ok(Some(turn)) => turn,
                 Ok(None) => return 0,
                 Err(error) => return done("acquiring the maintenance lock", Err(error)),
             };
             if due > Instant::now() {
-                return delivered(&*storage, believed, &mut walk).await;
+                return delivered(&*storage, trusted_time, &mut walk).await;
             }
             let prepared = storage.prepare_ahead(time).await.map(|()| 0);
             done("creating the partitions for the next weeks", prepared);
-            let rows = once(&*storage, &now, believed, &mut walk).await;
+            let rows = once(&*storage, &now, trusted_time, &mut walk).await;
             let hours = u64::from(now.archive.cleaning_interval_hours);
             due = Instant::now() + Duration::from_secs(hours * 3_600);
             if rows > 0 {
@@ -121,8 +121,8 @@ pub async fn run(storage: Arc<dyn Storage>, config: ConfigWatch, stop: Cancellat
     }
 }
 
-/// Removes everything that is to go, what is old only where it is known what time it is; answers how many rows. What fails
-/// is tried again the next time and keeps nothing else from being done.
+/// Runs each cleanup once, and returns the number of deleted rows. `now` is `None` if the clock is not trusted; nothing is then
+/// deleted by age. A failed cleanup does not stop the others, and is retried in the next run.
 async fn once(
     storage: &dyn Storage,
     config: &Config,
@@ -182,8 +182,8 @@ fn done(what: &str, result: Result<u64, Error>) -> u64 {
     })
 }
 
-/// Deletes what accounts without an archive were owed and have got, what is left over otherwise, and subscriptions whose time
-/// is over: the room that they take is others'.
+/// Deletes the delivered messages of accounts without an archive, leftover rows, and expired subscriptions, which would otherwise
+/// take the place of new ones.
 async fn delivered(storage: &dyn Storage, now: Option<Timestamp>, walk: &mut AccountId) -> u64 {
     let forgotten = forget_paid(storage, walk, IDLE_STEPS_PER_ROUND).await;
     let swept = sweep(storage, now).await;
@@ -196,8 +196,8 @@ async fn delivered(storage: &dyn Storage, now: Option<Timestamp>, walk: &mut Acc
         + done("deleting expired pubsub subscriptions", ended)
 }
 
-/// Deletes what has been delivered, from where the last round stopped, once through all accounts or until it has
-/// found nothing for so many steps.
+/// Deletes delivered messages, starting where the last round stopped. It ends after one pass through all accounts, or after
+/// `idle_steps_max` steps that found nothing.
 async fn forget_paid(
     storage: &dyn Storage,
     walk: &mut AccountId,
@@ -270,7 +270,7 @@ async fn sweep_audit(
     }
 }
 
-/// Deletes subscriptions whose time is over.
+/// Deletes expired subscriptions.
 async fn end_subscriptions(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
     let mut rows = 0;
     loop {
@@ -283,7 +283,7 @@ async fn end_subscriptions(storage: &dyn Storage, now: Timestamp) -> Result<u64,
     }
 }
 
-/// Deletes the items that pubsub nodes keep no longer.
+/// Deletes expired pubsub items.
 async fn expire(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
     let (mut rows, mut after) = (0, 0);
     loop {
@@ -295,7 +295,7 @@ async fn expire(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
         for node in nodes {
             match expire_at(storage, node, now).await {
                 Ok(gone) => rows += gone,
-                // One node keeps no other from its turn.
+                // A failure on one node must not stop the others.
                 Err(error) => {
                     tracing::warn!(%error, node, "cannot delete the expired items of a pubsub node; will retry");
                 }
@@ -315,7 +315,7 @@ async fn expire_at(storage: &dyn Storage, node: i64, now: Timestamp) -> Result<u
     }
 }
 
-/// What an account of the host may keep.
+/// The retention and quota for the host's archives.
 fn keep(config: &Config, host: &Host, now: Option<Timestamp>) -> Keep {
     let days = host
         .archive_retention_days
@@ -342,7 +342,7 @@ async fn retain_host(storage: &dyn Storage, host: &str, keep: Keep) -> Result<u6
         after = Some(last.localpart.clone());
         for account in &page {
             match retain(storage, account.id, keep).await {
-                // One account that cannot be read keeps no other from its turn.
+                // An unreadable account must not stop the others.
                 Err(error) if !error.is_transient() => {
                     tracing::warn!(%error, account = %account.localpart, host, "cannot apply retention and quota to an archive");
                 }
@@ -352,7 +352,7 @@ async fn retain_host(storage: &dyn Storage, host: &str, keep: Keep) -> Result<u6
     }
 }
 
-/// The same for the rooms of a service, whose archives are like those of accounts.
+/// Applies retention and quota to the archives of a service's rooms.
 async fn retain_rooms(storage: &dyn Storage, service: &str, keep: Keep) -> Result<u64, Error> {
     let mut rows = 0;
     let mut after: Option<String> = None;
@@ -438,7 +438,7 @@ mod tests {
             .len()
     }
 
-    /// A storage in a folder of its own, and an account in it.
+    /// A database with one account, in its own directory.
     pub(super) async fn with_an_account(name: &str) -> (Config, Arc<dyn Storage>, AccountId) {
         let folder = std::env::temp_dir().join(format!("{name}-{}", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
@@ -457,17 +457,20 @@ mod tests {
     fn a_clock_that_was_set_is_not_believed_for_an_hour() {
         let start = Instant::now();
         let mut steadiness = Steadiness::new(Timestamp(0), start);
-        let mut lasts = |minutes: u64, ahead: i64| {
+        let mut is_steady = |minutes: u64, ahead: i64| {
             let time = Timestamp(minutes as i64 * 60_000_000 + ahead);
-            steadiness.lasts(time, start + Duration::from_secs(minutes * 60))
+            steadiness.is_steady(time, start + Duration::from_secs(minutes * 60))
         };
-        assert_eq!([59, 60].map(|minutes| lasts(minutes, 0)), [false, true]);
-        assert!(lasts(61, 1_000_000), "a nudge");
+        assert_eq!([59, 60].map(|minutes| is_steady(minutes, 0)), [false, true]);
+        assert!(is_steady(61, 1_000_000), "a nudge");
         assert_eq!(
-            [62, 121, 122].map(|minutes| lasts(minutes, 365 * DAY_US)),
+            [62, 121, 122].map(|minutes| is_steady(minutes, 365 * DAY_US)),
             [false, false, true]
         );
-        assert_eq!([123, 183].map(|minutes| lasts(minutes, 0)), [false, true]);
+        assert_eq!(
+            [123, 183].map(|minutes| is_steady(minutes, 0)),
+            [false, true]
+        );
     }
 
     #[tokio::test(flavor = "multi_thread")]
@@ -570,7 +573,7 @@ mod tests {
         let counts = storage.counts(&|_, _| {}).await.unwrap();
         let left = counts.iter().find(|count| count.table == "message");
         assert_eq!(left.unwrap().rows, 1);
-        // What a round does not come to, a later one does, from where it stopped.
+        // A later round continues where the previous one stopped.
         let (mut walk, mut rounds) = (AccountId(0), 0);
         while rounds == 0 || walk != AccountId(0) {
             assert_eq!(forget_paid(&*storage, &mut walk, 1).await.unwrap(), 0);

@@ -10,15 +10,15 @@ use tokio::sync::watch;
 
 use super::log::LogControl;
 
-/// Obeys a configuration; answers what is wrong though the server goes on.
+/// Applies a configuration, and returns warnings.
 type Follow = Box<dyn Fn(&Config) -> Vec<String> + Send + Sync>;
 
-/// What a reload came to.
+/// The outcome of a reload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reload {
     /// What it changed.
     pub changes: Changes,
-    /// What is wrong though the configuration is valid, as a certificate that cannot be read.
+    /// Warnings that do not invalidate the configuration, such as an unreadable certificate.
     pub findings: Vec<String>,
 }
 
@@ -28,20 +28,20 @@ pub struct Reloader {
     config: watch::Sender<Arc<Config>>,
     log: LogControl,
     before: Mutex<Vec<Follow>>,
-    /// Components that were added by command. They stand behind those that the sources name.
+    /// Components that were added by command. Configured ones take precedence.
     added: Mutex<Vec<ExternalComponent>>,
     /// Hosts that were added by command.
     hosts: Mutex<StoredHostList>,
     /// Held from a read of those hosts until they are applied, so that an older list cannot replace a newer one.
     pub(crate) loading_hosts: tokio::sync::Mutex<()>,
-    /// One reload after another: else the older file could be installed last.
+    /// Serialises reloads, so that an older file cannot be installed last.
     turn: Mutex<()>,
     /// Whether federation was enabled at startup. If not, `listeners.s2s` were never opened.
     opened_s2s: bool,
 }
 
 impl Reloader {
-    /// Begins with a configuration that `sources` gave.
+    /// Starts with a configuration that was loaded from `sources`.
     pub fn new(sources: Sources, config: Config, log: LogControl) -> Self {
         Self {
             sources,
@@ -56,23 +56,23 @@ impl Reloader {
         }
     }
 
-    /// Has `follow` called with each new configuration before anyone else sees it; it answers what it finds wrong.
+    /// Registers `follow`, which is called with each new configuration before it is published, and returns warnings.
     pub fn before(&self, follow: impl Fn(&Config) -> Vec<String> + Send + Sync + 'static) {
         self.before.lock().push(Box::new(follow));
     }
 
-    /// Does work with the valid configuration that no reload may come between.
+    /// Runs `work` with the current configuration, and blocks reloads meanwhile.
     pub fn in_turn<T>(&self, work: impl FnOnce(&Config) -> T) -> T {
         let _turn = self.turn.lock();
         work(&self.current())
     }
 
-    /// Where parts read the valid configuration and learn of a new one.
+    /// Subscribes to the current configuration and its changes.
     pub fn watch(&self) -> ConfigWatch {
         self.config.subscribe()
     }
 
-    /// The database's password as it is written now. Reads files, and may ask for it elsewhere: not for an async worker.
+    /// Reads the database password again. This blocks on files or a secret store, so do not call it on an async worker.
     pub fn database_password(&self) -> Option<String> {
         let config = self.sources.load();
         let config = config
@@ -85,13 +85,13 @@ impl Reloader {
         &self.sources
     }
 
-    /// The configuration that is valid now.
+    /// The current configuration.
     pub fn current(&self) -> Arc<Config> {
         self.config.borrow().clone()
     }
 
-    /// Reads everything again. Where it has problems they are logged and nothing changes. Reads files: short of an
-    /// async worker's time, but not for many at once.
+    /// Reads all sources again. If there are problems, they are logged and nothing changes. It blocks briefly on files, so async
+    /// workers must not run many reloads at once.
     ///
     /// # Errors
     /// Every problem found.
@@ -152,9 +152,10 @@ impl Reloader {
             what,
         });
         let problems: Vec<_> = problems.collect();
-        match problems.is_empty() {
-            true => Ok(config),
-            false => Err(Error::Problems(problems)),
+        if problems.is_empty() {
+            Ok(config)
+        } else {
+            Err(Error::Problems(problems))
         }
     }
 
@@ -172,7 +173,7 @@ impl Reloader {
         }
     }
 
-    /// Has everybody see a configuration; what is wrong with it all the same.
+    /// Publishes a configuration, and returns warnings.
     fn install(&self, new: Config) -> Vec<String> {
         let mut findings = Vec::new();
         for follow in self.before.lock().iter() {
@@ -190,7 +191,7 @@ impl Reloader {
         self.added.lock().clone()
     }
 
-    /// Has these stand in the configuration, in the place of those that were added before.
+    /// Replaces the components that were added by command.
     pub fn add_components(&self, all: Vec<ExternalComponent>) {
         let _turn = self.turn.lock();
         let mut added = self.added.lock();
@@ -215,7 +216,7 @@ fn with_hosts(config: Config, list: &StoredHostList) -> Config {
     config
 }
 
-/// Where the sources name one too, that counts.
+/// Adds components to a configuration. A configured component with the same name takes precedence.
 pub(crate) fn with_components(mut config: Config, added: &[ExternalComponent]) -> Config {
     let is_new = |one: &&ExternalComponent| config.component(&one.name).is_none();
     let new: Vec<_> = added.iter().filter(is_new).cloned().collect();

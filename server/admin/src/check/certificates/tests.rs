@@ -29,8 +29,7 @@ fn at(seconds: i64) -> OffsetDateTime {
     OffsetDateTime::from_unix_timestamp(seconds).unwrap()
 }
 
-/// Writes a certificate for the name, valid between the days, signed by an authority that is in the file
-/// or not.
+/// Writes a certificate for the name, valid between the given days, with or without its CA's certificate.
 fn write(folder: &Folder, file: &str, name: &str, days: (i64, i64), with_issuer: bool) {
     let authority_key = KeyPair::generate().unwrap();
     let mut authority = CertificateParams::new(Vec::new()).unwrap();

@@ -39,7 +39,7 @@ async fn holder() -> (TcpListener, u16) {
     (holder, port)
 }
 
-/// Shows clients a certificate for `host`; `folder` is the test's own.
+/// Presents a certificate for `host`. `folder` is the test's directory.
 fn acceptor(folder: &str, host: &str) -> TlsAcceptor {
     let folder = format!("eider-handshake-{folder}-{}", std::process::id());
     let folder = std::env::temp_dir().join(folder);

@@ -199,9 +199,10 @@ async fn include(
     id: AccountId,
 ) -> io::Result<Output> {
     let is_plain = |c: char| c.is_alphanumeric() || "-._~+".contains(c);
-    let path = match name.chars().all(is_plain) && name.len() + ".xml".len() <= NAME_BYTES {
-        true => format!("{domain}/{name}.xml"),
-        false => format!("{domain}/@{id}.xml"),
+    let path = if name.chars().all(is_plain) && name.len() + ".xml".len() <= NAME_BYTES {
+        format!("{domain}/{name}.xml")
+    } else {
+        format!("{domain}/@{id}.xml")
     };
     host.element(&reference(&path), ns::PIE);
     host.drain().await?;

@@ -158,9 +158,10 @@ async fn put_device_passwords(
     let old = old
         .map(|record| record.device_passwords)
         .unwrap_or_default();
-    match storage.device_passwords_swap(id, &old, &new).await? {
-        true => Ok(()),
-        false => Err(Error::Conflict("the device passwords have changed")),
+    if storage.device_passwords_swap(id, &old, &new).await? {
+        Ok(())
+    } else {
+        Err(Error::Conflict("the device passwords have changed"))
     }
 }
 

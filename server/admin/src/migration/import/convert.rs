@@ -31,9 +31,10 @@ pub(super) fn plain(text: &str) -> Result<&str, String> {
     let is_illegal = |c: char| {
         (c < ' ' && !matches!(c, '\t' | '\n' | '\r')) || matches!(c, '\u{fffe}' | '\u{ffff}')
     };
-    match text.contains(is_illegal) {
-        true => Err("it contains a control character".to_owned()),
-        false => Ok(text),
+    if text.contains(is_illegal) {
+        Err("it contains a control character".to_owned())
+    } else {
+        Ok(text)
     }
 }
 
@@ -69,9 +70,10 @@ pub(super) fn stanza(xml: &str, kind: Kind, limits: &Limits) -> Result<Stanza, S
     let bytes = xml.trim().to_owned().into();
     let stanza = Stanza::parse(bytes, &StreamContext::default(), &xml_limits(limits));
     let stanza = stanza.map_err(|error| format!("its XML is not accepted: {error}"))?;
-    match stanza.kind() == kind {
-        true => Ok(stanza),
-        false => Err(format!("it is not a {}", kind.as_str())),
+    if stanza.kind() == kind {
+        Ok(stanza)
+    } else {
+        Err(format!("it is not a {}", kind.as_str()))
     }
 }
 
@@ -186,9 +188,10 @@ fn vcard(xml: &str, limits: &Limits) -> Result<(Key, Option<String>), String> {
         return Err(over("vcard_bytes"));
     }
     let card = element(xml, limits)?;
-    match card.is("vCard", ns::VCARD) {
-        true => Ok((Key::VCard, Some(card.to_xml()))),
-        false => Err("it is not a vCard".to_owned()),
+    if card.is("vCard", ns::VCARD) {
+        Ok((Key::VCard, Some(card.to_xml())))
+    } else {
+        Err("it is not a vCard".to_owned())
     }
 }
 
@@ -242,9 +245,10 @@ fn preferences(
         always: list(always)?,
         never: list(never)?,
     });
-    match text.len() > limits.preferences_bytes as usize {
-        true => Err(over("preferences_bytes")),
-        false => Ok((Key::ArchivePreferences, Some(text))),
+    if text.len() > limits.preferences_bytes as usize {
+        Err(over("preferences_bytes"))
+    } else {
+        Ok((Key::ArchivePreferences, Some(text)))
     }
 }
 
@@ -287,13 +291,15 @@ fn affiliation(given: &Affiliation) -> Result<(Key, Option<String>), String> {
 }
 
 fn setting(name: &str, value: &str, is_room: bool) -> Result<(Key, Option<String>), String> {
-    let known = match is_room {
-        true => settings::OF_ROOM,
-        false => settings::OF_ACCOUNT,
+    let known = if is_room {
+        settings::OF_ROOM
+    } else {
+        settings::OF_ACCOUNT
     };
-    match known.contains(&name) {
-        true => Ok((Key::Setting(name.to_owned()), Some(value.to_owned()))),
-        false => Err(format!("the setting {name:?} is unknown")),
+    if known.contains(&name) {
+        Ok((Key::Setting(name.to_owned()), Some(value.to_owned())))
+    } else {
+        Err(format!("the setting {name:?} is unknown"))
     }
 }
 

@@ -238,9 +238,10 @@ async fn store_new(
     for old in messages {
         let at = convert::time(Some(old.message.at)).max(not_before);
         let is_late = not_after.is_some_and(|live| at > live) || (old.is_offline && is_in_use);
-        let added = match is_late {
-            true => add(owner, speakers.as_ref(), old, clock::timestamp(), &mut late),
-            false => add(owner, speakers.as_ref(), old, at, &mut history).map(|()| not_before = at),
+        let added = if is_late {
+            add(owner, speakers.as_ref(), old, clock::timestamp(), &mut late)
+        } else {
+            add(owner, speakers.as_ref(), old, at, &mut history).map(|()| not_before = at)
         };
         match added {
             Ok(()) => outcome.stored.push(old.index),

@@ -96,9 +96,10 @@ async fn create(
     match first {
         Some(Record::Account(account)) => {
             // A disabled account gets its keys once it is disabled.
-            let credentials = match account.disabled || host.is_from_source(name) {
-                true => Credentials::default(),
-                false => convert::credentials(&account.keys)?,
+            let credentials = if account.disabled || host.is_from_source(name) {
+                Credentials::default()
+            } else {
+                convert::credentials(&account.keys)?
             };
             let (origin, at) = (AccountOrigin::default(), convert::time(account.created_at));
             mark_name(storage, jid, CREATING).await?;

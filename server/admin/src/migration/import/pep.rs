@@ -18,9 +18,10 @@ const ACCESS_MODEL: &str = "pubsub#access_model";
 const SUBSCRIBED: &str = "subscribed";
 
 fn name(text: &str) -> Result<String, String> {
-    match plain(text)?.is_empty() {
-        true => Err("its node or id is empty".to_owned()),
-        false => Ok(text.to_owned()),
+    if plain(text)?.is_empty() {
+        Err("its node or id is empty".to_owned())
+    } else {
+        Ok(text.to_owned())
     }
 }
 

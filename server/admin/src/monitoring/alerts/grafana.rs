@@ -29,9 +29,10 @@ fn query(series: &Series) -> String {
         Measure::Rate => {
             let rate = format!("{combine}(rate({metric}{selector}[$__rate_interval]))");
             // A counter with labels is absent until its first event. That means 0, but only while a member is scraped.
-            match describe(metric).is_some_and(|family| family.labels.is_empty()) {
-                true => rate,
-                false => format!("{rate} or 0 * count(eider_sessions{{{SELECTOR}}})"),
+            if describe(metric).is_some_and(|family| family.labels.is_empty()) {
+                rate
+            } else {
+                format!("{rate} or 0 * count(eider_sessions{{{SELECTOR}}})")
             }
         }
     }

@@ -35,9 +35,12 @@ impl Meter {
         for condition in options.enabled() {
             let mut found = self.subjects(condition, values, (now, window));
             found.retain(|(_, value)| value.is_finite());
-            found.sort_by(|a, b| match condition.trigger.is_low() {
-                true => a.1.total_cmp(&b.1),
-                false => b.1.total_cmp(&a.1),
+            found.sort_by(|a, b| {
+                if condition.trigger.is_low() {
+                    a.1.total_cmp(&b.1)
+                } else {
+                    b.1.total_cmp(&a.1)
+                }
             });
             found.truncate(SUBJECTS_MAX);
             all.extend(found.into_iter().map(|(subject, value)| Measured {

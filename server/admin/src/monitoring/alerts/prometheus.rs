@@ -14,9 +14,10 @@ const DOWN: &str = "up == 0 and on (job, instance) last_over_time(eider_sessions
 
 /// The PromQL for the value of each series, and the operator that combines the series of one subject.
 fn value(condition: &Condition, window: u32) -> (String, &'static str) {
-    let worst = match condition.trigger.is_low() {
-        true => "min",
-        false => "max",
+    let worst = if condition.trigger.is_low() {
+        "min"
+    } else {
+        "max"
     };
     match condition.measure {
         Measure::Gauge(gauge) => (gauge.to_owned(), worst),

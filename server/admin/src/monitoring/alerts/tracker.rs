@@ -65,9 +65,10 @@ fn combine<'a>(condition: &Condition, values: &'a [Measured]) -> BTreeMap<&'a st
 
 fn holds(condition: &Condition, options: &Alerts, value: f64) -> bool {
     let threshold = f64::from(options.threshold(condition));
-    match condition.trigger.is_low() {
-        true => value < threshold,
-        false => value > threshold,
+    if condition.trigger.is_low() {
+        value < threshold
+    } else {
+        value > threshold
     }
 }
 

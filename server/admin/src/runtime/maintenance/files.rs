@@ -16,22 +16,22 @@ use tokio_util::sync::CancellationToken;
 
 use super::{PAUSE, Steadiness};
 
-/// Between two looks for files that have ended: those of a removed account are to go soon.
+/// How often expired files are deleted. It is short, so that the files of a removed account disappear soon.
 const INTERVAL: Duration = Duration::from_secs(10);
-/// Between two comparisons of files and rows.
+/// How often a batch of files is compared with the database.
 const COMPARE_INTERVAL: Duration = Duration::from_secs(60);
-/// Ids are compared by their first two digits, one lot at a time.
-const LOTS: u8 = u8::MAX;
-/// Files taken up at the same time.
+/// Files are compared in batches, by the first two hex digits of their ids. This is the last such prefix.
+const LAST_PREFIX: u8 = u8::MAX;
+/// Direct uploads that are registered concurrently.
 const ARRIVALS_AT_ONCE: usize = 8;
-/// Files removed before the database is told.
+/// Files deleted before the database is updated.
 const FILES_PER_STEP: u32 = 100;
-/// A row counts for the uploads of a day.
+/// A row is kept for a day, because it counts towards the daily upload limit.
 const DAY_SECONDS: u64 = 24 * 60 * 60;
-/// A file gets its name a moment after its row says that it is there.
+/// The grace period for a missing file: a file gets its final name only after its row is marked as stored.
 const HOUR_SECONDS: u64 = 60 * 60;
 
-/// What can go wrong on either side.
+/// An error of the database or of the file store.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error(transparent)]
@@ -42,7 +42,7 @@ pub(crate) enum Error {
     Arrival(#[from] store::Error),
 }
 
-/// Takes up and removes files in small steps until the token is cancelled.
+/// Registers and deletes files in small steps until `stop` is cancelled.
 pub async fn run(
     storage: Arc<dyn Storage>,
     files: Arc<Files>,
@@ -50,11 +50,11 @@ pub async fn run(
     stop: CancellationToken,
 ) {
     let mut steadiness = Steadiness::new(clock::timestamp(), Instant::now());
-    let (mut lot, mut compared) = (0, Instant::now());
+    let (mut batch, mut compared) = (0, Instant::now());
     loop {
         let work = async {
             let time = clock::timestamp();
-            let now = steadiness.lasts(time, Instant::now()).then_some(time);
+            let now = steadiness.is_steady(time, Instant::now()).then_some(time);
             let Some(store) = files.store() else { return };
             if let Backend::Bucket(bucket) = store.backend() {
                 let quota = config.borrow().uploads.quota_bytes;
@@ -70,9 +70,12 @@ pub async fn run(
             if let Some(now) = now.filter(|_| compared.elapsed() >= COMPARE_INTERVAL) {
                 log_result(
                     "reconciling uploaded files with the database",
-                    compare(&*storage, store, lot, now).await,
+                    compare(&*storage, store, batch, now).await,
                 );
-                (lot, compared) = (if lot == LOTS { 0 } else { lot + 1 }, Instant::now());
+                (batch, compared) = (
+                    if batch == LAST_PREFIX { 0 } else { batch + 1 },
+                    Instant::now(),
+                );
             }
         };
         tokio::select! {
@@ -94,20 +97,20 @@ fn log_result(what: &str, done: Result<usize, Error>) {
     }
 }
 
-/// Takes up what clients have put into the bucket and nobody has asked for yet: it counts for its account from now on.
+/// Registers direct uploads that nobody has downloaded yet, so that they count towards their accounts' quotas.
 async fn take_up(storage: &dyn Storage, bucket: &Bucket, quota: u64) -> Result<(), Error> {
     let arrivals = stream::iter(bucket.arrivals().await?);
     let taken = arrivals.map(async |id| direct_uploads::take_up(bucket, storage, &id, quota).await);
     let mut taken = std::pin::pin!(taken.buffer_unordered(ARRIVALS_AT_ONCE));
     let mut done = Ok(());
-    // One that cannot be taken up keeps no other from its turn.
+    // One failure must not stop the others.
     while let Some(one) = taken.next().await {
         done = done.and(one);
     }
     Ok(done?)
 }
 
-/// Removes files whose time is over, where it is known what time it is, and all that make room or have lost their account.
+/// Deletes files that were evicted or whose account was removed, and expired files if the clock is trusted.
 pub(crate) async fn remove_ended(
     storage: &dyn Storage,
     store: &dyn BlobStore,
@@ -130,15 +133,15 @@ pub(crate) async fn remove_ended(
     }
 }
 
-/// Removes files of a lot that no row knows, and notes those that are gone.
+/// Among the ids with this prefix, deletes files that have no row, and marks rows whose file is missing.
 async fn compare(
     storage: &dyn Storage,
     store: &dyn BlobStore,
-    lot: u8,
+    batch: u8,
     now: Timestamp,
 ) -> Result<usize, Error> {
-    let beginning = format!("{lot:02x}");
-    // Before the rows: what comes meanwhile has a row then.
+    let beginning = format!("{batch:02x}");
+    // List the files first, so that a concurrent upload cannot appear as a file without a row.
     let files = store.list(&beginning).await?;
     let rows = storage.upload_ids(&beginning).await?;
     let there: HashSet<&str> = files.iter().map(|(id, _)| id.as_str()).collect();
@@ -157,7 +160,7 @@ async fn compare(
     let day = Duration::from_secs(DAY_SECONDS);
     for (id, written) in &files {
         let age = now.to_system().duration_since(*written);
-        // Also parts of files: one that is still coming has been written to since.
+        // This includes partial files. An upload in progress has been written to more recently.
         if !known.contains(id.as_str()) && age.is_ok_and(|age| age > day) {
             store.remove(id).await?;
             removed += 1;
@@ -189,7 +192,7 @@ mod tests {
         let path = config.data_directory.join("uploads");
         let folder = Folder::new(path.clone());
         let at = |hours: i64| Timestamp(hours * 3_600_000_000);
-        // A whole one, one that has ended, one without its file, one that comes just now, and two without a row.
+        // A complete upload, an expired one, one without its file, one in progress, and two without a row.
         for (id, stored_at, expires_at) in [
             ("aa1", at(1), at(99)),
             ("aa2", at(1), at(9)),
