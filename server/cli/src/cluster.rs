@@ -110,9 +110,10 @@ pub async fn run(global: &Global, command: Cluster) -> Result<(), Failure> {
     match command {
         Cluster::Status => {
             let status: ClusterStatus = ask(global, ClusterShow { seen_here: false }).await?;
-            match global.json {
-                true => output::json(&status),
-                false => show(&status),
+            if global.json {
+                output::json(&status);
+            } else {
+                show(&status);
             }
         }
         Cluster::Secret => output::line(JoinSecret::mint(&SystemRandom).text()),

@@ -120,9 +120,10 @@ fn list(components: &[ComponentInfo]) {
         let connections: Vec<_> = connections
             .map(|from| format!("{}, {} s", from.address, from.seconds))
             .collect();
-        let connected = match connections.is_empty() {
-            true => "not connected".to_owned(),
-            false => connections.join("; "),
+        let connected = if connections.is_empty() {
+            "not connected".to_owned()
+        } else {
+            connections.join("; ")
         };
         let oldest = match one.waiting {
             0 => String::new(),

@@ -73,9 +73,10 @@ fn forget_if_replaced<L: PartialEq>(defaults: &mut Vec<L>, configured: &[L]) {
 }
 
 fn check(global: &Global, no_files: bool) -> Result<(), Failure> {
-    let config = match no_files {
-        true => global.load_without_files()?,
-        false => global.load()?,
+    let config = if no_files {
+        global.load_without_files()?
+    } else {
+        global.load()?
     };
     config.ignored().iter().for_each(output::warn);
     let mut defaults = eider_config::Config::default();

@@ -22,12 +22,13 @@ pub struct Console {
 }
 
 fn base_url(text: &str) -> Result<String, &'static str> {
-    match text.starts_with("http://") || text.starts_with("https://") {
-        true => Ok(text
+    if text.starts_with("http://") || text.starts_with("https://") {
+        Ok(text
             .trim_end_matches('/')
             .trim_end_matches("/console")
-            .to_owned()),
-        false => Err("expected a URL that starts with http:// or https://"),
+            .to_owned())
+    } else {
+        Err("expected a URL that starts with http:// or https://")
     }
 }
 

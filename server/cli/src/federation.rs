@@ -118,14 +118,13 @@ fn list(global: &Global, pairs: &[PairInfo]) {
 
 fn print_steps(global: &Global, steps: &[Step]) -> Result<(), Failure> {
     for step in steps {
-        match global.json {
-            true => output::json(step),
-            false => {
-                let mark = if step.ok { "ok  " } else { "FAIL" };
-                output::one_line(format_args!("{mark}  {:7} {}", step.what, step.found));
-                if let Some(remedy) = &step.remedy {
-                    output::line(format_args!("      fix:    {remedy}"));
-                }
+        if global.json {
+            output::json(step);
+        } else {
+            let mark = if step.ok { "ok  " } else { "FAIL" };
+            output::one_line(format_args!("{mark}  {:7} {}", step.what, step.found));
+            if let Some(remedy) = &step.remedy {
+                output::line(format_args!("      fix:    {remedy}"));
             }
         }
     }

@@ -84,9 +84,10 @@ pub async fn run(global: &Global, command: Hook) -> Result<(), Failure> {
             let (after, limit) = page.request();
             let all = ask(global, HookList { host, after, limit }).await?;
             let all = page.cut(all, "hooks", |one| &one.name);
-            match global.json {
-                true => all.iter().for_each(output::json),
-                false => list(&all),
+            if global.json {
+                all.iter().for_each(output::json);
+            } else {
+                list(&all);
             }
         }
         Hook::Add(new) => add(global, new).await?,

@@ -81,9 +81,10 @@ pub async fn run(global: &Global, init: Init) -> Result<(), Failure> {
     let admin_created = install().inspect_err(|_| drop(std::fs::remove_file(&draft)))?;
     let outcome = Outcome::new(&config, path, answers.admin, admin_created);
     warn_of_busy_ports(&outcome.tcp_ports);
-    match global.json {
-        true => output::json(&outcome),
-        false => outcome.print(&config),
+    if global.json {
+        output::json(&outcome);
+    } else {
+        outcome.print(&config);
     }
     Ok(())
 }
@@ -222,9 +223,10 @@ fn public_ports(config: &Config) -> Vec<u16> {
 
 fn udp_ports(calls: &Calls) -> Vec<String> {
     let range = format!("{}-{}", calls.first_relay_port, calls.last_relay_port);
-    match calls.enabled {
-        true => vec![calls.port.to_string(), range],
-        false => Vec::new(),
+    if calls.enabled {
+        vec![calls.port.to_string(), range]
+    } else {
+        Vec::new()
     }
 }
 
@@ -276,11 +278,12 @@ impl Outcome {
 
     fn print(&self, config: &Config) {
         let (path, admin) = (self.config.display(), &self.admin);
-        output::line(match self.admin_created {
-            true => format!("Wrote {path} and created the administrator {admin}."),
-            false => format!(
+        output::line(if self.admin_created {
+            format!("Wrote {path} and created the administrator {admin}.")
+        } else {
+            format!(
                 "Wrote {path}. The administrator {admin} exists already, and keeps its password."
-            ),
+            )
         });
         output::line(
             "\n1. Add these DNS records, with this machine's address for SERVER_IP. If it has IPv6, add AAAA records too.\n",
@@ -299,15 +302,14 @@ impl Outcome {
             ));
         }
         let ports: Vec<_> = self.tcp_ports.iter().map(u16::to_string).collect();
-        output::line(match ports.is_empty() {
-            true => {
-                "\n2. All listeners are on the loopback interface, so no port needs to be opened."
-                    .to_owned()
-            }
-            false => format!(
+        output::line(if ports.is_empty() {
+            "\n2. All listeners are on the loopback interface, so no port needs to be opened."
+                .to_owned()
+        } else {
+            format!(
                 "\n2. Open these TCP ports in the firewall: {}",
                 ports.join(", ")
-            ),
+            )
         });
         if !self.udp_ports.is_empty() {
             output::line(format_args!(

@@ -126,9 +126,10 @@ fn print_qr_code(text: &str) {
         return output::warn("the link is too long for a QR code");
     };
     // Scanners expect black on white, whatever the terminal's colours are.
-    let (colours, reset) = match std::io::stdout().is_terminal() {
-        true => ("\x1b[30;107m", "\x1b[0m"),
-        false => ("", ""),
+    let (colours, reset) = if std::io::stdout().is_terminal() {
+        ("\x1b[30;107m", "\x1b[0m")
+    } else {
+        ("", "")
     };
     for line in code.render::<Dense1x2>().build().lines() {
         output::text(format_args!("{colours}{line}{reset}\n"));

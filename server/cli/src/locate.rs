@@ -46,9 +46,10 @@ fn find(directory: &Path, system_file: &Path) -> Option<Found> {
     } else {
         return None;
     };
-    match directory.join(Config::default().data_directory).is_dir() {
-        true => Some(Found::Shadowed(file)),
-        false => Some(Found::Used(file)),
+    if directory.join(Config::default().data_directory).is_dir() {
+        Some(Found::Shadowed(file))
+    } else {
+        Some(Found::Used(file))
     }
 }
 

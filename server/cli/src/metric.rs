@@ -42,9 +42,10 @@ pub async fn run(global: &Global, command: Metric) -> Result<(), Failure> {
     match command {
         Metric::List { names } => {
             let members = ask(global, MetricValues { names }).await?;
-            match global.json {
-                true => members.iter().for_each(output::json),
-                false => list(&members),
+            if global.json {
+                members.iter().for_each(output::json);
+            } else {
+                list(&members);
             }
         }
         Metric::History {

@@ -196,9 +196,10 @@ impl Progress {
         self.last_update = Some(Instant::now());
         let mut out = std::io::stderr();
         // Progress that cannot be shown is no reason to stop.
-        let _ = match self.terminal {
-            true => write!(out, "\r\x1b[K{what}: {done}"),
-            false => writeln!(out, "{what}: {done}"),
+        let _ = if self.terminal {
+            write!(out, "\r\x1b[K{what}: {done}")
+        } else {
+            writeln!(out, "{what}: {done}")
         };
     }
 

@@ -21,9 +21,10 @@ pub struct ProgressBar {
 impl ProgressBar {
     /// Starts a bar for `total` units of work, such as bytes or rows.
     pub fn new(global: &Global, what: &str, total: u64) -> Self {
-        let bar = match global.json {
-            true => indicatif::ProgressBar::hidden(),
-            false => indicatif::ProgressBar::new(total),
+        let bar = if global.json {
+            indicatif::ProgressBar::hidden()
+        } else {
+            indicatif::ProgressBar::new(total)
         };
         if let Ok(style) = ProgressStyle::with_template("{msg} [{wide_bar}] {percent}%, {eta} left")
         {

@@ -92,9 +92,10 @@ pub async fn run(global: &Global, command: Pubsub) -> Result<(), Failure> {
         Pubsub::Delete { service, node } => {
             let request = PubsubDelete { service, node };
             let info: NodeInfo = ask(global, request).await?;
-            match global.json {
-                true => output::json(&info),
-                false => output::one_line(format_args!("{} was deleted", info.node)),
+            if global.json {
+                output::json(&info);
+            } else {
+                output::one_line(format_args!("{} was deleted", info.node));
             }
         }
     }

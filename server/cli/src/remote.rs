@@ -42,9 +42,10 @@ pub fn local_only() -> Failure {
 pub fn check_options(global: &Global, is_local: bool) -> Result<(), Failure> {
     let remote = &global.remote;
     if !remote.is_set() {
-        return match remote.token_file.is_some() || remote.ca_file.is_some() {
-            true => Err(Failure::usage("--token-file and --ca-file need --server")),
-            false => Ok(()),
+        return if remote.token_file.is_some() || remote.ca_file.is_some() {
+            Err(Failure::usage("--token-file and --ca-file need --server"))
+        } else {
+            Ok(())
         };
     }
     if is_local {

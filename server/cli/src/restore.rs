@@ -128,9 +128,10 @@ impl Input {
         let name = path.display().to_string();
         if let Ok(backups) = rotation::list(path) {
             let what = format!("{name} is a directory; name one of its backups");
-            let hint = match backups.is_empty() {
-                true => "it has no *.backup files".to_owned(),
-                false => format!("it has these:\n{}", backups.join("\n")),
+            let hint = if backups.is_empty() {
+                "it has no *.backup files".to_owned()
+            } else {
+                format!("it has these:\n{}", backups.join("\n"))
             };
             return Err(Failure::new(FailureKind::Usage, what).hint(hint));
         }

@@ -39,9 +39,10 @@ pub async fn run(global: &Global, run: Run) -> Result<(), Failure> {
         arguments: run.arguments.into_iter().collect(),
     };
     let done = ask(global, request).await?;
-    match global.json {
-        true => output::json(&done),
-        false => output::text(&done.output),
+    if global.json {
+        output::json(&done);
+    } else {
+        output::text(&done.output);
     }
     if done.truncated {
         output::warn("the output was too long and has been cut");
@@ -57,13 +58,13 @@ async fn list(global: &Global, host: Option<String>) -> Result<(), Failure> {
         return Ok(());
     }
     let row = |one: &CommandInfo| {
-        let arguments = one
-            .arguments
-            .iter()
-            .map(|argument| match argument.required {
-                true => format!("{}=VALUE", argument.name),
-                false => format!("[{}=VALUE]", argument.name),
-            });
+        let arguments = one.arguments.iter().map(|argument| {
+            if argument.required {
+                format!("{}=VALUE", argument.name)
+            } else {
+                format!("[{}=VALUE]", argument.name)
+            }
+        });
         let arguments = arguments.collect::<Vec<_>>().join(" ");
         vec![one.name.clone(), arguments, one.description.clone()]
     };

@@ -18,9 +18,10 @@ pub async fn test(
     with_password: bool,
     from: &PasswordSource,
 ) -> Result<(), Failure> {
-    let password = match with_password || from.password_file.is_some() {
-        true => Some(from.read(&account)?),
-        false => None,
+    let password = if with_password || from.password_file.is_some() {
+        Some(from.read(&account)?)
+    } else {
+        None
     };
     // Without a server, the request is not dispatched.
     let account = eider_admin::address::normal_form(&account);
@@ -38,9 +39,10 @@ pub async fn test(
         let conclusion = tested.passed.then_some(&tested.conclusion);
         tested.steps.iter().chain(conclusion).for_each(output::line);
     }
-    match tested.passed {
-        true => Ok(()),
-        false => Err(Failure::new(FailureKind::Failed, tested.conclusion)),
+    if tested.passed {
+        Ok(())
+    } else {
+        Err(Failure::new(FailureKind::Failed, tested.conclusion))
     }
 }
 

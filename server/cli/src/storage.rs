@@ -60,9 +60,10 @@ pub async fn run(global: &Global, command: Storage) -> Result<(), Failure> {
     announce_if_new(&target).await?;
     let _target = own_data_directory(&target.data_directory).await?;
     // Both engines may be configured for the same directory.
-    let _source = match from.data_directory == target.data_directory {
-        true => None,
-        false => Some(own_data_directory(&from.data_directory).await?),
+    let _source = if from.data_directory == target.data_directory {
+        None
+    } else {
+        Some(own_data_directory(&from.data_directory).await?)
     };
     let show = progress_bar(global, "Copying");
     let (source, copy) = (from.storage_config(), target.storage_config());

@@ -91,9 +91,10 @@ pub async fn run(global: &Global, command: Token) -> Result<(), Failure> {
                 },
             )
             .await?;
-            match global.json {
-                true => tokens.iter().for_each(output::json),
-                false => print_table(tokens),
+            if global.json {
+                tokens.iter().for_each(output::json);
+            } else {
+                print_table(tokens);
             }
         }
         Token::Remove { name, host } => {
@@ -114,9 +115,10 @@ pub async fn run(global: &Global, command: Token) -> Result<(), Failure> {
 
 fn print_table(tokens: Vec<TokenInfo>) {
     let row = |token: TokenInfo| {
-        let hosts = match token.hosts.is_empty() {
-            true => "all".to_owned(),
-            false => token.hosts.join(","),
+        let hosts = if token.hosts.is_empty() {
+            "all".to_owned()
+        } else {
+            token.hosts.join(",")
         };
         vec![
             token.name,

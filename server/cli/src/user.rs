@@ -276,9 +276,12 @@ async fn enable(
     enabled: bool,
     withdraw: bool,
 ) -> Result<(), Failure> {
-    let done = |count: u64| match enabled {
-        true => "is enabled and can log in".to_owned(),
-        false => format!("is disabled; sessions closed: {count}"),
+    let done = |count: u64| {
+        if enabled {
+            "is enabled and can log in".to_owned()
+        } else {
+            format!("is disabled; sessions closed: {count}")
+        }
     };
     let change = async |account: String| {
         let request = UserEnable {

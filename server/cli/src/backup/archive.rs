@@ -65,9 +65,10 @@ pub fn read(from: impl Read, uploads: &Folder, database: &mut impl Write) -> io:
 }
 
 fn copy_exactly(from: &mut impl Read, size: u64, to: &mut impl Write) -> io::Result<()> {
-    match io::copy(from, to)? == size {
-        true => Ok(()),
-        false => Err(incomplete()),
+    if io::copy(from, to)? == size {
+        Ok(())
+    } else {
+        Err(incomplete())
     }
 }
 

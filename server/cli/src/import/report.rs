@@ -13,9 +13,10 @@ use crate::{Global, output};
 const LINES_MAX: u64 = 20;
 
 pub fn warn(global: &Global, text: &str) {
-    match global.json {
-        true => output::json(&json!({ "warning": { "reason": text } })),
-        false => output::warn(printable(text)),
+    if global.json {
+        output::json(&json!({ "warning": { "reason": text } }));
+    } else {
+        output::warn(printable(text));
     }
 }
 

@@ -28,9 +28,10 @@ impl Target {
         if stopped(config, "importing").await.is_err() {
             return Ok(Target::Running(config.control_socket()));
         }
-        let needs = match dry_run {
-            true => Needs::Database,
-            false => Needs::NewOrExistingDatabase,
+        let needs = if dry_run {
+            Needs::Database
+        } else {
+            Needs::NewOrExistingDatabase
         };
         match Offline::open(global, needs, !dry_run).await {
             Err(failure) if dry_run && failure.kind == FailureKind::NotFound => Ok(Target::New),

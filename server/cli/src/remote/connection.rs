@@ -86,12 +86,13 @@ impl Connection {
         endpoint: &Endpoint,
         arguments: &Arguments,
     ) -> Result<Reader, Failure> {
-        let (path, body) = match endpoint.method == Method::GET {
-            true => (url(endpoint, arguments), String::new()),
-            false => (
+        let (path, body) = if endpoint.method == Method::GET {
+            (url(endpoint, arguments), String::new())
+        } else {
+            (
                 url(endpoint, &Arguments::new()),
                 json!(arguments).to_string(),
-            ),
+            )
         };
         self.send(endpoint.method.clone(), &path, body).await
     }

@@ -34,9 +34,10 @@ pub async fn run(global: &Global, erase: Erase) -> Result<(), Failure> {
         return Ok(());
     }
     let account = &erased.account;
-    output::line(match erased.existed {
-        true => format!("{account} was erased"),
-        false => format!("there is no account {account}; if a backup has it, a restore erases it"),
+    output::line(if erased.existed {
+        format!("{account} was erased")
+    } else {
+        format!("there is no account {account}; if a backup has it, a restore erases it")
     });
     for (heading, items) in [("Gone:", &erased.gone), ("Remains:", &erased.remains)] {
         if !items.is_empty() {

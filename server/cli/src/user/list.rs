@@ -138,12 +138,13 @@ fn table(global: &Global, accounts: &[AccountInfo], is_filtered: bool) {
             state.to_owned(),
         ]
     };
-    let none = match is_filtered {
-        true => "no account matches".to_owned(),
-        false => format!(
+    let none = if is_filtered {
+        "no account matches".to_owned()
+    } else {
+        format!(
             "no accounts; create one with: {} user add anna@HOST",
             global.program()
-        ),
+        )
     };
     let heading = ["account", "created", "last seen", "source", "trust", ""];
     output::table(&heading, &Vec::from_iter(accounts.iter().map(row)), &none);
