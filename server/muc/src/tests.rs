@@ -32,7 +32,7 @@ const BOUNDS: Bounds = Bounds {
     changes: 1_000,
 };
 
-/// What somebody was told, and whether it had asked for it.
+/// A stanza that a client received, and whether the client had requested it.
 struct Told {
     to: String,
     stanza: Stanza,
@@ -104,7 +104,7 @@ impl Bench {
         }
     }
 
-    /// Puts a client inside, with a role that it may have been given.
+    /// Adds a client as an occupant, optionally with a granted role.
     fn place(&mut self, from: &Arc<SessionHandle>, name: &str, role: Role) {
         let stanza = parse("<presence/>", from);
         let key = nick::key(name).expect("a nick");
@@ -115,7 +115,7 @@ impl Bench {
         self.room.place(&ask, name, &key, Some(role));
     }
 
-    /// A client sends a stanza; who is told what.
+    /// Sends a stanza from a client, and returns the resulting deliveries.
     fn ask(&mut self, from: &Arc<SessionHandle>, xml: &str) -> Vec<Told> {
         let ask = Ask {
             from: from.clone(),
@@ -182,7 +182,7 @@ impl Bench {
     }
 }
 
-/// What the first answer to a client says: its type, or the condition of the error.
+/// The type or error condition of the first response to a client.
 fn outcome(told: &[Told], to: &SessionHandle) -> String {
     let mut answers = told.iter().filter(|told| told.to == to.full.as_str());
     let Some(answer) = answers.find(|told| told.is_answer) else {

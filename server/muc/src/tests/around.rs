@@ -20,7 +20,7 @@ use crate::{Rooms, RoomsParts, abandoned_rooms, delivery};
 
 const SERVICE: &str = "conference.localhost";
 
-/// What waits for a client, in its order.
+/// The stanzas queued for a client, in order.
 fn waiting(client: &SessionHandle) -> Vec<String> {
     let stanzas = client.mailbox.take_stanzas().into_iter();
     let stanzas = stanzas.filter_map(Queued::into_stanza);
@@ -91,7 +91,7 @@ async fn temporary(storage: &dyn Storage) -> Vec<String> {
     rooms.map(|room| room.name).collect()
 }
 
-/// A new database in a folder of its own.
+/// A new database in its own directory.
 async fn database(name: &str) -> (Config, Arc<dyn Storage>) {
     let folder = std::env::temp_dir().join(format!("eider-{name}-{}", std::process::id()));
     std::fs::create_dir_all(&folder).expect("a folder");
@@ -103,7 +103,7 @@ async fn database(name: &str) -> (Config, Arc<dyn Storage>) {
     (config, storage.expect("a new database"))
 }
 
-/// The room's archive takes a message.
+/// Adds a message to the room's archive.
 async fn archive(storage: &dyn Storage, room: AccountId, n: i64) {
     let message = format!("<message type='groupchat' id='{n}'><body>{n}</body></message>");
     let row = OwnerRow {
@@ -219,7 +219,7 @@ async fn after_a_crash_temporary_rooms_end_where_nobody_is_inside() {
         let noted = storage.room_occupants_set(room, &inside).await;
         noted.expect("written");
     }
-    // The session of one has been restored, with the nick that it had wished for.
+    // One occupant's session has been restored, with the nick that it had requested.
     let (sessions, first) = (Arc::new(Sessions::default()), client("first@localhost/1"));
     first.add_directed(format!("coven@{SERVICE}/First").parse().expect("a JID"), 9);
     assert!(sessions.insert(&first, Default::default(), 9).is_ok());

@@ -12,7 +12,7 @@ fn reference(uri: &str) -> String {
     format!("<reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:{uri}'/>")
 }
 
-/// Anna is inside, Bert and Carl belong to the room and are away, each with a nick of his own.
+/// Anna is an occupant. Bert and Carl are absent members with reserved nicks.
 fn bench() -> Bench {
     let mut bench = Bench::new(
         RoomConfig::default(),

@@ -11,7 +11,7 @@ use super::*;
 const SEEDS: u64 = 40;
 const STEPS: usize = 150;
 
-/// Numbers that look like chance and are the same each time (SplitMix64).
+/// A deterministic pseudo-random number generator (SplitMix64).
 struct Chance(u64);
 
 impl Chance {
@@ -56,7 +56,7 @@ fn request(chance: &mut Chance, said: &mut u32) -> String {
     }
 }
 
-/// What each client can know from what it was told.
+/// Each client's view of the room, built from the stanzas that it received.
 #[derive(Default)]
 struct Seen {
     inside: BTreeSet<String>,

@@ -13,7 +13,7 @@ fn yes(holds: bool) -> &'static str {
     if holds { "yes" } else { "no" }
 }
 
-/// What an occupant of that role can do; `None`: it is outside.
+/// The privileges of an occupant with this role; `None` is a non-occupant.
 fn can(privilege: &str, role: Role) -> bool {
     let config = RoomConfig {
         moderated: true,
@@ -180,7 +180,7 @@ fn table_5_changes_of_roles() {
     println!("table 5: {cells} cells");
 }
 
-/// What an account of that affiliation gets for a request.
+/// The response to a request from an account with this affiliation.
 fn of_affiliation(privilege: &str, affiliation: Affiliation) -> bool {
     let config = RoomConfig {
         members_only: privilege == "enter members-only",

@@ -10,7 +10,7 @@ use tokio::net::{TcpListener, TcpSocket, UdpSocket};
 
 use super::*;
 
-/// What is answered; `None` is silence.
+/// The name server's response; `None` means that it does not respond.
 type Said = Option<(ResponseCode, Vec<RData>)>;
 
 fn says(records: Vec<RData>) -> Said {
@@ -26,7 +26,7 @@ fn four(address: &str) -> RData {
     RData::A(A(address.parse().expect("an address")))
 }
 
-/// Asks a name server that says this of a name, written without its last dot.
+/// A resolver whose name server gives these responses. Names have no trailing dot.
 async fn finder(zone: impl Fn(&str, RecordType) -> Said + Send + 'static) -> Finder {
     let socket = UdpSocket::bind("127.0.0.1:0").await.expect("a free port");
     let server = socket.local_addr().expect("bound");
@@ -57,7 +57,7 @@ async fn finder(zone: impl Fn(&str, RecordType) -> Said + Send + 'static) -> Fin
     Finder::new(Some(server))
 }
 
-/// What is found, each as `name:port`, with `tls` before those of direct TLS; or `nothing` or `unknown`.
+/// The resolved targets as `name:port`, prefixed with `tls` for direct TLS; or `nothing` or `unknown`.
 async fn find(finder: &Finder, domain: &str) -> String {
     match finder.targets(&Config::default(), domain).await {
         Ok(targets) => {
@@ -161,7 +161,7 @@ async fn only_a_clear_no_is_final() {
     assert_eq!(find(&finder, "addressless.example").await, "unknown");
 }
 
-/// The clock stands still until everybody waits.
+/// The clock is paused, and advances only when all tasks are idle.
 #[tokio::test(start_paused = true)]
 async fn silence_is_no_answer() {
     let finder = finder(|_, _| None).await;
@@ -188,7 +188,7 @@ async fn the_operator_knows_better() {
 
 #[tokio::test]
 async fn strangers_lead_to_no_private_network() {
-    // The first address has the port and does not listen.
+    // On the first address, the port is bound but not listening.
     let deaf = TcpSocket::new_v4().expect("a socket");
     deaf.bind("127.0.0.1:0".parse().expect("an address"))
         .expect("a free port");
@@ -222,7 +222,7 @@ async fn strangers_lead_to_no_private_network() {
     for _ in 0..2 {
         let connected = finder.connect(&config, &target).await.expect("connects");
         assert_eq!(connected.peer_addr().ok(), listener.local_addr().ok());
-        // The operator's word counts without the networks too.
+        // An address that the operator configured is used even if its network is not allowed.
         config.federation.networks.clear();
         target.is_named = true;
     }

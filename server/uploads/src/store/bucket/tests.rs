@@ -115,15 +115,16 @@ async fn a_listing_ends_when_it_is_not_truncated() {
     let last =
         "<IsTruncated>false</IsTruncated><NextContinuationToken>more</NextContinuationToken>";
     for (page, is_complete) in [(last, true), ("<IsTruncated>true</IsTruncated>", false)] {
-        let bucket = mocked(
-            move |_, url, _, _| match url.contains("continuation-token") {
-                true => (StatusCode::BAD_REQUEST, String::new()),
-                false => (
+        let bucket = mocked(move |_, url, _, _| {
+            if url.contains("continuation-token") {
+                (StatusCode::BAD_REQUEST, String::new())
+            } else {
+                (
                     StatusCode::OK,
                     format!("<ListBucketResult>{page}</ListBucketResult>"),
-                ),
-            },
-        );
+                )
+            }
+        });
         assert_eq!(bucket.await.list("00").await.is_ok(), is_complete, "{page}");
     }
 }
@@ -138,11 +139,12 @@ async fn versions_are_kept_unless_a_rule_expires_them() {
         ("Suspended", "", false),
     ] {
         let bucket = mocked(move |_, url, _, _| {
-            let body = match url.contains("versioning") {
-                true => format!(
+            let body = if url.contains("versioning") {
+                format!(
                     "<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>"
-                ),
-                false => format!("<LifecycleConfiguration>{rules}</LifecycleConfiguration>"),
+                )
+            } else {
+                format!("<LifecycleConfiguration>{rules}</LifecycleConfiguration>")
             };
             (StatusCode::OK, body)
         });
