@@ -57,13 +57,13 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt};
 use crate::load::process::listens;
 use places::program;
 
-/// A server that ends with this code wants to be started again.
+/// The exit code with which a server requests a restart.
 const AGAIN: i32 = 75;
 
 /// Commands that run at the same time.
 const AT_ONCE: usize = 4;
 
-/// What connects from here is a proxy, and says so.
+/// Connections from this address must start with a PROXY protocol header.
 pub const PROXY: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 200);
 
 /// How long a server may take until it accepts connections.
@@ -80,7 +80,7 @@ pub enum Kind {
     Prosody,
 }
 
-/// A running server. It is killed, and its directory removed, when this value goes.
+/// A running server. Dropping it kills the process and removes its directory.
 pub struct Server {
     pub kind: Kind,
     /// Its first host.
@@ -95,31 +95,31 @@ pub struct Server {
     pub http_port: u16,
     /// Port for browsers.
     pub web_port: u16,
-    /// Port of streams of other servers with STARTTLS, where its configuration has something about them.
+    /// The federation port (STARTTLS), if the test configures federation.
     pub server_port: Option<u16>,
-    /// Port of external components, where others than clients connect at all.
+    /// The port for external components, if there is such a listener.
     pub component_port: Option<u16>,
-    /// The authority that clients trust, as PEM.
+    /// The CA certificate that clients trust, as PEM.
     pub authority: PathBuf,
-    /// Everything the server keeps.
+    /// The directory with all of the server's files.
     pub directory: PathBuf,
-    /// Words in front of its command, where it runs on a host of its own.
+    /// The command prefix that runs it in its own network namespace, if it has one.
     within: Vec<String>,
     process: Mutex<Process>,
 }
 
-/// What runs of a server.
+/// The server's process, and the settings for its next start.
 #[derive(Default)]
 struct Process {
     child: Option<Child>,
     /// Where the log of this run begins.
     log_begins: u64,
-    /// How often it ended by itself to be started again.
+    /// How often it has exited to request a restart.
     ended_itself: u32,
     frozen: bool,
-    /// Where it kills itself.
+    /// The fault point at which it kills itself.
     kill_at: String,
-    /// What its environment says besides.
+    /// Additional environment variables.
     environment: Vec<(&'static str, String)>,
     /// Whether it is of the older version.
     older: bool,
@@ -128,21 +128,20 @@ struct Process {
 }
 
 impl Server {
-    /// Starts a server whose configuration is the tests' own with `extra` (TOML) laid over it.
+    /// Starts a server with the default test configuration, overridden by `extra` (TOML).
     pub fn start(kind: Kind, extra: &str) -> Result<Self> {
         let server = Self::plan(kind, extra)?;
         server.run()?;
         Ok(server)
     }
 
-    /// The same, but it does not run yet.
+    /// Like [`Self::start`], but does not start the process.
     pub fn plan(kind: Kind, extra: &str) -> Result<Self> {
         let ports = [free_port()?, free_port()?, free_port()?, free_port()?];
         Self::prepare(kind, Ipv4Addr::LOCALHOST, ports, extra)
     }
 
-    /// The same without a process. The ports are those of client streams, with STARTTLS and with direct TLS, of metrics, and
-    /// for browsers.
+    /// Prepares the server's directory. `ports` are those for STARTTLS, direct TLS, metrics and web clients.
     fn prepare(kind: Kind, address: Ipv4Addr, ports: [u16; 4], extra: &str) -> Result<Self> {
         let directory = temporary_directory()?;
         let mut server = Self {
@@ -167,8 +166,8 @@ impl Server {
         Ok(server)
     }
 
-    /// Every client of a run has the same address, so no rate of connections holds for it. There are no other servers but
-    /// those that `extra` speaks of: no test asks a DNS for them, nor shares a port.
+    /// Connection rates are not limited, because all test clients share one address. Federation is off unless `extra` configures
+    /// it, so that tests neither query the DNS nor share a port.
     fn write_config(&mut self, extra: &str) -> Result<()> {
         let data = self.directory.join("data");
         let base = format!(
@@ -236,7 +235,7 @@ impl Server {
         Some((self.address, self.server_port?).into())
     }
 
-    /// Lays more over the configuration file, which the server reads when told to.
+    /// Merges `extra` into the configuration file. It takes effect at the next reload.
     pub fn change_config(&self, extra: &str) -> Result<()> {
         let mut config: toml::Table = std::fs::read_to_string(self.config_file())?.parse()?;
         lay_over(&mut config, extra.parse()?);
@@ -249,7 +248,7 @@ impl Server {
         self.fetch("/metrics").await
     }
 
-    /// What the listener of metrics and health answers, headers included.
+    /// Requests a path from the internal listener. The response includes its headers.
     pub async fn fetch(&self, path: &str) -> Result<String> {
         http_get((self.address, self.http_port).into(), path).await
     }
@@ -300,7 +299,7 @@ impl Server {
         Ok(())
     }
 
-    /// The program with this server's configuration, where that runs.
+    /// The `eider` command with this server's configuration, in its network namespace.
     fn eider(&self, process: &Process) -> Result<Command> {
         let named = process.binary.clone();
         let program = named
@@ -317,7 +316,7 @@ impl Server {
         self.process.lock().expect("nobody panics with it locked")
     }
 
-    /// What supervisors do: starts a process again that has ended in order to be. Any other end is left to be found.
+    /// Restarts a process that has requested it, as a supervisor would. Other exits are left for the test to detect.
     fn supervise(&self) -> Result<()> {
         let mut process = self.process();
         let Some(child) = &mut process.child else {
@@ -330,12 +329,12 @@ impl Server {
         Ok(())
     }
 
-    /// How often its process has ended by itself to be started again.
+    /// How often the process has exited to request a restart.
     pub fn ended_itself(&self) -> u32 {
         self.process().ended_itself
     }
 
-    /// Whether it lets clients in.
+    /// Whether it accepts client connections.
     pub fn listens(&self) -> bool {
         self.process_id().is_some_and(|id| listens(id, self.port))
     }
@@ -350,7 +349,7 @@ impl Server {
             std::thread::sleep(Duration::from_millis(20));
         }
         for port in [self.port, self.direct_port] {
-            // Whoever else listens there is not this server.
+            // Another process might be listening on the port.
             while !self.process_id().is_some_and(|id| listens(id, port)) {
                 let ended = self
                     .process()
@@ -384,7 +383,7 @@ impl Server {
         Ok(())
     }
 
-    /// What the present process has written, or the last one.
+    /// The log of the current process, or else of the last one.
     pub fn log_of_run(&self) -> String {
         let begins = usize::try_from(self.process().log_begins).unwrap_or_default();
         let log = std::fs::read(self.log_file()).unwrap_or_default();
@@ -396,7 +395,7 @@ impl Server {
         self.process().child.as_ref().map(Child::id)
     }
 
-    /// Stops the process where it is, as a machine that hangs; or lets it go on.
+    /// Suspends the process to simulate a hung machine, or resumes it.
     pub fn freeze(&self, frozen: bool) -> Result<()> {
         let mut process = self.process();
         let child = process.child.as_ref().context("no process")?;
@@ -427,7 +426,7 @@ impl Server {
         }
     }
 
-    /// SIGTERM, and waits for the process to end by itself; its exit code.
+    /// Sends SIGTERM, waits for the process to exit, and returns its exit code.
     pub fn terminate(&self) -> Result<Option<i32>> {
         let mut child = self.process().child.take().context("no process")?;
         if child.try_wait()?.is_none() {
@@ -436,18 +435,18 @@ impl Server {
         Ok(child.wait()?.code())
     }
 
-    /// Has runs from the next on kill themselves at a point, as `order-made:1`; or no more.
+    /// Sets the fault point, such as `order-made:1`, at which later runs kill themselves. An empty string clears it.
     pub fn kill_at(&self, point: &str) {
         point.clone_into(&mut self.process().kill_at);
     }
 
-    /// Has it trust these authorities alone, from its next run on, where it connects to others.
+    /// Makes later runs trust only these CAs for outbound connections.
     pub fn trust(&self, authorities: &Path) {
         let file = authorities.display().to_string();
         self.environment(vec![("SSL_CERT_FILE", file)]);
     }
 
-    /// Has the environment of runs from the next on say this too.
+    /// Adds environment variables for later runs.
     pub fn environment(&self, variables: Vec<(&'static str, String)>) {
         self.process().environment.extend(variables);
     }
@@ -457,7 +456,7 @@ impl Server {
         self.process().binary = Some(binary.to_owned());
     }
 
-    /// Where there is an older version, the next start is of the other one.
+    /// Switches between the current and the older version, if there is one, at the next start.
     pub fn change_version(&self) {
         let mut process = self.process();
         process.older = !process.older && older().is_some();
@@ -478,7 +477,7 @@ impl Server {
         Ok(status.is_some_and(|status| status.signal().is_some()))
     }
 
-    /// Waits for the process to end by itself; its exit code.
+    /// Waits for the process to exit, and returns its exit code.
     pub fn ended(&self) -> Result<Option<i32>> {
         let mut child = self.process().child.take().context("no process")?;
         Ok(child.wait()?.code())
@@ -498,7 +497,7 @@ impl Server {
         adding.try_for_each(|_| ready(Ok(()))).await
     }
 
-    /// Runs `eider ARGUMENTS` against this server, `input` on its standard input; it must succeed. What it printed.
+    /// Runs `eider ARGUMENTS` against this server with `input` on standard input, and returns its output. It must succeed.
     pub async fn command(&self, arguments: &[String], input: &str) -> Result<String> {
         ensure!(self.kind == Kind::Eider, "commands are Eider's");
         let mut command = self.eider(&self.process())?;
@@ -529,7 +528,7 @@ impl Server {
         self.eider(&self.process())
     }
 
-    /// What `eider --json ARGUMENTS` prints, an object in each line, however it ends: as a check that finds something.
+    /// The objects that `eider --json ARGUMENTS` prints. The exit code is ignored, because a check with findings fails.
     pub fn told(&self, arguments: &[&str]) -> Result<Vec<Value>> {
         let mut command = self.eider(&self.process())?;
         let output = command.arg("--json").args(arguments).output()?;
@@ -538,7 +537,7 @@ impl Server {
         lines.collect()
     }
 
-    /// TLS that trusts this server's authority and nobody else.
+    /// A TLS client configuration that trusts only this server's CA.
     pub fn tls_config(&self) -> Result<ClientConfig> {
         let mut roots = RootCertStore::empty();
         for certificate in CertificateDer::pem_file_iter(&self.authority)? {
@@ -578,7 +577,7 @@ pub(crate) fn log_tail(log: &Path) -> String {
     String::from_utf8_lossy(tail).into_owned()
 }
 
-/// Lays one table over another: tables merge, everything else is replaced.
+/// Merges `over` into `base`. Tables are merged recursively, and other values are replaced.
 fn lay_over(base: &mut toml::Table, over: toml::Table) {
     for (key, value) in over {
         match (base.get_mut(&key), value) {

@@ -1,4 +1,4 @@
-//! An authority that gives certificates, with the DNS that it asks: pebble and pebble-challtestsrv, on 127.0.0.1.
+//! An ACME CA and the DNS server that it queries: pebble and pebble-challtestsrv, on 127.0.0.1.
 
 use std::fs::File;
 use std::hash::{BuildHasher as _, RandomState};
@@ -20,10 +20,10 @@ use tokio_rustls::TlsConnector;
 use super::{free_port, repository, temporary_directory};
 use crate::load::process::listens;
 
-/// How long they may take until they listen.
+/// The startup timeout of both programs.
 const START: Duration = Duration::from_secs(30);
 
-/// Where an authority looks for its proofs.
+/// The ports on which the CA validates challenges.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Looks {
     /// For `tls-alpn-01`.
@@ -32,11 +32,11 @@ pub struct Looks {
     pub http_port: u16,
 }
 
-/// A running authority. It is killed when this value goes.
+/// A running CA. It is killed when dropped.
 pub struct Authority {
-    /// The address of its directory.
+    /// The URL of its ACME directory.
     pub url: String,
-    /// Those that vouch for that address, as PEM.
+    /// The certificate to trust for that URL, as PEM.
     pub trusted: PathBuf,
     /// The address of the DNS.
     pub dns_server: String,
@@ -105,7 +105,7 @@ impl Authority {
             .arg("-config")
             .arg(authority.directory.join("pebble.json"));
         pebble.args(["-dnsserver", &format!("127.0.0.1:{dns_port}")]);
-        // It would wait before it looks, and refuse nonces: neither is what these tests are about.
+        // By default pebble delays validations and rejects some nonces, which these tests do not need.
         pebble.envs([("PEBBLE_VA_NOSLEEP", "1"), ("PEBBLE_WFE_NONCEREJECT", "0")]);
         pebble.env("PEBBLE_AUTHZREUSE", "0");
         let mut pebble = spawn(pebble, &authority.log_file())?;
@@ -115,7 +115,7 @@ impl Authority {
         Ok(authority)
     }
 
-    /// What a server needs to know of it.
+    /// The configuration that makes a server use this CA.
     pub fn config(&self) -> String {
         format!(
             "[acme]\nagree_terms = true\nauthority = '{}'\ntrusted_authorities = '{}'\n",
@@ -128,27 +128,26 @@ impl Authority {
         self.directory.join("pebble.log")
     }
 
-    /// What it has said.
     pub fn log(&self) -> String {
         std::fs::read_to_string(self.log_file()).unwrap_or_default()
     }
 
-    /// How often it has said so.
+    /// How often this text occurs in its log.
     pub fn count(&self, what: &str) -> usize {
         self.log().matches(what).count()
     }
 
-    /// Orders that were made with it.
+    /// The number of orders that it has received.
     pub fn orders(&self) -> usize {
         self.count("Added order")
     }
 
-    /// Certificates that it has given.
+    /// The number of certificates that it has issued.
     pub fn issued(&self) -> usize {
         self.count("Issued certificate serial")
     }
 
-    /// Tells the DNS of a record, as `add-a` with `host` and `addresses`.
+    /// Sends a command to the DNS server, for example `add-a` with `host` and `addresses`.
     pub async fn dns(&self, what: &str, record: Value) -> Result<()> {
         let body = record.to_string();
         let mut socket = TcpStream::connect((Ipv4Addr::LOCALHOST, self.dns_management)).await?;
@@ -161,7 +160,7 @@ impl Authority {
         Ok(())
     }
 
-    /// Has names lead to an address of the loopback network that nobody else has, where all ports are free.
+    /// Points the names at an unused loopback address, on which all ports are free.
     pub async fn home(&self, names: &[&str]) -> Result<Ipv4Addr> {
         let [_, a, b, c] = RandomState::new().hash_one(()).to_be_bytes()[..4] else {
             bail!("an address has four bytes");
@@ -174,7 +173,7 @@ impl Authority {
         Ok(address)
     }
 
-    /// A command for `acme.dns_command`, which tells this DNS.
+    /// A value for `acme.dns_command` that updates this DNS server.
     pub fn dns_command(&self) -> Result<Vec<String>> {
         let script = format!(
             "case $1 in set) what=set-txt;; *) what=clear-txt;; esac\n\
@@ -189,7 +188,7 @@ impl Authority {
         Ok(vec!["bash".to_owned(), path.display().to_string()])
     }
 
-    /// The certificate that all those it gives stand on, which it makes at its start.
+    /// The root certificate, which pebble generates at startup.
     pub async fn root(&self) -> Result<CertificateDer<'static>> {
         let trusted = CertificateDer::from_pem_file(&self.trusted)?;
         let config = trusting(vec![trusted])?;
@@ -202,7 +201,7 @@ impl Authority {
         Ok(CertificateDer::from_pem_slice(&answer)?)
     }
 
-    /// Ends it: all connections to it fail from now on.
+    /// Kills the CA, so that connections to it fail.
     pub fn stop(&mut self) {
         if let Some(mut pebble) = self.pebble.take() {
             // Either can only fail where the process is gone already.
@@ -223,7 +222,7 @@ impl Drop for Authority {
     }
 }
 
-/// TLS that trusts these authorities and nobody else.
+/// A TLS client configuration that trusts only these CAs.
 pub fn trusting(authorities: Vec<CertificateDer<'static>>) -> Result<Arc<ClientConfig>> {
     let mut roots = RootCertStore::empty();
     for authority in authorities {
@@ -254,7 +253,7 @@ pub(super) fn await_port(child: &mut Child, port: u16) -> Result<()> {
     Ok(())
 }
 
-/// A certificate for its own address, with its key in `key.pem`; the file.
+/// Writes a certificate for the service's own address, with its key in `key.pem`. Returns the certificate's path.
 pub(super) fn certificate(directory: &Path) -> Result<PathBuf> {
     let names = ["127.0.0.1", "localhost"].map(str::to_owned);
     let made = rcgen::generate_simple_self_signed(names)?;

@@ -1,4 +1,4 @@
-//! A bucket for uploaded files: versitygw, which speaks like S3 and looks at what is signed.
+//! A bucket for uploads, served by versitygw, which is S3-compatible and verifies signatures.
 
 use std::path::PathBuf;
 use std::process::Child;
@@ -12,21 +12,20 @@ const NAME: &str = "files";
 const ACCESS_KEY: &str = "eider";
 const SECRET_KEY: &str = "the key of a bucket that is gone in a minute";
 
-/// A running server with one bucket. It is killed, and all it has removed, when this value goes.
+/// A running server with one bucket. Dropping it kills the process and removes its files.
 pub struct Bucket {
-    /// Its address.
     pub endpoint: String,
-    /// Who vouches for that, as PEM.
+    /// The certificate to trust for the endpoint, as PEM.
     pub trusted: PathBuf,
     port: u16,
-    /// Which web pages may use it.
+    /// The origin that CORS allows.
     origin: String,
     directory: PathBuf,
     gateway: Option<Child>,
 }
 
 impl Bucket {
-    /// Starts one that pages of this origin may use; `*` are all, and an empty one none.
+    /// Starts a bucket that allows this CORS origin: `*` for any, or empty for none.
     pub fn start(origin: &str) -> Result<Bucket> {
         let (directory, port) = (temporary_directory()?, free_port()?);
         let mut bucket = Bucket {
@@ -59,7 +58,7 @@ impl Bucket {
         listening.with_context(|| std::fs::read_to_string(log).unwrap_or_default())
     }
 
-    /// Ends it: all connections to it fail from now on.
+    /// Kills the server, so that connections to it fail.
     pub fn stop(&mut self) {
         if let Some(mut gateway) = self.gateway.take() {
             // Either can only fail where the process is gone already.
@@ -73,7 +72,7 @@ impl Bucket {
         self.directory.join("buckets").join(NAME)
     }
 
-    /// What a server needs to know of it.
+    /// The configuration that makes a server use this bucket.
     pub fn config(&self) -> String {
         format!(
             "[uploads.bucket]\nname = '{NAME}'\nendpoint = '{}'\naccess_key = '{ACCESS_KEY}'\nsecret_key = '{SECRET_KEY}'\n",

@@ -1,5 +1,5 @@
-//! A machine's place in a cloud: its own data, the group that it belongs to, secrets and a zone of the DNS. It answers what Amazon documents of these,
-//! for there is no program that does, and keeps what it was asked.
+//! A mock of AWS instance metadata, an autoscaling group, secrets and a DNS zone. It follows the AWS documentation, because no
+//! existing program provides these, and records its requests.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -21,9 +21,9 @@ const TOKEN: &str = "a-token-of-the-machine";
 
 #[derive(Default)]
 struct Kept {
-    /// Whether the group wants the machine gone.
+    /// Whether the group is terminating the instance.
     ends: bool,
-    /// Whether the group knows nothing of the machine's hooks.
+    /// Whether the group rejects lifecycle hook requests.
     refuses: bool,
     /// Whether hooks open only after the first attempt to complete them.
     opens_late: bool,
@@ -32,7 +32,7 @@ struct Kept {
     secrets: BTreeMap<String, String>,
     /// The domain of its zone, and the command that puts records into a DNS.
     zone: Option<(String, Vec<String>)>,
-    /// Forms that the group has got.
+    /// The bodies of the requests to the group.
     told: Vec<String>,
 }
 
@@ -40,7 +40,7 @@ struct Kept {
 pub struct Cloud {
     place: SocketAddr,
     kept: Arc<Mutex<Kept>>,
-    /// Ends its thread, which has a runtime of its own: those of tests may stand still while a server starts.
+    /// Stops its thread. It has its own runtime, because a test's runtime may block while a server starts.
     _stop: oneshot::Sender<()>,
 }
 
@@ -86,13 +86,13 @@ impl Cloud {
         kept.secrets.insert(name.to_owned(), secret.to_owned());
     }
 
-    /// Has its zone be that of a domain, with records that this command puts into a DNS and takes out.
+    /// Serves a zone for `domain`. `command` adds and removes the records in a DNS server.
     pub fn serve_zone(&self, domain: &str, command: Vec<String>) {
         let mut kept = self.kept.lock().expect("nobody panics with it locked");
         kept.zone = Some((domain.to_owned(), command));
     }
 
-    /// Has the group refuse what it is told, or no more.
+    /// Sets whether the group rejects requests.
     pub fn refuse(&self, refuses: bool) {
         let mut kept = self.kept.lock().expect("nobody panics with it locked");
         kept.refuses = refuses;
@@ -104,12 +104,12 @@ impl Cloud {
         kept.opens_late = true;
     }
 
-    /// Wants the machine gone.
+    /// Marks the instance for termination.
     pub fn end(&self) {
         self.kept.lock().expect("nobody panics with it locked").ends = true;
     }
 
-    /// How often the group was told so of one of its hooks, as `CompleteLifecycleAction` of `begins`.
+    /// Counts the requests for a lifecycle hook, for example `CompleteLifecycleAction` for `begins`.
     pub fn told(&self, action: &str, hook: &str) -> usize {
         let kept = self.kept.lock().expect("nobody panics with it locked");
         let words = [
@@ -184,7 +184,7 @@ async fn answer(
     }
 }
 
-/// Changes of records are under way for a while, and then everywhere.
+/// A record change is first reported as pending, and later as propagated.
 fn records(zone: Option<&(String, Vec<String>)>, path: &str, body: &str) -> Response {
     let told = |state: &str| {
         let told = format!("<ChangeInfo><Id>/change/C1</Id><Status>{state}</Status></ChangeInfo>");

@@ -1,4 +1,4 @@
-//! Several servers that are one service: members on addresses of the loopback network, over one PostgreSQL.
+//! A test cluster: members on loopback addresses that share one PostgreSQL.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -14,16 +14,16 @@ use super::{Bucket, Kind, Server, free_port};
 
 /// How long members may take to agree on a home, on a busy machine.
 const AGREED: Duration = Duration::from_secs(60);
-/// Until each member has its share.
+/// How long the members may take to balance their slots.
 const SPREAD: Duration = Duration::from_secs(120);
-/// Between two looks at the members.
+/// The polling interval.
 const LOOK: Duration = Duration::from_millis(20);
 /// Any will do: each cluster has its own ports and its own database.
 const JOIN_SECRET: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
 
 /// Settings of the database.
 const DATABASE: [&str; 2] = ["fsync=off", "max_connections=300"];
-/// Voters that stand the death of one of them.
+/// The number of voters that tolerates one failure.
 const VOTERS: usize = 3;
 /// Slots of a cluster.
 const SLOTS: u64 = eider_base::slots::SLOTS as u64;
@@ -36,24 +36,24 @@ const HERE: &str = "this member is the keeper";
 const ELSEWHERE: &str = "another member is the keeper";
 const NOWHERE: &str = "no keeper is available";
 
-/// A running cluster. It is killed, and all it kept removed, when this value goes.
+/// A running cluster. Dropping it kills the members and removes their data.
 pub struct Cluster {
     /// Member 0 listens on 127.0.0.1, the next on 127.0.0.2, each on the same ports; or each on a host of its own.
     pub members: Vec<Arc<Server>>,
     _supervisor: Supervisor,
-    /// What lies between them, where each has a host.
+    /// The network between the members, if each has its own host.
     pub network: Option<Network>,
     /// The address of the database that they share.
     pub dsn: String,
-    /// The server where that is.
+    /// The PostgreSQL server with that database.
     pub database: Arc<Postgres>,
     /// The port on which members connect to each other.
     pub port: u16,
 }
 
 impl Cluster {
-    /// Starts so many members at the same moment, on a PostgreSQL of their own, and waits until one is the keeper.
-    /// `extra` is laid over the configuration of each.
+    /// Starts the members simultaneously on a new PostgreSQL, and waits until one is the keeper. `extra` overrides the
+    /// configuration of each.
     pub fn start(members: u8, extra: &str) -> Result<Self> {
         let database = Postgres::start(&DATABASE)?;
         Self::start_on(Arc::new(database), members, extra)
@@ -88,7 +88,7 @@ impl Cluster {
         Ok(self)
     }
 
-    /// So many members, none of which runs yet: [`Cluster::run`] starts some, and others later.
+    /// Prepares the members without starting them. Start them with [`Cluster::run`].
     pub fn plan(database: Arc<Postgres>, members: u8, extra: &str) -> Result<Self> {
         Self::prepare(database, None, members, extra)
     }
@@ -172,7 +172,7 @@ impl Cluster {
             .collect()
     }
 
-    /// Waits until all members that run see the same home; which one it is.
+    /// Waits until all running members agree on the keeper, and returns its index.
     pub fn agreed(&self) -> Result<usize> {
         let began = Instant::now();
         loop {
@@ -187,13 +187,13 @@ impl Cluster {
         }
     }
 
-    /// Waits until each member that runs has its share of the slots, where they are spread; how many each has.
+    /// Waits until the slots are balanced, if they are spread at all. Returns each running member's slot count.
     pub fn spread(&self) -> Result<Vec<u64>> {
         let waiting = async {
             let (began, mut last) = (Instant::now(), None);
             loop {
                 let shares = self.shares().await.ok().flatten();
-                // Twice the same: nothing is on its way any more.
+                // Two equal readings mean that no slot is still moving.
                 if let Some(shares) = shares.clone().filter(|_| shares == last) {
                     return Ok(shares);
                 }
@@ -218,7 +218,7 @@ impl Cluster {
         waited.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     }
 
-    /// The slots of those that run, where each has its share or they are not spread.
+    /// The slot counts of the running members, or `None` while they are still being balanced.
     async fn shares(&self) -> Result<Option<Vec<u64>>> {
         let running = self.running();
         let status = self
@@ -231,7 +231,7 @@ impl Cluster {
         let is_against = |one: &&serde_json::Value| {
             one["configuration"].is_object() && one["part"]["spreads"] != true
         };
-        // Those of other servers go last, and are too few to be as even.
+        // The slots of remote domains move last, and are too few to be spread as evenly.
         let knows_domains = up.iter().all(|one| one["part"]["domains"] == true);
         let domains = up.iter().map(|one| one["domain_slots"].as_u64());
         let has_domains = domains.clone().all(|share| share > Some(0))
@@ -256,8 +256,8 @@ impl Cluster {
         Ok(homes.iter().map(id).collect())
     }
 
-    /// Waits until the others go on whichever member dies: who has just joined has no vote yet, and without a majority of
-    /// the votes nobody is declared dead.
+    /// Waits until the cluster tolerates the failure of any member. A new member has no vote yet, and declaring a member dead
+    /// needs a majority of the votes.
     pub fn stands_a_death(&self) -> Result<()> {
         let began = Instant::now();
         while self.voters() < self.running().len().min(VOTERS) {
@@ -288,7 +288,7 @@ impl Cluster {
         changes.max().map_or(1, |(_, voters)| voters)
     }
 
-    /// What a member says of the cluster, as scripts of operators read it.
+    /// The cluster status that a member reports, as JSON.
     pub async fn status(&self, member: usize) -> Result<serde_json::Value> {
         let status = ["--json", "cluster", "status"].map(str::to_owned);
         let said = self.members[member].command(&status, "").await?;
@@ -310,7 +310,7 @@ impl Cluster {
     }
 }
 
-/// Where a member sees the accounts served; `None` where it does not run.
+/// The member's view of the keeper, from its log; `None` if it is not running.
 fn view(member: &Server) -> Option<&'static str> {
     if !member.runs() {
         return None;
@@ -324,7 +324,7 @@ fn view(member: &Server) -> Option<&'static str> {
     Some(last.map_or(NOWHERE, |(_, text)| text))
 }
 
-/// Starts members again that end for it.
+/// Restarts members that exit to request a restart.
 struct Supervisor {
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<Result<()>>>,

@@ -1,4 +1,4 @@
-//! What stands in front of servers: haproxy before the members of a cluster, and HTTP proxies before a web listener.
+//! Reverse proxies: haproxy in front of cluster members, and HTTP proxies in front of a web listener.
 
 use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -13,10 +13,10 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::{Cluster, PROXY, Server, free_port, isolated, repository, temporary_directory};
 use crate::load::process::listens;
 
-/// How long it may take until it listens.
+/// The startup timeout.
 const START: Duration = Duration::from_secs(20);
 
-/// A client may be silent for as long as it likes; a member that is away is passed over.
+/// Idle clients do not time out, and unreachable members are skipped.
 const HAPROXY: &str = "defaults
  mode tcp
  timeout connect 10s
@@ -71,15 +71,15 @@ fn example(language: &str, index: usize) -> Result<String> {
     Ok(block.context("the manual lacks an example")?.0.to_owned())
 }
 
-/// A running proxy or web server. It is killed when this value goes.
+/// A running proxy or web server. It is killed when dropped.
 pub struct Front {
     directory: PathBuf,
     child: Child,
 }
 
 impl Front {
-    /// Gives each connection to the next member, and tells that whose it is (PROXY protocol, version 2). Its ports, in the
-    /// order of [`Server::ports`](super::Server::ports).
+    /// Balances connections round-robin over the members, with PROXY protocol version 2. Returns its ports in the order of
+    /// [`Server::ports`](super::Server::ports).
     pub fn haproxy(cluster: &Cluster) -> Result<(Front, [u16; 3])> {
         Self::haproxy_to([0, 1, 2].map(|place| {
             let members = cluster.members.iter();
@@ -88,7 +88,7 @@ impl Front {
         }))
     }
 
-    /// The same for any servers: a port before each of these lists.
+    /// Balances over any servers, with one port for each list of backends.
     pub fn haproxy_to<const PORTS: usize>(
         behind: [Vec<SocketAddr>; PORTS],
     ) -> Result<(Front, [u16; PORTS])> {
@@ -115,7 +115,6 @@ impl Front {
         Ok((Self::run_haproxy(&config, &[port])?, port))
     }
 
-    /// The id of its process.
     pub fn pid(&self) -> u32 {
         self.child.id()
     }
@@ -144,7 +143,7 @@ impl Front {
         Self::run(command, directory, &[port])
     }
 
-    /// What the manual tells users to write into that block, for a server whose port for browsers is there.
+    /// The manual's content for the `server` block, adapted to a web listener at this address.
     pub fn documented((address, port): (Ipv4Addr, u16)) -> Result<String> {
         Ok(example("nginx", 0)?.replace("127.0.0.1:5443", &format!("{address}:{port}")))
     }

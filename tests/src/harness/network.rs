@@ -1,7 +1,7 @@
-//! A network of a test's own, in which each member is a host with a small disk, and every way between two can be cut.
+//! A private test network. Each member is a host with a small disk, and any link can be cut.
 //!
-//! It consists of namespaces, which go with their last process. A keeper in each ends what runs there when this program
-//! goes, however that ends.
+//! It consists of namespaces, which disappear with their last process. A guard process in each kills everything there when this
+//! program exits for any reason.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
@@ -15,15 +15,15 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 /// Where members reach the database.
 pub const DATABASE: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
-/// Room on the disk of a host.
+/// The size of a host's disk.
 const DISK: &str = "512m";
-/// Waits for the end of its input. Whoever interrupts a test means the test, which may have to put things in order.
+/// Waits for the end of its input. It ignores signals, so that an interrupted test can still clean up.
 const KEEPER: &str = r#"trap "" INT TERM HUP; echo kept; read -r never; own=$(readlink /proc/$$/ns/net)
 for process in /proc/[0-9]*; do
 if [ "$(readlink "$process/ns/net")" = "$own" ] && [ "$process" != /proc/$$ ]; then kill -KILL "${process#/proc/}"; fi
 done"#;
 
-/// Says to this program that it runs apart.
+/// Set in the environment once this program runs in its own namespaces.
 const APART: &str = "EIDER_TESTS_APART";
 
 /// Runs a command, which has to succeed.
@@ -44,7 +44,7 @@ pub fn run(line: &str, input: &str) -> Result<()> {
     Ok(())
 }
 
-/// A process that keeps namespaces for network and mounts. They go with this value.
+/// A process that holds network and mount namespaces open until it is dropped.
 struct Kept(Child);
 
 impl Kept {
@@ -63,7 +63,7 @@ impl Kept {
         Ok(kept)
     }
 
-    /// The words in front of a command that is to run there.
+    /// The prefix that runs a command in these namespaces.
     fn within(&self) -> String {
         let id = self.0.id();
         format!("nsenter --net=/proc/{id}/ns/net --mount=/proc/{id}/ns/mnt --")
@@ -78,8 +78,8 @@ impl Drop for Kept {
     }
 }
 
-/// Runs this program once more, with a network and mounts of its own, and says how it ended; `None` to the one that runs there.
-/// Nothing that was started there is left afterwards, also where this program is killed.
+/// Runs this program again in new network and mount namespaces, and returns its exit status. Returns `None` in that inner run. No
+/// process outlives the namespaces, even if this program is killed.
 pub fn apart() -> Result<Option<ExitStatus>> {
     if std::env::var_os(APART).is_some() {
         run("ip link set lo up", "")?;
@@ -97,7 +97,7 @@ pub fn apart() -> Result<Option<ExitStatus>> {
     Ok(Some(status))
 }
 
-/// Moves this thread, and all that it starts from now on, to where there is no network but its own.
+/// Moves this thread, and everything that it starts later, into a new network namespace.
 pub fn enter() -> Result<()> {
     let kept = Kept::new()?;
     let file = File::open(format!("/proc/{}/ns/net", kept.0.id()))?;
@@ -125,7 +125,7 @@ impl Network {
         Ipv4Addr::new(10, 77, host + 1, 1)
     }
 
-    /// One more host, whose disk is at `disk`. The words in front of a command that is to run there.
+    /// Adds a host with its disk at `disk`. Returns the prefix that runs a command there.
     pub fn add(&mut self, disk: &Path) -> Result<Vec<String>> {
         std::fs::create_dir_all(disk)?;
         let host = u8::try_from(self.hosts.len())?;
@@ -155,7 +155,7 @@ impl Network {
         Ok(within.split(' ').map(str::to_owned).collect())
     }
 
-    /// From now on nothing gets from the first to the second of each pair, and all else does.
+    /// Drops all packets from the first to the second address of each pair, and restores all other links.
     pub fn cut(&self, ways: &[(Ipv4Addr, Ipv4Addr)]) -> Result<()> {
         let mut rules = String::from("*filter\n");
         for chain in ["INPUT", "FORWARD", "OUTPUT"] {
@@ -166,7 +166,7 @@ impl Network {
         run("iptables-restore", &(rules + "COMMIT\n"))
     }
 
-    /// From now on connections between these two break, and none is made.
+    /// Resets the connections between these two addresses, and refuses new ones.
     pub fn reset(&self, one: Ipv4Addr, other: Ipv4Addr) -> Result<()> {
         let rule = |from, to| {
             format!("-A FORWARD -p tcp -s {from} -d {to} -j REJECT --reject-with tcp-reset\n")
@@ -177,7 +177,7 @@ impl Network {
         )
     }
 
-    /// From now on the hosts' connections to this port of [`DATABASE`] break, and none is made.
+    /// Resets the hosts' connections to this port of [`DATABASE`], and refuses new ones.
     pub fn refuse(&self, port: u16) -> Result<()> {
         let rule = format!("-A INPUT -p tcp -d {DATABASE} --dport {port} -j REJECT");
         let rules = format!("*filter\n{rule} --reject-with tcp-reset\nCOMMIT\n");

@@ -101,7 +101,7 @@ impl Peer {
         Ok(())
     }
 
-    /// Leaves without a word.
+    /// Stops without notifying the other members.
     pub async fn end(self) {
         self.store.shutdown().await;
         // Left behind at worst: the system clears its temporary directory.

@@ -1,4 +1,4 @@
-//! Where things are that tests start from: programs, the repository, room for files.
+//! Paths that tests need: binaries, the repository and temporary directories.
 
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -24,12 +24,12 @@ pub fn eider() -> Result<PathBuf> {
     Ok(found.join("eider"))
 }
 
-/// The `eider` of an older version, where members of both are tried: every second one of a cluster begins with it.
+/// The older `eider` binary for mixed-version tests. Every second member of a cluster starts with it.
 pub fn older() -> Option<PathBuf> {
     std::env::var_os("EIDER_OLDER").map(PathBuf::from)
 }
 
-/// The one or the other.
+/// The older binary, or the one under test.
 pub fn program(is_older: bool) -> Result<PathBuf> {
     older().filter(|_| is_older).map_or_else(eider, Ok)
 }

@@ -1,4 +1,4 @@
-//! Ports for test servers: each stays with the process that drew it.
+//! Ports for test servers. Each is reserved until the test process exits.
 
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher;
@@ -9,7 +9,7 @@ use std::sync::Mutex;
 
 use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, socket_with, sockopt};
 
-/// Below those that the system gives to clients.
+/// Below the ephemeral port range.
 const FIRST: u64 = 15_000;
 const PORTS: u64 = 15_000;
 

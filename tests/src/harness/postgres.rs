@@ -32,7 +32,7 @@ const GUARD: &str = r#"directory=$1; shift; "$@" >&2 & trap "" INT TERM HUP PIPE
 while kill -QUIT $! 2>/dev/null; do kill -CONT $!; sleep 0.02; done; wait
 if [ -z "$keep" ]; then rm -rf "$directory"; fi"#;
 
-/// A running server. It is stopped, and its directory removed, when this value goes.
+/// A running server. Dropping it stops the server and removes its directory.
 #[derive(Debug)]
 pub struct Postgres {
     installation: Installation,
@@ -347,7 +347,7 @@ impl Postgres {
         output(dump.arg(database).stdout(File::create(file)?)).map(drop)
     }
 
-    /// Runs what a dump consists of.
+    /// Loads a dump.
     pub fn load(&self, database: &str, dump: File) -> io::Result<()> {
         self.psql(database, &[], dump.into()).map(drop)
     }
@@ -358,7 +358,7 @@ impl Postgres {
         output(psql.args(arguments).stdin(input))
     }
 
-    /// Makes an empty database; answers its URL.
+    /// Creates an empty database, and returns its URL.
     ///
     /// Most tests need only one, and `CREATE DATABASE` copies 300 files, so the first is `template1` under a new name.
     pub fn database(&self, name: &str) -> io::Result<String> {
@@ -373,7 +373,7 @@ impl Postgres {
         Ok(self.url(name))
     }
 
-    /// Makes a role that has to prove itself with a password, unlike all others.
+    /// Creates a role that, unlike the others, must authenticate with a password.
     pub fn add_role(&self, name: &str, password: &str) -> io::Result<()> {
         let file = self.data().join("pg_hba.conf");
         let access = read_to_string(&file)?;

@@ -1,4 +1,4 @@
-//! The network between two servers, as far as one of them connects through it: it can be cut.
+//! A TCP relay between two servers, which a test can cut.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -8,7 +8,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-/// Passes connections on, each to the next of some addresses that takes it. It ends with this value.
+/// Forwards each connection to the next target that accepts it. It stops when dropped.
 pub struct Relay {
     is_cut: watch::Sender<bool>,
     _task: JoinSet<()>,
@@ -34,7 +34,7 @@ impl Relay {
         })
     }
 
-    /// While it is cut nothing gets through, and nobody is told; then the connections of before break, with what was in them.
+    /// While it is cut, nothing is forwarded and no error is reported. Afterwards the old connections break, and lose their data.
     pub fn cut(&self, is_cut: bool) {
         self.is_cut.send_replace(is_cut);
     }
