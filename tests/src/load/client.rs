@@ -21,12 +21,11 @@ const RESOURCE: &str = "load";
 pub struct Wishes {
     /// Stream management with resumption.
     pub management: bool,
-    /// Carbons.
     pub carbons: bool,
 }
 
 impl Wishes {
-    /// What clients do today.
+    /// The features that modern clients enable.
     pub const ALL: Self = Self {
         management: true,
         carbons: true,
@@ -41,7 +40,6 @@ impl Wishes {
 /// What all clients of a run share.
 #[derive(Debug, Clone)]
 pub struct Clients {
-    /// Where they connect.
     pub endpoint: Endpoint,
     /// Derived keys.
     pub keys: Arc<KeyCache>,
@@ -157,7 +155,7 @@ impl Clients {
         Ok(())
     }
 
-    /// Resumes the session where the server still has it, else logs in anew. Whether it resumed.
+    /// Resumes the session if the server still has it, and otherwise logs in again. Also returns whether it resumed.
     pub async fn resume(&self, index: u32, old: &Management) -> Result<(Connection, bool)> {
         let (mut connection, features) = self.authenticate(index).await?;
         if let Some(id) = &old.id {

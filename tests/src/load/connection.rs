@@ -28,9 +28,9 @@ pub struct Management {
     pub received: u32,
     /// Stanzas sent.
     pub sent: u32,
-    /// The last `h` the server told.
+    /// The last `h` received from the server.
     pub acknowledged: u32,
-    /// The last `h` the server was told.
+    /// The last `h` sent to the server.
     pub told: u32,
 }
 
@@ -45,13 +45,11 @@ impl Management {
 /// Where and how to connect.
 #[derive(Debug, Clone)]
 pub struct Endpoint {
-    /// The server's address.
     pub address: SocketAddr,
     /// The domain of the stream.
     pub host: String,
-    /// What clients speak there.
+    /// The transport to use.
     pub way: Way,
-    /// The client's TLS settings.
     pub tls: Arc<ClientConfig>,
 }
 
@@ -274,7 +272,7 @@ fn is_stanza(element: &[u8]) -> bool {
         .any(|name| element.starts_with(name))
 }
 
-/// The client addresses are spread over the loopback network, so that ports last for every client.
+/// Source addresses are spread over the loopback network, so that ephemeral ports do not run out.
 pub fn source(index: u32) -> SocketAddr {
     let [_, _, _, low] = index.to_be_bytes();
     SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 1 + low % 32)), 0)

@@ -18,15 +18,12 @@ use super::server::Engine;
 /// One goal and what the run says about it.
 #[derive(Debug, Serialize)]
 pub struct Goal {
-    /// What is asked.
+    /// The goal's description.
     pub goal: String,
-    /// What was measured.
     pub measured: f64,
-    /// The bound.
     pub bound: f64,
     /// Whether `measured` must not be below `bound`; else it must not be above.
     pub at_least: bool,
-    /// Whether that holds.
     pub met: bool,
 }
 
@@ -73,7 +70,7 @@ impl Found<'_> {
         self.check(format!("{scenario}: {goal}"), measured, bound, false);
     }
 
-    /// How many times Eider's figure is in the rival's.
+    /// Checks the ratio of a rival's value to Eider's.
     pub(super) fn times(
         &mut self,
         goal: &str,
@@ -101,7 +98,7 @@ impl Found<'_> {
         self.check(goal, ratio.map(|(theirs, ours)| theirs / ours), bound, true);
     }
 
-    /// How many times the baseline's figure is in Eider's.
+    /// Checks the ratio of Eider's value to the baseline's.
     pub(super) fn within(
         &mut self,
         goal: &str,
@@ -128,7 +125,7 @@ impl Found<'_> {
 
 pub(super) type Figure = fn(&Row) -> Option<f64>;
 
-/// Every goal that the rows of this run can tell about.
+/// Every goal that this run's rows can decide.
 pub fn goals(report: &Report) -> Vec<Goal> {
     let cpu: Figure = Row::cpu_us;
     let (p50, p99): (Figure, Figure) = (|r| r.p50_ms, |r| r.p99_ms);

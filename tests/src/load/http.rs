@@ -1,4 +1,4 @@
-//! Requests to the servers of a run, for what is no stream: one at a time on each connection.
+//! An HTTP client for the servers under load. Each connection carries one request at a time.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -19,7 +19,6 @@ use super::server::HOST;
 pub struct Http(SendRequest<Body>);
 
 impl Http {
-    /// Connects.
     pub async fn connect(tls: &Arc<ClientConfig>, port: u16) -> Result<Self> {
         let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port);
         let tcp = TcpStream::connect(address).await.context("connecting")?;
@@ -37,7 +36,7 @@ impl Http {
         self.0.is_closed()
     }
 
-    /// Sends a request; the body of its answer.
+    /// Sends a request, and returns the response body.
     pub async fn ask(&mut self, mut request: Request<Body>) -> Result<BodyDataStream> {
         let host = HOST.parse()?;
         request.headers_mut().insert(header::HOST, host);

@@ -45,7 +45,7 @@ impl Meter {
         }
     }
 
-    /// Has workers that ask for their [`Recorder::turn`] rest, or go on.
+    /// Pauses or resumes the workers that call [`Recorder::turn`].
     pub fn rest(&self, rests: bool) {
         self.rests.send_replace(rests);
     }
@@ -64,7 +64,7 @@ impl Meter {
 }
 
 impl Recorder {
-    /// One operation done, after so long.
+    /// Records one operation and its latency.
     pub fn done(&self, nanoseconds: u64) {
         self.count(1);
         self.latency(nanoseconds);
@@ -75,14 +75,13 @@ impl Recorder {
         let _ = self.meter.rests.subscribe().wait_for(|rests| !rests).await;
     }
 
-    /// So many operations done.
+    /// Records operations without a latency.
     pub fn count(&self, operations: u64) {
         self.meter
             .operations
             .fetch_add(operations, Ordering::Relaxed);
     }
 
-    /// A latency.
     pub fn latency(&self, nanoseconds: u64) {
         if self.meter.measuring.load(Ordering::Relaxed) {
             self.latencies.lock().add(nanoseconds);
@@ -92,9 +91,8 @@ impl Recorder {
 
 /// What is measured.
 pub enum Subject<'a> {
-    /// A server.
     Server(&'a mut Server),
-    /// Two together, whose databases are one server.
+    /// Two servers that share a database server.
     Two([&'a mut Server; 2]),
     /// All members of a cluster together.
     Members(&'a Members),
@@ -151,7 +149,7 @@ pub async fn window(
     row
 }
 
-/// The row of a stretch of `time`, after which the workers go on.
+/// Measures for `time`, and leaves the workers running.
 pub async fn stretch(
     subject: &mut Subject<'_>,
     time: Duration,

@@ -50,7 +50,6 @@ impl Row {
         self
     }
 
-    /// With a note.
     pub fn note(mut self, note: impl Into<String>) -> Self {
         self.note = note.into();
         self
@@ -61,7 +60,7 @@ impl Row {
         Some(self.server_us? + self.database_us.unwrap_or(0.0))
     }
 
-    /// What a row is there for.
+    /// The row's main value.
     fn figure(&self) -> f64 {
         self.cpu_us().or(self.value).unwrap_or_default()
     }
@@ -70,7 +69,6 @@ impl Row {
 /// The rows of a run in order.
 #[derive(Debug, Default)]
 pub struct Report {
-    /// The rows.
     pub rows: Vec<Row>,
     /// The version that ejabberd's rows state.
     pub ejabberd_version: String,
@@ -96,7 +94,7 @@ impl Report {
         self.rows.push(row);
     }
 
-    /// Leaves the middle one of all rows about the same, with the range of them.
+    /// Replaces the repeated measurements of each row by their median and range.
     pub fn keep_middles(&mut self) {
         let mut groups: Vec<Vec<Row>> = Vec::new();
         for row in self.rows.drain(..) {
@@ -158,7 +156,7 @@ impl Report {
     }
 }
 
-/// Of rows about the same, at least one.
+/// The median of repeated measurements. `rows` must not be empty.
 fn middle(mut rows: Vec<Row>) -> Row {
     rows.sort_by(|one, other| one.figure().total_cmp(&other.figure()));
     let (lowest, highest) = (rows[0].figure(), rows[rows.len() - 1].figure());

@@ -43,9 +43,7 @@ use super::server::{Kind, Site};
 pub struct Run<'a> {
     /// What all servers share.
     pub site: &'a Site,
-    /// The command line.
     pub options: &'a RunOptions,
-    /// Where rows go.
     pub report: &'a mut Report,
 }
 

@@ -22,7 +22,6 @@ pub const ITERATIONS: u32 = 10_000;
 pub enum Hash {
     /// SCRAM-SHA-1, where a server offers nothing better.
     Sha1,
-    /// SCRAM-SHA-256.
     Sha256,
     /// SCRAM-SHA-512; only its stored keys are needed.
     Sha512,
@@ -36,7 +35,6 @@ impl Hash {
         all.find(|hash| hash.mechanism() == name)
     }
 
-    /// The name of the mechanism.
     pub fn mechanism(self) -> &'static str {
         match self {
             Self::Sha1 => "SCRAM-SHA-1",

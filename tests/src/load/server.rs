@@ -141,7 +141,7 @@ pub struct Plan {
     pub archive: Archive,
     /// Where Eider keeps everything, and rivals their archive.
     pub engine: Engine,
-    /// Its host. One that is an address speaks with other servers there, at the usual port.
+    /// Its host. If that is an IP address, the server federates there on the standard port.
     pub host: &'static str,
 }
 
@@ -157,7 +157,7 @@ impl Plan {
         }
     }
 
-    /// Whether it speaks with other servers.
+    /// Whether federation is enabled.
     fn federates(&self) -> bool {
         self.host != HOST
     }
@@ -175,7 +175,6 @@ impl Plan {
 pub struct Site {
     /// The run's directory.
     pub directory: PathBuf,
-    /// Their certificate.
     pub certificate: Certificate,
     /// The run's PostgreSQL, where a row needs one.
     pub postgres: Option<Postgres>,
@@ -201,7 +200,6 @@ impl Site {
 /// Ports of one server.
 #[derive(Debug, Clone, Copy)]
 pub struct Ports {
-    /// STARTTLS.
     pub starttls: u16,
     /// TLS from the first byte.
     pub direct: u16,
@@ -216,15 +214,13 @@ struct Prepared {
     command: Command,
     /// The process whose tree is its database.
     database: Option<u32>,
-    /// Appears once accounts that are made by the server's start are there.
+    /// A file that appears once the server has created its accounts at startup.
     marker: Option<PathBuf>,
 }
 
 /// A running server.
 pub struct Server {
-    /// Whose.
     pub kind: Kind,
-    /// Its ports.
     pub ports: Ports,
     /// From starting the process until it answered a stream header.
     pub ready: Duration,
@@ -292,7 +288,7 @@ impl Server {
         self.clients.clone()
     }
 
-    /// Clients that come another way.
+    /// Clients that use another transport.
     pub fn clients_by(&self, way: Way) -> Clients {
         let mut clients = self.clients();
         clients.endpoint.way = way;
@@ -314,7 +310,7 @@ impl Server {
         self.prepared.command.env(key, value);
     }
 
-    /// Starts Eider again, with these sections about other servers; the port where it takes those.
+    /// Restarts Eider with these federation sections, and returns its federation port.
     pub async fn federate(&mut self, sections: &str) -> Result<u16> {
         let port = free_port()?;
         let listener = format!(
@@ -347,7 +343,7 @@ impl Server {
         }
     }
 
-    /// Its storage, opened beside it: for looking at what an ended server has left.
+    /// Opens its database directly, to inspect what a stopped server has stored.
     pub async fn storage(
         &self,
         site: &Site,
@@ -365,7 +361,7 @@ impl Server {
         self.prepared.command.stdout(log.try_clone()?).stderr(log);
         let begun = Instant::now();
         let mut guard = Guard::spawn(self.kind.name(), &mut self.prepared.command)?;
-        // Whoever else answers there is not this server: its clients' messages would go astray.
+        // Another process might be answering on the port, and would get the clients' messages.
         while !(answers(&self.clients.endpoint).await
             && process::listens(guard.pid(), self.ports.starttls))
         {
@@ -397,7 +393,7 @@ impl Server {
         Ok(stopped.await?)
     }
 
-    /// The process that all others of the server are below, while it runs.
+    /// The root of the server's process tree, while it runs.
     pub fn pid(&self) -> Option<u32> {
         self.guard.as_ref().map(Guard::pid)
     }

@@ -1,14 +1,14 @@
-//! Processes that may use a share of a core each, by control groups below that of this program. As root.
+//! Limits processes to a fraction of a core each, with cgroups below that of this program. Needs root.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-/// A share is of so many microseconds: short, so that nobody misses a heartbeat for it.
+/// The period of the CPU quota. It is short, so that throttling causes no missed heartbeats.
 const PERIOD_US: u32 = 20_000;
 
-/// The limits hold until this goes.
+/// The limits apply until this is dropped.
 pub struct Shares {
     parent: PathBuf,
     groups: Vec<(PathBuf, u32)>,

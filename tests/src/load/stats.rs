@@ -7,7 +7,6 @@ use std::time::Duration;
 pub struct Latencies(Vec<u64>);
 
 impl Latencies {
-    /// Adds one.
     pub fn add(&mut self, nanoseconds: u64) {
         self.0.push(nanoseconds);
     }

@@ -10,7 +10,7 @@ use tokio_rustls::client::TlsStream;
 
 use super::connection::Endpoint;
 
-/// A way to a server.
+/// A transport protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Way {
     /// RFC 6120 with STARTTLS.
@@ -35,16 +35,15 @@ impl Way {
     }
 }
 
-/// Where every server is told to have them.
+/// The HTTP paths that every server is configured with.
 pub const WEBSOCKET_PATH: &str = "/ws";
-/// See [`WEBSOCKET_PATH`].
 pub const BOSH_PATH: &str = "/bosh";
 
 /// The bytes of a stream, both ways.
 pub trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Transport for T {}
 
-/// What a connection that speaks TLS becomes.
+/// Opens the transport on top of a TLS connection.
 pub async fn over_tls(
     endpoint: &Endpoint,
     tls: TlsStream<TcpStream>,

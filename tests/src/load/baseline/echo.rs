@@ -29,7 +29,7 @@ use crate::load::transport::Way;
 /// As long as a chat message of this program with its tags.
 const MESSAGE_BYTES: usize = 150;
 
-/// The part: serves until it is ended. With a `group` size, it is a relay.
+/// Runs in the child process until it is killed. With a `group` size, it is a relay.
 pub async fn serve(port: u16, directory: &Path, group: Option<usize>) -> Result<Infallible> {
     let certificate = CertificateDer::from_pem_file(directory.join("cert.pem"))?;
     let key = PrivateKeyDer::from_pem_file(directory.join("key.pem"))?;
@@ -156,7 +156,6 @@ impl Echo {
         Ok(Self { guard, address })
     }
 
-    /// Resident memory in KiB.
     pub fn resident_kib(&self) -> u64 {
         process::resident_kib(self.guard.pid())
     }
@@ -171,7 +170,6 @@ impl Echo {
 pub struct EchoClient(client::TlsStream<TcpStream>);
 
 impl EchoClient {
-    /// Connects.
     pub async fn connect(echo: &Echo, site: &Site, index: u32) -> Result<Self> {
         let socket = TcpSocket::new_v4()?;
         socket.bind(crate::load::connection::source(index))?;

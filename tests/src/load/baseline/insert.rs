@@ -18,7 +18,7 @@ use crate::load::stats::per_op_us;
 /// Accounts that the messages are between.
 const ACCOUNTS: u64 = 100;
 
-/// What the part did.
+/// The child process's result.
 #[derive(Debug, Serialize, Deserialize)]
 struct Done {
     messages: u64,
@@ -26,7 +26,7 @@ struct Done {
     own_us: f64,
 }
 
-/// The part: inserts for so many seconds and prints what it did.
+/// Runs in the child process: inserts rows for `seconds`, and prints the result.
 pub async fn insert(url: &str, batch: u32, seconds: u32, rate: u32) -> Result<()> {
     let mut connection = PgConnection::connect(url).await?;
     let cpu = process::cpu(std::process::id());

@@ -1,4 +1,4 @@
-//! nginx with files: what they cost a program that does little else.
+//! nginx as the baseline for uploads and downloads.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -10,7 +10,7 @@ use crate::harness::free_port;
 use crate::load::process::{self, Guard};
 use crate::load::server::Site;
 
-/// As Debian configures it, without a log; who may write nothing else may write here.
+/// Debian's configuration, without a log. Its unprivileged workers may write to the directory.
 fn configuration(site: &Site, directory: &str, port: u16) -> String {
     let certificate = site.certificate.certificate.display();
     let key = site.certificate.key.display();
@@ -70,7 +70,7 @@ impl Nginx {
         })
     }
 
-    /// The process that all others are below.
+    /// The id of the master process.
     pub fn pid(&self) -> u32 {
         self.guard.pid()
     }

@@ -19,7 +19,7 @@ use crate::load::server::{Archive, Kind, Plan, Server};
 use crate::load::transport::Way;
 use crate::load::wire::{contains, text_after};
 
-/// What people write: the body is this long, behind the time it was due.
+/// The message text. In the body it follows the scheduled send time.
 const TEXT: &str = "Shall we meet at the harbour at seven, or is that too late for you?";
 
 /// How long logins may take.
@@ -120,7 +120,7 @@ pub struct Chat {
 }
 
 impl Chat {
-    /// Begins between the accounts `first` and the next, the two behind them, and so on, whose connections these are.
+    /// Starts chats between consecutive pairs of accounts, from `first` on, over these connections.
     pub fn begin(
         clients: &Clients,
         first: u32,
@@ -131,7 +131,7 @@ impl Chat {
         Self::between(jids.zip(connections).collect(), pace)
     }
 
-    /// The same between the first of these and the second, and so on; each with its JID.
+    /// Starts chats between consecutive pairs of these connections, each given with its JID.
     pub fn between(connections: Vec<(String, Connection)>, pace: Pace) -> Result<Self> {
         let meter = Arc::<Meter>::default();
         let pairs = connections.len() / 2;
@@ -164,7 +164,7 @@ impl Chat {
         })
     }
 
-    /// The row of a stretch of `time`; the chat goes on.
+    /// Measures for `time`, and leaves the chat running.
     pub async fn stretch(
         &mut self,
         subject: &mut Subject<'_>,
@@ -256,7 +256,7 @@ impl Pair {
         }
     }
 
-    /// Until something came, or is to be sent.
+    /// Waits until data has arrived or a message is due.
     async fn progress(&mut self) -> Result<()> {
         poll_fn(|context| {
             let mut moved = false;

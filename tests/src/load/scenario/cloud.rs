@@ -1,5 +1,4 @@
-//! What the options for a cloud cost a member that has nothing to do: the hooks of its group, secrets and files that lie there,
-//! probes of its balancer.
+//! What the cloud options cost an idle member: lifecycle hooks, external secrets, uploads in a bucket, and load balancer probes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +14,7 @@ use crate::load::report::Row;
 
 const PASSWORD: &str = "arn:aws:secretsmanager:eu-west-1:123456789012:secret:first-AbCdEf";
 
-/// A member with them, then one without.
+/// Measures a member with these options, and then one without.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     for (is_on, name) in [(true, "eider"), (false, "without them")] {
         let idle = Duration::from_secs(run.options.idle_seconds.into());
@@ -30,7 +29,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     Ok(())
 }
 
-/// All that a member on such a machine is told of it.
+/// The configuration with all cloud options.
 fn options(bucket: &Bucket) -> Result<String> {
     Ok(format!(
         "{}[cluster]\nmachine = 'aws'\nmachine_group = 'chat'\n\

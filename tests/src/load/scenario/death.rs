@@ -1,4 +1,4 @@
-//! The home of all accounts is killed under clients whose sockets are at all members, at the home too.
+//! Kills the home of all accounts while clients are connected to every member, including the home.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,7 +16,7 @@ use crate::load::server::{Members, Plan};
 /// How long logins may take.
 const PATIENCE: Duration = Duration::from_secs(300);
 
-/// One death: when all are back, and whether the others have lived through it.
+/// Measures the time until all clients are back, and checks that the other members survive.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     if let Err(error) = one(run).await {
         failed("death", "eider", &error);

@@ -13,7 +13,7 @@ use crate::load::measure::Subject;
 use crate::load::report::Row;
 use crate::load::server::{Members, Plan};
 
-/// Quiet stretches, each with a disturbed one behind it: the pair in the middle counts.
+/// The number of pairs of a quiet and a disturbed window. The median pair is reported.
 const PAIRS: u8 = 5;
 /// How long logins may take.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -70,7 +70,7 @@ async fn all(run: &mut Run<'_>) -> Result<()> {
     Ok(())
 }
 
-/// A quiet stretch and a disturbed one, and how many times the p99 of the first is in that of the second.
+/// Measures a quiet and a disturbed window, and the ratio of the disturbed p99 to the quiet one.
 async fn pair(
     run: &Run<'_>,
     members: &Members,

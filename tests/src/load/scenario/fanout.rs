@@ -1,4 +1,4 @@
-//! One client says something to many, and goes on once the last of them has it.
+//! One client sends a stanza to many, and sends the next once all have received it.
 
 use std::convert::Infallible;
 use std::future::poll_fn;
@@ -14,7 +14,7 @@ use crate::load::connection::Connection;
 use crate::load::measure::{Meter, Recorder, Workers};
 use crate::load::wire::contains;
 
-/// What goes to many.
+/// The stanzas that are broadcast.
 #[derive(Clone, Copy)]
 pub struct Talk {
     /// The stanza of each round.

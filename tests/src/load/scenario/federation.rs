@@ -25,16 +25,14 @@ use crate::scripts::elsewhere;
 const HOSTS: [&str; 2] = ["127.0.1.1", "127.0.2.1"];
 /// How long logins may take.
 const PATIENCE: Duration = Duration::from_secs(120);
-/// Below this are the domains that come back.
+/// The parent domain of the remote servers that reconnect.
 const MANY: &str = "many.example";
 
 /// Rows.
 pub const IDLE_STREAM: &str = "memory per idle stream with another server";
-/// See [`IDLE_STREAM`].
 pub const RETURN: &str = "local chat while other servers come back";
-/// Who stands beside Eider in these rows.
+/// The names of the baselines in these rows.
 pub const LOCAL: &str = "eider, one server";
-/// See [`LOCAL`].
 pub const CLIENT: &str = "eider, a client";
 
 /// The row of chat between two servers that archive in this engine, or not at all.
@@ -84,7 +82,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Who sends is at one server, who gets at the other.
+/// Senders are on one server, and recipients on the other.
 async fn two(run: &Run<'_>, kind: Kind, plan: &Plan, row: Row) -> Result<Row> {
     let [one, other] = HOSTS.map(|host| Plan { host, ..*plan });
     let mut one = Server::start(kind, run.site, &one).await?;
@@ -100,7 +98,7 @@ async fn two(run: &Run<'_>, kind: Kind, plan: &Plan, row: Row) -> Result<Row> {
     chat.row(&mut subject, run.options.timing(), row).await
 }
 
-/// A message waits for each domain; all of them come back at once, take it, and say no more.
+/// A message is queued for each domain. All reconnect at once, receive it, and then stay idle.
 async fn returning(run: &mut Run<'_>) -> Result<()> {
     let (count, pairs) = (run.options.domains, run.options.pairs);
     let authority = Arc::new(Authority::new()?);
@@ -147,7 +145,7 @@ async fn returning(run: &mut Run<'_>) -> Result<()> {
 async fn idle_streams(run: &mut Run<'_>) -> Result<()> {
     let (count, authority) = (run.options.domains, Arc::new(Authority::new()?));
     let (server, door) = with_authority(run, &authority).await?;
-    // The first one brings what is made once.
+    // The first stream causes one-time allocations.
     drop(come(authority.clone(), door, 0).await?);
     sleep(Duration::from_secs(1)).await;
     let before_kib = server.resident_kib();
@@ -170,7 +168,7 @@ async fn idle_streams(run: &mut Run<'_>) -> Result<()> {
     Ok(())
 }
 
-/// A server that believes this authority, and reaches none of the many by itself; where it takes other servers.
+/// Starts a server that trusts this CA and cannot connect to the remote domains. Also returns its federation address.
 async fn with_authority(run: &Run<'_>, authority: &Authority) -> Result<(Server, SocketAddr)> {
     let plan = Plan::accounts(2 * run.options.pairs + 1);
     let mut server = Server::start(Kind::Eider, run.site, &plan).await?;
@@ -186,8 +184,8 @@ async fn with_authority(run: &Run<'_>, authority: &Authority) -> Result<(Server,
     Ok((server, door))
 }
 
-/// Each takes what waits, acknowledges it, and stays until the chat is measured. They have a thread that gives way to all others,
-/// as if on other machines: their handshakes would else hold up those who time the chat.
+/// Each remote server receives and acknowledges its queued message, and stays until the chat is measured. They run on a
+/// low-priority thread, so that their handshakes do not delay the clients that time the chat.
 fn come_back(
     authority: &Arc<Authority>,
     door: SocketAddr,
@@ -219,10 +217,10 @@ fn come_back(
     ended.ok().context("the other servers have panicked")?
 }
 
-/// Tries until it is let in.
+/// Retries until the connection is accepted.
 async fn come(authority: Arc<Authority>, door: SocketAddr, number: u32) -> Result<Client> {
     let domain = format!("d{number}.{MANY}");
-    // The listener takes so many a second.
+    // The listener limits the connection rate.
     sleep(Duration::from_millis(u64::from(number) * 10)).await;
     let mut tries = 0;
     loop {

@@ -1,4 +1,4 @@
-//! Files by XEP-0363, up and down, beside nginx with the same; and the memory of many that come slowly.
+//! XEP-0363: uploads and downloads compared with nginx, and the memory of many slow uploads.
 //!
 //! Both servers run at the same time and get their files in turn: what else the machine does hits both.
 
@@ -27,14 +27,14 @@ use crate::load::wire::attribute;
 const FILE_BYTES: usize = 100_000_000;
 /// Files up, and then down.
 const FILES: usize = 20;
-/// Files that come slowly, all at once.
+/// The number of concurrent slow uploads.
 const SLOW_FILES: usize = 1_000;
 const SLOW_FILE_BYTES: usize = 1_000_000;
-/// Of each so much comes at once,
+/// The bytes that a slow upload sends immediately.
 const FIRST_BYTES: usize = 100_000;
-/// and then so much each second.
+/// The bytes that it then sends each second.
 const NEXT_BYTES: usize = 8_000;
-/// How long they come before memory is read.
+/// How long the slow uploads run before memory is read.
 const SLOW_TIME: Duration = Duration::from_secs(20);
 
 /// Where files go.
@@ -80,7 +80,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Paths at Eider to put files to, and to get them from then.
+/// Requests upload slots from Eider, and returns their paths.
 async fn slots(server: &Server, count: usize, size: usize) -> Result<Vec<String>> {
     let mut client = server.clients().login(0, Wishes::LOGIN).await?;
     let mut paths = Vec::new();
@@ -98,7 +98,7 @@ async fn slots(server: &Server, count: usize, size: usize) -> Result<Vec<String>
     Ok(paths)
 }
 
-/// One file after the other, of each at every place.
+/// Transfers the files one at a time, alternating between the servers.
 async fn in_turn(run: &Run<'_>, places: &[Place], what: &str, method: &Method) -> Result<Vec<Row>> {
     let mut connections = Vec::new();
     for place in places {
@@ -135,7 +135,7 @@ async fn in_turn(run: &Run<'_>, places: &[Place], what: &str, method: &Method) -
     Ok(rows.collect())
 }
 
-/// Sends a request and takes the answer; how long its body is.
+/// Sends a request, and returns the length of the response body.
 async fn carry(http: &mut Http, request: Request<Body>) -> Result<usize> {
     let (mut body, mut bytes) = (http.ask(request).await?, 0);
     while let Some(piece) = body.try_next().await? {
@@ -167,7 +167,7 @@ async fn slow(run: &Run<'_>, place: &Place) -> Result<Row> {
     Ok(row.value(memory / SLOW_FILES as f64, "KiB").note(whole))
 }
 
-/// A file that comes bit by bit, and counts itself once its beginning is sent.
+/// The body of a slow upload. It increments `begun` once its first part is sent.
 fn slowly(begun: Arc<AtomicUsize>) -> impl Stream<Item = Result<Bytes, Infallible>> + Send {
     stream::unfold(0, move |sent| {
         let begun = begun.clone();

@@ -18,21 +18,21 @@ use crate::load::report::Row;
 use crate::load::server::{Archive, Members, Plan, ROOMS, Rosters};
 use crate::load::shares::Shares;
 
-/// Who the baseline's clients are.
+/// The name of the baseline.
 pub const ONE_HOME: &str = "one home";
-/// Members that are limited, and how many times the messages of one they should carry: of anybody, and within homes.
+/// Cluster sizes, each with its throughput goals relative to one member: between any accounts, and within homes.
 pub const CARRY: [(u8, f64, f64); 2] = [(3, 1.7, 2.7), (6, 3.0, 5.0)];
-/// Of one core, for each of them.
+/// The fraction of a core that each member may use.
 const SHARE: f64 = 0.08;
-/// Pairs that chat, for each of them: so each has as much waiting as one alone.
+/// Chatting pairs per member, so that the load on each member is the same at every size.
 const PAIRS: usize = 36;
-/// Messages that a pair of theirs has under way.
+/// Messages in flight per pair.
 const WINDOW: u32 = 8;
 /// Occupants of the room.
 const OCCUPANTS: usize = 200;
 /// How often the two rooms take turns.
 const TURNS: u32 = 9;
-/// Contacts of who changes its status.
+/// Contacts of the account that changes its status.
 const CONTACTS: u32 = 300;
 /// How long logins may take.
 const PATIENCE: Duration = Duration::from_secs(300);
@@ -237,7 +237,7 @@ async fn in_room(mut homes: Homes, step: usize) -> Result<Talking> {
     homes.talk(clients, room::TALK)
 }
 
-/// One account tells its contacts, wherever they are.
+/// One account broadcasts presence to its contacts on all members.
 async fn status(run: &Run<'_>, (contacts, mirrors): (u32, bool), row: Row) -> Result<Row> {
     let plan = Plan {
         rosters: Rosters::Star,
@@ -254,7 +254,7 @@ async fn status(run: &Run<'_>, (contacts, mirrors): (u32, bool), row: Row) -> Re
     talking.measure(run.options.timing(), row).await
 }
 
-/// What so many members carry, each with a share of this machine.
+/// Measures the throughput of `count` members, each limited to a fraction of a core.
 async fn carry(run: &mut Run<'_>, count: u8) -> Result<()> {
     let members = usize::from(count);
     let people = 2 * PAIRS * members;

@@ -14,7 +14,7 @@ use crate::load::measure::Subject;
 use crate::load::report::Row;
 use crate::load::server::{Archive, Members, Plan};
 
-/// Who the baseline's clients are.
+/// The name of the baseline.
 pub const AT_HOME: &str = "at the home";
 /// How long logins may take.
 const PATIENCE: Duration = Duration::from_secs(300);
@@ -49,7 +49,7 @@ async fn chat(run: &mut Run<'_>, archive: Archive, what: &str) -> Result<()> {
         ..Plan::accounts(accounts * 2 * u32::try_from(paces.len())?)
     };
     let members = Members::start(run.site, &plan, 0).await?;
-    // Nobody is sent what was under way to others.
+    // Each row uses new accounts, so that it gets no leftover messages.
     let mut first = 0;
     for pace in paces {
         for (member, name) in places(&members) {
@@ -73,7 +73,7 @@ async fn idle(run: &mut Run<'_>) -> Result<()> {
     let mut pumps = JoinSet::new();
     for (nth, (member, name)) in (0..).zip(places(&members)) {
         let clients = members.clients_at(member);
-        // The first login brings what is made once: it does not count for a connection.
+        // The first login causes one-time allocations, and is not counted.
         let first = clients.login(nth * count, Wishes::ALL).await?;
         first.close().await?;
         let before = settled_kib(run, &members).await;

@@ -85,7 +85,7 @@ pub async fn fill(
 ) -> Result<(Server, u64)> {
     let server = Server::start(kind, run.site, &Plan::accounts(count)).await?;
     let patience = Duration::from_secs(300);
-    // The first login brings what is made once: it does not count for a connection.
+    // The first login causes one-time allocations, and is not counted.
     let clients = server.clients_by(way);
     let first = clients.login(0, Wishes::ALL).await?;
     first.close().await?;

@@ -18,7 +18,6 @@ use crate::load::server::{HOST, Kind, Plan, Server};
 /// Pings in flight per client in the second row: what an answer costs where system calls are shared.
 const IN_FLIGHT: u32 = 10;
 
-/// Every chosen server.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     for in_flight in [1, IN_FLIGHT] {
         for kind in run.options.kinds() {

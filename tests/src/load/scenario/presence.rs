@@ -27,16 +27,14 @@ pub const TALK: Talk = Talk {
     hears: |stanza| contains(stanza, "<status>round"),
 };
 
-/// Which row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Size {
-    /// Groups where everyone has everyone.
+    /// Groups in which all accounts are each other's contacts.
     Small,
-    /// One account whom all others have.
+    /// One account that is a contact of all others.
     Large,
 }
 
-/// Every chosen server.
 pub async fn measure(run: &mut Run<'_>, size: Size) -> Result<()> {
     for kind in run.options.kinds() {
         match one(run, kind, size).await {

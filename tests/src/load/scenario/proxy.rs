@@ -1,5 +1,4 @@
-//! What it costs the server that clients come through a balancer: haproxy tells it by the PROXY protocol whose each connection
-//! is. Its own work is not counted.
+//! The server's cost for clients that connect through haproxy with the PROXY protocol. haproxy's own work is not counted.
 
 use std::time::Duration;
 
@@ -16,7 +15,7 @@ use crate::load::server::{Kind, Plan, Server};
 /// How long logins may take.
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// Both ways to one server, in turn.
+/// Measures direct and proxied connections to one server, in turn.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     if let Err(error) = chat(run).await {
         failed("chat through haproxy", "eider", &error);
@@ -36,7 +35,7 @@ async fn chat(run: &mut Run<'_>) -> Result<()> {
     let (_front, [port]) = Front::haproxy_to([vec![direct.endpoint.address]])?;
     let mut through = server.clients();
     through.endpoint.address.set_port(port);
-    // Nobody is sent what was under way to others.
+    // Each row uses new accounts, so that it gets no leftover messages.
     let mut first = 0;
     for pace in paces {
         for (clients, name) in [(&through, "eider"), (&direct, "directly")] {

@@ -1,5 +1,5 @@
-//! A publish-subscribe service (XEP-0060): what a notice costs for each of many subscribers, and what time and memory the server
-//! takes while it tells ten times as many.
+//! A publish-subscribe service (XEP-0060): the cost of a notification per subscriber, and the time and memory needed to notify
+//! ten times as many.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -19,26 +19,26 @@ use crate::load::server::{Archive, Engine, HOST, Kind, PUBSUB, Plan, Server};
 use crate::load::stats::per_op_us;
 use crate::load::wire::contains;
 
-/// Subscribers at every server: more take rivals too long to make.
+/// The number of subscribers for all servers. Rivals take too long to subscribe more.
 const USUAL: u32 = 1_000;
 /// The most subscribers that are all connected.
 pub const CONNECTED_MAX: u32 = 10_000;
-/// How many times as many subscribers the memory of the server has to stand.
+/// The memory measurement uses this many times as many subscribers.
 pub const MANY: u32 = 10;
-/// Notices to all of them before that is looked at.
+/// Items published before memory is read.
 const NOTICES: u64 = 5;
 /// Changes of the database under way at once.
 const AT_ONCE: usize = 64;
 /// The pubsub node.
 const NODE: &str = "news";
 
-/// The name of the row of a notice to each of so many who are there; `owed`: it waits for who is not.
+/// The name of the row for notifying online subscribers. With `owed`, notifications are stored for offline ones.
 pub fn notice(subscribers: u32, owed: bool) -> String {
     let suffix = if owed { ", owed" } else { "" };
     format!("notice to {subscribers} subscribers{suffix}")
 }
 
-/// The name of the row of the memory after so many were told.
+/// The name of the row for the memory after notifying this many subscribers.
 pub fn told(subscribers: u32) -> String {
     format!("memory with {subscribers} subscribers")
 }
@@ -137,7 +137,7 @@ fn is_rival(kind: Kind) -> bool {
     matches!(kind, Kind::Prosody | Kind::Ejabberd)
 }
 
-/// All subscribers are there.
+/// Measures notifications with all subscribers online.
 async fn notices(run: &Run<'_>, kind: Kind, subscribers: u32, owed: bool) -> Result<Row> {
     let plan = Plan {
         archive: if owed { Archive::Owed } else { Archive::Off },
@@ -177,14 +177,14 @@ async fn subscribe(connections: Vec<Connection>, clients: &Clients) -> Result<Ve
             }
             Ok(connection)
         });
-    // Of thousands at once the service tells some to wait.
+    // With thousands of concurrent requests, the service would refuse some.
     stream::iter(subscribing)
         .buffered(AT_ONCE)
         .try_collect()
         .await
 }
 
-/// All subscribers but the one who is told last are away.
+/// All subscribers are offline, except the one that is notified last.
 async fn memory(run: &Run<'_>, engine: Engine, subscribers: u32) -> Result<Row> {
     let plan = Plan {
         engine,
@@ -225,7 +225,7 @@ async fn memory(run: &Run<'_>, engine: Engine, subscribers: u32) -> Result<Row> 
     })
 }
 
-/// Subscribes many who are away, and one who comes behind all of them in the order of JIDs, in which they are told.
+/// Subscribes many offline JIDs, and one that sorts after them and is therefore notified last.
 async fn fill(run: &Run<'_>, server: &Server, plan: &Plan, count: u32, last: &str) -> Result<()> {
     if plan.engine == Engine::Postgres {
         // One statement: single subscriptions would wait for each other at the node's lock.

@@ -30,7 +30,6 @@ pub fn with_rooms(row: &str) -> String {
     format!("{row}, a million idle rooms")
 }
 
-/// Every chosen server.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     for kind in run.options.kinds() {
         if let Err(error) = one(run, kind).await {
@@ -64,7 +63,7 @@ async fn one(run: &mut Run<'_>, kind: Kind) -> Result<()> {
     Ok(())
 }
 
-/// The middle time of some starts, in ms, and the memory after them, in MiB.
+/// The median startup time in ms, and the memory afterwards in MiB.
 async fn starts(server: &mut Server) -> Result<(f64, f64)> {
     let mut times = Vec::new();
     for _ in 0..STARTS {

@@ -24,7 +24,7 @@ use crate::load::wire::{attribute, contains};
 
 /// Occupants of a usual room.
 const USUAL: u32 = 200;
-/// How often as many enter a room of their own: the middle time counts.
+/// How often joining is measured, each time in a new room. The median is reported.
 const ROUNDS: usize = 3;
 /// How long logins may take, and entering.
 pub const PATIENCE: Duration = Duration::from_secs(600);
@@ -51,7 +51,7 @@ pub const TALK: Talk = Talk {
     hears: |stanza| contains(stanza, "<body"),
 };
 
-/// Every chosen server in a usual room, with the same kept of what is said; Eider also in a large one.
+/// Measures each server in a room of the usual size with the same archiving, and Eider also in a large room.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     let mut kept = vec![("", Archive::Off, Engine::Sqlite)];
     for engine in &run.options.engine {
@@ -136,8 +136,8 @@ async fn entering(run: &Run<'_>, kind: Kind) -> Result<Row> {
     })
 }
 
-/// What sessions take, and then the same sessions in rooms. Many who enter at once need memory that those who follow them use
-/// again: so first a half of them enters, and then the other half, whose memory counts.
+/// Measures the memory of sessions, and then of the same sessions in rooms. A burst of joins allocates memory that later joins
+/// reuse, so the sessions join in two halves and only the second counts.
 async fn memory(run: &Run<'_>, kind: Kind) -> Result<[Row; 2]> {
     let half = run.options.idle_clients / USUAL / 2;
     ensure!(half > 0, "fewer idle clients than two rooms have occupants");
@@ -145,7 +145,7 @@ async fn memory(run: &Run<'_>, kind: Kind) -> Result<[Row; 2]> {
     let idle = Duration::from_secs(run.options.idle_seconds.into());
     let server = Server::start(kind, run.site, &Plan::accounts(count)).await?;
     let clients = server.clients();
-    // The first login brings what is made once: it does not count for a session.
+    // The first login causes one-time allocations, and is not counted.
     clients.login(0, Wishes::ALL).await?.close().await?;
     let before = server.resident_kib();
     let connections = clients.login_all(0..count, 16, Wishes::ALL, PATIENCE);
@@ -260,12 +260,12 @@ pub fn join(room: &str, nick: u32) -> String {
     )
 }
 
-/// What ends all that is shown to who enters.
+/// Whether this is the room's subject, the last stanza of a join.
 pub fn is_subject(stanza: &[u8]) -> bool {
     contains(stanza, "<subject") && !contains(stanza, "<body")
 }
 
-/// Inside, with the subject, once it sees so many, itself among them. The owner, nick 0, is inside already.
+/// Joins, and waits for the subject and the expected occupants, including itself. The owner, nick 0, has already joined.
 async fn become_occupant(
     mut connection: Connection,
     room: String,

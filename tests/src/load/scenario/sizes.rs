@@ -29,11 +29,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// What there are many of.
 #[derive(Debug, Clone, Copy)]
 pub enum Subject {
-    /// Sessions.
     Sessions,
     /// Occupants of one room.
     Occupants,
-    /// Rooms.
     Rooms,
 }
 

@@ -15,10 +15,9 @@ use crate::load::report::Row;
 use crate::load::server::{Kind, Plan, Server};
 use crate::load::stats::{Latencies, per_op_us};
 
-/// After so long the row tells who is not back yet.
+/// After this time, the row reports the clients that have not reconnected.
 const LIMIT: Duration = Duration::from_secs(120);
 
-/// Every chosen server.
 pub async fn measure(run: &mut Run<'_>, restart: bool) -> Result<()> {
     for kind in run.options.kinds() {
         match one(run, kind, restart).await {
@@ -83,7 +82,7 @@ async fn one(run: &Run<'_>, kind: Kind, restart: bool) -> Result<Row> {
     Ok(row)
 }
 
-/// Who came back.
+/// The clients that have reconnected.
 #[derive(Default)]
 pub(super) struct Back {
     clients: u32,
@@ -145,7 +144,7 @@ pub(super) struct Returned {
     at: Instant,
 }
 
-/// Tries one door after the other until it is back, with a growing pause that differs between clients.
+/// Tries each endpoint in turn until it has reconnected, with a backoff that differs between clients.
 pub(super) async fn come_back(doors: &[Clients], index: u32, old: Management) -> Result<Returned> {
     let begun = Instant::now();
     let mut tries = 0;
@@ -170,7 +169,7 @@ pub(super) async fn come_back(doors: &[Clients], index: u32, old: Management) ->
     }
 }
 
-/// Stays connected until the connection ends or is cut; what to resume with.
+/// Stays connected until the connection ends or is cut. Returns the state to resume with.
 pub(super) async fn stay(
     mut connection: Connection,
     mut cutting: watch::Receiver<bool>,

@@ -8,7 +8,7 @@ use crate::load::report::Row;
 use crate::load::server::Plan;
 use crate::load::transport::Way;
 
-/// Every chosen server, each way after the other.
+/// Measures each chosen server over each transport.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     let rates = run.options.rate.iter().map(|rate| Pace::Rate(*rate));
     let paces: Vec<Pace> = std::iter::once(Pace::Closed(run.options.window))

@@ -1,4 +1,4 @@
-//! Members of a cluster under load, on one PostgreSQL that waits for the disk.
+//! Members of a cluster under load, on one PostgreSQL with durable commits.
 
 use std::ops::Range;
 use std::path::Path;
@@ -18,7 +18,7 @@ use crate::load::postgres::SETTINGS;
 use crate::load::process;
 use crate::load::transport::Way;
 
-/// So many run at first: any of them may die.
+/// The initial number of members, which tolerates one failure.
 const RUNNING: u8 = 3;
 
 /// What is laid over the harness's configuration. `options` belong to the section `cluster`.
@@ -37,7 +37,7 @@ pub struct Members {
 }
 
 impl Members {
-    /// Starts a cluster with the accounts of `plan`, which so many may join later. One member serves them all.
+    /// Starts a cluster in which one member serves all accounts of `plan`. `later` more members can join.
     pub async fn start(site: &Site, plan: &Plan, later: u8) -> Result<Self> {
         Self::begin(
             site,
@@ -192,7 +192,7 @@ impl Members {
         (0..RUNNING).map(move |member| (member.into(), first(member)..first(member + 1)))
     }
 
-    /// How often members have ended by themselves, as who has lost its lease does.
+    /// How often members have exited to restart, for example after losing their lease.
     pub fn ended(&self) -> u32 {
         let members = self.cluster.members.iter();
         members.map(|member| member.ended_itself()).sum()

@@ -50,7 +50,6 @@ impl Node {
 
 /// The nodes of an ejabberd cluster. They are stopped when this value is dropped.
 pub struct Nodes {
-    /// The nodes.
     pub servers: Vec<Server>,
     /// The port on which they connect to each other.
     pub port: u16,

@@ -46,7 +46,7 @@ pub struct Bosh {
 }
 
 impl Bosh {
-    /// A session to come: its first header begins it.
+    /// Connects. The first stream header creates the session.
     pub async fn connect(endpoint: &Endpoint) -> Result<Self> {
         let (tls, port) = (endpoint.tls.clone(), endpoint.address.port());
         let idle = vec![
@@ -113,7 +113,7 @@ impl Bosh {
         }
     }
 
-    /// Takes what an answer wraps.
+    /// Unwraps the elements of a response.
     fn take(&mut self, answer: &[u8]) -> Result<()> {
         let shown = || String::from_utf8_lossy(answer).into_owned();
         let start = memchr::memmem::find(answer, b"<body").with_context(shown)?;
@@ -134,7 +134,7 @@ impl Bosh {
         Ok(())
     }
 
-    /// Takes the first thing in `bytes`; how long it is.
+    /// Consumes the first element or header in `bytes`, and returns its length.
     fn write(&mut self, bytes: &[u8]) -> Result<usize> {
         let mut scanner = Scanner::default();
         match scanner.next(bytes).context("half an element")? {

@@ -44,7 +44,7 @@ impl WebSocket {
     }
 }
 
-/// What a message is in a stream.
+/// Converts a WebSocket message to the bytes of an XML stream.
 fn read(message: Bytes) -> Bytes {
     match message.get(..5) {
         // Features follow, and these tell all that is asked for.
@@ -54,7 +54,7 @@ fn read(message: Bytes) -> Bytes {
     }
 }
 
-/// The message for the first thing in `bytes`, and how long that is.
+/// The message for the first element or header in `bytes`, and the number of bytes consumed.
 fn written(bytes: &[u8]) -> Option<(String, usize)> {
     let mut scanner = Scanner::default();
     let message = match scanner.next(bytes)? {

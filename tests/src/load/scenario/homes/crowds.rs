@@ -21,7 +21,7 @@ pub const MIRROR: &str = "memory per mirror of an idle session";
 /// The row of what a session record takes at the member that has most of them.
 pub const RECORD: &str = "memory per session record, after a death";
 const RECORDS: u32 = 500_000;
-/// Until the heirs have read them.
+/// The time for the successors to load the session records.
 const READ: Duration = Duration::from_secs(15);
 /// People who are offline, and what each of as many senders writes to each of them.
 const OFFLINE: u32 = 2_000;
@@ -29,7 +29,6 @@ const SENDERS: u32 = 50;
 /// Messages that a sender has under way.
 const WINDOW: usize = 100;
 
-/// One after the other.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     let contacts = run.options.contacts;
     let name = format!("presence delivery between homes, roster of {contacts}");
@@ -108,7 +107,7 @@ async fn write(mut sender: Connection, to: &[String]) -> Result<()> {
     Ok(())
 }
 
-/// All sessions are at one member, so what the others grow by is their mirrors. The first half brings what is made once.
+/// All sessions are on one member, so the others grow only by their mirrors. The first half absorbs one-time allocations.
 async fn mirrors(run: &Run<'_>) -> Result<Row> {
     let (mut pumps, half) = (JoinSet::new(), run.options.idle_clients as usize / 2);
     let plan = Plan::accounts(run.options.idle_clients * 7 / 2);
@@ -135,7 +134,7 @@ async fn mirrors(run: &Run<'_>) -> Result<Row> {
     Ok(Row::new(MIRROR, "eider").value(each(1), "KiB").note(note))
 }
 
-/// Records lie in the database. An heir holds those of the dead, until their clients have had their time to come back.
+/// Records are stored in the database. A successor holds those of a dead member until their resumption time is over.
 async fn records(run: &Run<'_>) -> Result<Row> {
     let homes = Homes::start(run, &Plan::accounts(1), 3, true).await?;
     let (members, cluster) = (&homes.members, &homes.members.cluster);
