@@ -41,16 +41,16 @@ mod verdict;
 
 pub use run::{BrokenPromise, Options, run};
 
-/// When the server is killed.
+/// The kind of fault that is injected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Moment {
-    /// When it reaches this point for a random time.
+    /// The server is killed after reaching this fault point a random number of times.
     Point(&'static str),
     /// At a random time.
     Blind,
     /// Once a second.
     EachSecond,
-    /// At a random time, with the power: what was not synced is gone.
+    /// A power cut at a random time, which loses unsynced writes.
     PowerCut,
     /// The server is told to stop and started again: every session resumes.
     Drain,
@@ -62,7 +62,7 @@ pub enum Moment {
     Home,
     /// A member that only holds sockets is killed.
     Other,
-    /// One of each at once.
+    /// The keeper and another member are killed at once.
     HomeAndOther,
     /// All members are killed at once.
     All,
@@ -70,11 +70,11 @@ pub enum Moment {
     Rolling,
     /// Each member in turn is stopped and replaced by the new version.
     Upgrade,
-    /// The home sleeps until others have taken its accounts, and wakes.
+    /// The home is suspended until others have taken over its accounts, and then resumed.
     Frozen,
-    /// Members join, and as many go, until all are others.
+    /// Members join and leave until all have been replaced.
     Scaled,
-    /// Something does not get through for a time.
+    /// Some network links are cut for a time.
     Cut(cuts::Cut),
     /// Two members cannot reach each other for longer than the cluster needs to react. Both reach the leader.
     Partition {
@@ -87,20 +87,20 @@ pub enum Moment {
     Delay(delay::Delayed),
     /// The disk of the home is full for a time.
     FullHome,
-    /// The disk of a member that only holds sockets is.
+    /// The disk of a member that only holds sockets is full for a time.
     FullOther,
     /// The other server is killed.
     OtherServer,
-    /// Nothing gets there or back for a moment.
+    /// The link to the remote server is cut briefly.
     NoWay,
-    /// At random one of those that members meet, for so many minutes.
+    /// Random cluster faults, for a number of minutes.
     Mixed,
     /// Each member in turn is killed, for so many minutes.
     InTurn,
 }
 
 impl Moment {
-    /// Whether it costs no client its session: the server ends as it is told to, or mirrors live.
+    /// Whether all sessions must survive the fault, because the shutdown is graceful or their mirrors survive.
     fn keeps_sessions(self) -> bool {
         matches!(
             self,

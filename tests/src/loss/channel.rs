@@ -19,11 +19,11 @@ use crate::load::wire::attribute;
 const STEP: Duration = Duration::from_secs(10);
 /// Attempts at a login that prepares a run. On a busy machine one may take longer than [`STEP`].
 const SETUP_ATTEMPTS: u32 = 6;
-/// A server that has said nothing for so long is asked for a sign of life, and taken for gone after as long again: a machine
-/// that vanishes closes nothing.
+/// After this much silence the server is probed, and after as much again it counts as gone. A machine that fails does not close
+/// its connections.
 const SILENCE: Duration = Duration::from_secs(15);
 
-/// The ways in to one service, at each of its members. Every stream takes the next, whatever became of the last.
+/// The endpoints of a service's members. Streams use them round-robin.
 #[derive(Debug, Clone)]
 pub struct Doors {
     clients: Clients,
@@ -31,7 +31,7 @@ pub struct Doors {
     taken: Arc<AtomicUsize>,
     /// The number that the first account has in its name.
     first: u32,
-    /// Those of the other server, where there is one.
+    /// The clients of the remote server, if there is one.
     far: Option<Clients>,
 }
 
@@ -81,7 +81,7 @@ impl Doors {
     }
 }
 
-/// How a client comes back.
+/// A client's login options.
 #[derive(Debug, Clone)]
 pub struct Manner {
     /// The resource it asks for.
@@ -90,21 +90,19 @@ pub struct Manner {
     pub management: bool,
     /// Whether it wants carbons.
     pub carbons: bool,
-    /// The priority it becomes available with; not at all without one.
+    /// The priority of its initial presence. With `None`, it sends no presence.
     pub priority: Option<i8>,
 }
 
-/// A stream, and whether it took up its old session.
+/// A stream, and whether it resumed its previous session.
 pub struct Channel {
-    /// The stream.
     pub connection: Connection,
-    /// Whether the old session goes on.
     pub resumed: bool,
     /// The member that it goes to.
     pub address: SocketAddr,
-    /// When the server said something last.
+    /// When data last arrived from the server.
     heard: Instant,
-    /// Whether it has been asked since.
+    /// Whether the server has been probed since then.
     asked: bool,
 }
 
@@ -121,7 +119,7 @@ pub async fn open(
         let opened = open_now(&clients, doors.first + account, manner, old);
         let opened = tokio::time::timeout(STEP, opened).await?;
         left -= 1;
-        // As a balancer does with a member that does not run.
+        // Skip a member that is down, as a load balancer would.
         let error = opened.as_ref().err().and_then(|error| error.downcast_ref());
         if left == 0 || error.map(io::Error::kind) != Some(io::ErrorKind::ConnectionRefused) {
             return opened;
@@ -255,7 +253,7 @@ impl Channel {
         false
     }
 
-    /// Whether the server is heard; asks it where that is not sure.
+    /// Whether the server is still responding. Probes it after a silence.
     fn lives(&mut self) -> bool {
         let silent = self.heard.elapsed();
         if silent > SILENCE && !self.asked {

@@ -1,4 +1,4 @@
-//! Everybody who talks during a run: senders, and receivers of every habit.
+//! The clients of a run: senders, and receivers with every [`Habit`].
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -21,13 +21,12 @@ use super::verdict::{Accounts, Seen};
 use crate::load::fast::Device;
 use crate::load::wire::attribute;
 
-/// Senders.
 pub const SENDERS: u32 = 5;
-/// The first of them send origin-ids.
+/// This many senders use origin-ids.
 const WITH_ORIGIN_IDS: u32 = 2;
 /// This one does without stream management.
 const UNMANAGED: u32 = SENDERS - 1;
-/// Between two looks whether all are there.
+/// The polling interval.
 const LOOK: Duration = Duration::from_millis(20);
 
 /// Once all members run, no client may go without an answer for this long.
@@ -45,7 +44,7 @@ pub fn accounts(options: &Options) -> u32 {
         + phones::accounts(options)
 }
 
-/// Whether an account is at the other server, where there is one: one sender, and all but the first of those who receive.
+/// Whether an account is on the remote server, if any. One sender and all receivers but the first are.
 pub fn is_far(account: u32) -> bool {
     account == WITH_ORIGIN_IDS || account > SENDERS
 }
@@ -61,18 +60,18 @@ fn special(options: &Options) -> u32 {
     SENDERS + habits(options).map(|_| 1).sum::<u32>()
 }
 
-/// Those that write to accounts or get what is written.
+/// The number of accounts that send or receive chat messages.
 fn chatting(options: &Options) -> u32 {
     special(options) + options.waiting
 }
 
-/// Those that receive.
+/// The receiving accounts and their habits.
 fn receiving(options: &Options) -> impl Iterator<Item = (u32, Habit)> {
     let waiting = (special(options)..chatting(options)).map(|account| (account, Habit::Waiting));
     (SENDERS..).zip(habits(options)).chain(waiting)
 }
 
-/// Whom senders write to, in turn: half of it goes to those that are one of a kind, however many wait.
+/// The recipients in sending order. Half of the messages go to the accounts with a unique habit, however many others wait.
 fn recipients(options: &Options) -> Vec<u32> {
     let special = SENDERS..special(options);
     if options.waiting == 0 {
@@ -99,7 +98,7 @@ pub struct Crowd {
 }
 
 impl Crowd {
-    /// Everybody begins; once those are there who receive, whatever happens next concerns them all.
+    /// Starts all clients, and waits until the receivers are connected, so that the first fault affects them all.
     pub async fn begin(options: &Options, doors: &Doors) -> Result<Crowd> {
         let accounts = prefer(options, doors).await?;
         let record = Record::default();
@@ -141,7 +140,7 @@ impl Crowd {
         })
     }
 
-    /// Notes what happens to all.
+    /// Records a fault that affects all clients.
     pub fn meets(&self, what: &str) {
         self.record.happened(None, what.to_owned());
         if let Some(rooms) = &self.rooms {
@@ -158,7 +157,7 @@ impl Crowd {
         self.talks().await
     }
 
-    /// Waits until all senders that are answered have an answer to what they send from now on.
+    /// Waits until each sender with stream management has an answer to a message sent after this call.
     pub async fn talks(&self) -> Result<()> {
         let began = Instant::now();
         let senders = (0..SENDERS).filter(|sender| *sender != UNMANAGED);
@@ -217,7 +216,7 @@ impl Crowd {
         Ok(())
     }
 
-    /// Senders stop first, then receivers take what they are owed. What all saw, and who they are.
+    /// Stops the senders, lets the receivers collect their outstanding messages, and returns all observations.
     pub async fn end(self) -> Result<Seen> {
         self.fill_archives().await?;
         self.stop_sending.store(true, Ordering::Relaxed);

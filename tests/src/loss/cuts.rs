@@ -1,4 +1,4 @@
-//! Ways that are cut for a time, between members and to their database, and disks that are full.
+//! Temporary faults: cut links between members or to their database, and full disks.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -15,14 +15,14 @@ use super::members::kill;
 use crate::harness::network::{DATABASE, Network};
 use crate::harness::{Cluster, Server};
 
-/// What does not get through. Clients reach all members all the time.
+/// The traffic that is dropped. Clients can always reach all members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Cut {
     /// Anything between the home and the other members.
     Members,
-    /// What other members say to the home.
+    /// Traffic from other members to the home.
     ToHome,
-    /// What the home says to other members.
+    /// Traffic from the home to other members.
     FromHome,
     /// Anything between the home, which leads, and one other; both reach the third.
     Led,
@@ -34,7 +34,7 @@ pub enum Cut {
     All,
 }
 
-/// What happens to the network and to disks.
+/// The network and disk faults.
 pub const BLOWS: [Moment; 12] = [
     Moment::Cut(Cut::Members),
     Moment::Cut(Cut::ToHome),
@@ -49,7 +49,7 @@ pub const BLOWS: [Moment; 12] = [
     Moment::FullHome,
     Moment::FullOther,
 ];
-/// Until a member that is cut off has left the service.
+/// How long an isolated member may take to stop serving.
 const LEFT: Duration = Duration::from_secs(60);
 /// Under a partial partition, all senders must be answered again within this time.
 const SERVICE_RETURNS: Duration = Duration::from_secs(30);
@@ -57,13 +57,13 @@ const SERVICE_RETURNS: Duration = Duration::from_secs(30);
 const PARTITION_LASTS: Duration = Duration::from_secs(10);
 /// The shortest outage of the database.
 const OUTAGE: Duration = Duration::from_secs(3);
-/// So long a disk is full.
+/// How long a disk stays full.
 const FULL: Duration = Duration::from_secs(20);
-/// What is cut stays so for some time longer, up to this.
+/// The longest random extension of a cut.
 const LONGER_MS: u64 = 3_000;
-/// Until the home leads, or does not.
+/// The timeout for getting the home into or out of the Raft leader's role.
 const MOVED: Duration = Duration::from_secs(120);
-/// Between two looks.
+/// The polling interval.
 const LOOK: Duration = Duration::from_millis(20);
 
 impl Cut {
@@ -80,7 +80,7 @@ impl Cut {
         }
     }
 
-    /// From where to where nothing gets.
+    /// The source and destination of each cut link.
     fn ways(self, home: Ipv4Addr, others: &[Ipv4Addr]) -> Vec<(Ipv4Addr, Ipv4Addr)> {
         let to: Vec<_> = others.iter().map(|other| (*other, home)).collect();
         let from: Vec<_> = others.iter().map(|other| (home, *other)).collect();
@@ -100,7 +100,7 @@ fn network(cluster: &Cluster) -> Result<&Network> {
     cluster.network.as_ref().context("no network of its own")
 }
 
-/// Who leads the members' store: whom it hears lives.
+/// The Raft leader. A member counts as alive while the leader hears from it.
 fn leader(cluster: &Cluster) -> Result<Option<usize>> {
     for member in cluster.running() {
         let metrics = Handle::current().block_on(cluster.members[member].metrics())?;
@@ -111,7 +111,7 @@ fn leader(cluster: &Cluster) -> Result<Option<usize>> {
     Ok(None)
 }
 
-/// The home, once it leads or does not, as asked for: deaths move both.
+/// Returns the home once it is the Raft leader, or is not, as `leads` requires. Killing members moves both roles.
 fn home(cluster: &Cluster, leads: bool) -> Result<usize> {
     let began = Instant::now();
     loop {
@@ -203,15 +203,15 @@ pub fn outage(cluster: &Cluster, random: &Seeded) -> Result<()> {
     Ok(())
 }
 
-/// Fills the disk of a member for a while. All that clients need lies in the database, and the store has its next file
-/// already: nobody has to notice.
+/// Fills a member's disk for a while. Clients should not notice: their data is in the database, and the Raft store has already
+/// allocated its next file.
 pub fn fill(cluster: &Cluster, member: usize) -> Result<()> {
     network(cluster)?.fill(member, true)?;
     std::thread::sleep(FULL);
     network(cluster)?.fill(member, false)
 }
 
-/// Waits until a member lets no clients in any more, and until another one is the home where it was that.
+/// Waits until a member stops accepting clients and, if it was the home, until another has taken over.
 fn left(cluster: &Cluster, member: usize, home: usize) -> Result<()> {
     let began = Instant::now();
     let has_left = || match member == home {

@@ -1,4 +1,4 @@
-//! Members that all start at the same moment, and nobody else has been there before: they make one cluster.
+//! Checks that new members that all start simultaneously form a single cluster.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use tokio::task::block_in_place;
 use crate::harness::Cluster;
 use crate::harness::postgres::Postgres;
 
-/// So often a cluster of so many is founded anew. Fails where it is ever more than one, or somebody is left out.
+/// Forms a new cluster `times` times. Fails if it ever splits or leaves a member out.
 pub async fn run(members: u8, times: u32) -> Result<()> {
     // Each member has some connections of its own.
     let database = Postgres::start(&["fsync=off", "max_connections=500"])?;
@@ -27,7 +27,7 @@ pub async fn run(members: u8, times: u32) -> Result<()> {
     Ok(())
 }
 
-/// The cluster's name: every member says the same, and knows all.
+/// Returns the cluster's name, after checking that all members agree on it and know each other.
 async fn founded(cluster: &Cluster) -> Result<String> {
     let mut names = BTreeSet::new();
     for member in 0..cluster.members.len() {

@@ -1,4 +1,4 @@
-//! The same against a cluster: members are killed, frozen and restarted under clients that are at all of them.
+//! The loss test for a cluster: members are killed, frozen and restarted while clients are connected to all of them.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ use crate::load::scram::{KeyCache, PASSWORD};
 use crate::load::server::HOST;
 use crate::load::transport::Way;
 
-/// What happens to members.
+/// The faults for members.
 pub const BLOWS: [Moment; 6] = [
     Moment::Home,
     Moment::Other,
@@ -38,14 +38,14 @@ pub const BLOWS: [Moment; 6] = [
     Moment::Rolling,
     Moment::Frozen,
 ];
-/// So long that everybody else has taken a frozen member for dead.
+/// Long enough for the others to declare a frozen member dead.
 const FROZEN: Duration = Duration::from_secs(15);
-/// Nothing is refused because somebody is away for the whole run.
+/// High enough that no message is refused for an account that is offline for the whole run.
 const OFFLINE_MAX: u32 = 10_000_000;
 /// A frozen member that wakes ends within this time.
 const ENDS: Duration = Duration::from_secs(20);
 
-/// Clients talk while members meet the moments one after another; then everything is looked at.
+/// Injects the faults one after another while clients talk, and then checks the result.
 pub async fn one(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, Verdict)> {
     if !options.needs_network() {
         return meet(options, moments).await;
@@ -59,7 +59,7 @@ pub async fn one(options: &Options, moments: &[(Moment, u32)]) -> Result<(u32, V
     block_in_place(outcome).unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-/// What a server with this host is told.
+/// The configuration of a server with this host.
 pub fn config(options: &Options, host: &str) -> String {
     let archive = match options.no_archive {
         true => "archive = 'never', archive_force = 'off'",
@@ -181,7 +181,7 @@ fn many(
     random: &Seeded,
 ) -> Result<u32> {
     for time in 0..times {
-        // Every second comes while clients have just come back and sent again what the last one cut off.
+        // Every second fault hits just after clients have reconnected and resent their messages.
         let pause = match time % 2 {
             0 => 300 + random.below(1_500),
             _ => random.below(200),
@@ -191,7 +191,7 @@ fn many(
     Ok(times)
 }
 
-/// At random one or the other, for so long; how many it came to.
+/// Injects random faults for `time`, and returns their number.
 fn mixed(cluster: &Cluster, crowd: &Crowd, time: Duration, random: &Seeded) -> Result<u32> {
     let (began, mut met) = (Instant::now(), 0);
     while began.elapsed() < time {
@@ -203,7 +203,7 @@ fn mixed(cluster: &Cluster, crowd: &Crowd, time: Duration, random: &Seeded) -> R
     Ok(met)
 }
 
-/// Kills one member after the other for so long, each once the one before has its share again; how many it came to.
+/// Kills the members in turn for `time`, each once the previous one has its slots back. Returns the number of kills.
 fn in_turn(cluster: &Cluster, crowd: &Crowd, time: Duration, random: &Seeded) -> Result<u32> {
     let (began, mut met) = (Instant::now(), 0);
     while began.elapsed() < time {
@@ -221,7 +221,7 @@ fn in_turn(cluster: &Cluster, crowd: &Crowd, time: Duration, random: &Seeded) ->
     Ok(met)
 }
 
-/// One moment; afterwards all members run, and agree on a home.
+/// Injects one fault. Afterwards all members are running and agree on a home.
 fn blow(
     cluster: &Cluster,
     crowd: &Crowd,
@@ -260,7 +260,7 @@ pub fn kill(cluster: &Cluster, members: &[usize]) -> Result<()> {
     members
         .iter()
         .for_each(|member| cluster.members[*member].kill());
-    // Where enough live, they go on before the dead come back.
+    // If a majority survives, it must recover before the killed members return.
     if members.len() * 2 < cluster.members.len() {
         cluster.agreed()?;
     }
@@ -278,7 +278,7 @@ pub fn restart(cluster: &Cluster, member: usize) -> Result<()> {
     cluster.agreed().map(drop)
 }
 
-/// Who slept while others took its accounts ends by itself once it wakes.
+/// Freezes the home until others have taken over its accounts. It must exit when it is resumed.
 fn freeze(cluster: &Cluster, home: usize) -> Result<()> {
     let member = &cluster.members[home];
     let ended = member.ended_itself();

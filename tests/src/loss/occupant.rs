@@ -1,5 +1,5 @@
-//! Who is in rooms: talks in each in turn, and notes what it hears. Once its session is gone it enters again, and reads in the
-//! archives what it has missed.
+//! A room occupant, which talks in each room in turn and records what it receives. If it loses its session, it joins again and
+//! fetches the missed messages from the archives.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -15,25 +15,22 @@ use super::record::{Message, Record};
 use crate::load::connection::{Connection, Management};
 use crate::load::wire::{attribute, contains};
 
-/// Between two tries to reach a server that is starting.
+/// The pause between connection attempts.
 const PAUSE: Duration = Duration::from_millis(50);
-/// Who may leave does so when nothing has come for so long.
+/// At the end, an occupant leaves after this much silence.
 const QUIET: Duration = Duration::from_secs(4);
-/// At the longest it stays so long.
+/// The longest time that it stays after sending has ended.
 const STAYS_MAX: Duration = Duration::from_secs(90);
 
 /// One client that is in rooms.
 pub struct Occupant {
-    /// Where it connects.
     pub doors: Doors,
-    /// Its account.
     pub account: u32,
     /// Whether it comes and goes; half the time it resumes, half the time it enters anew.
     pub flaps: bool,
     /// Whether it always tries to resume instead. A client that abandons its session misses the errors queued there, and sends
     /// a refused message again after later ones have been stored.
     pub always_resumes: Arc<AtomicBool>,
-    /// Its random choices.
     pub random: Seeded,
     /// Whether its messages carry an origin-id.
     pub origin_ids: bool,
@@ -49,7 +46,7 @@ pub struct Occupant {
     pub leave: Arc<AtomicBool>,
 }
 
-/// How far it is with entering a room.
+/// The progress of joining a room.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 enum Stage {
     #[default]
@@ -69,11 +66,11 @@ pub struct Place {
     pub room: u32,
     /// All that was said there, as this client knows it.
     pub heard: Vec<Message>,
-    /// What came live to one session more than once.
+    /// Messages that one session received live more than once.
     pub repeated: Vec<Message>,
-    /// By what it learned each time that it was outside, though its session lived.
+    /// How it learned of each removal from the room while its session was alive.
     pub removed: Vec<String>,
-    /// What has happened to it, each with how much it had heard by then.
+    /// Its events, each with the number of messages received by then.
     pub story: Vec<(usize, String)>,
     record: Record,
     address: String,
@@ -90,7 +87,7 @@ pub struct Place {
 }
 
 impl Place {
-    /// Nobody there yet.
+    /// A client that has not joined yet.
     pub fn new(doors: &Doors, record: &Record, account: u32, room: u32) -> Place {
         Place {
             account,
@@ -127,7 +124,7 @@ impl Place {
         )
     }
 
-    /// Asks the archive for the page behind what is known.
+    /// The query for the archive page after the last known message.
     fn read(&mut self) -> String {
         self.happens("reads");
         self.stage = Stage::Reading;
@@ -157,7 +154,7 @@ impl Place {
         }
     }
 
-    /// Takes what comes from the room; what is to be sent then.
+    /// Handles a stanza from the room, and returns the stanza to send next, if any.
     fn take(&mut self, stanza: &[u8]) -> Option<String> {
         let kind = attribute(stanza, "type");
         let is_failure = kind == Some("error");
@@ -203,7 +200,7 @@ impl Place {
         None
     }
 
-    /// What is said now. Who sends something again gets its first reflection again.
+    /// Records a live message. A client that resends a message gets the original reflection again.
     fn hear(&mut self, id: String, message: Message) {
         let is_new = self.live.insert(id.clone());
         if !is_new && message.sender != self.account {
@@ -235,7 +232,7 @@ pub fn address(doors: &Doors, room: u32) -> String {
 struct State {
     places: Vec<Place>,
     outbox: Outbox,
-    /// What goes out again once the client is inside.
+    /// Messages to resend once the client has joined.
     again: VecDeque<Message>,
     numbers: HashMap<u32, u32>,
     turn: usize,
@@ -255,7 +252,7 @@ impl State {
 }
 
 impl Occupant {
-    /// Talks until told to stop, and stays until all has been said. What it heard.
+    /// Talks until it is stopped, stays until all senders have finished, and returns what it received.
     pub async fn run(self, places: Vec<Place>) -> Vec<Place> {
         let manner = Manner {
             resource: "room",
@@ -333,7 +330,7 @@ impl Occupant {
             && state.places.iter().all(has_all)
     }
 
-    /// Sees to what the last stream has left open.
+    /// Continues the work that the previous stream left unfinished.
     fn begin(&self, state: &mut State, channel: &mut Channel) {
         let connection = &mut channel.connection;
         // It has yet to hear what was said while it had no stream.
@@ -360,9 +357,9 @@ impl Occupant {
         }
     }
 
-    /// Until the stream ends, or it is done: then true.
+    /// Talks until the stream ends. Returns true if the client is done.
     async fn talk(&self, state: &mut State, channel: &mut Channel) -> bool {
-        // Who is in many rooms needs longer to get inside.
+        // Joining many rooms takes longer.
         let stays = Duration::from_millis(500 + self.random.below(3_000))
             * state.places.len().div_ceil(4) as u32;
         let began = Instant::now();
@@ -373,7 +370,7 @@ impl Occupant {
             let is_said = self.leave.load(Ordering::Relaxed);
             if self.flaps && !is_said && began.elapsed() > stays {
                 let has_talked = self.record.talks_since(self.account, began.into_std());
-                // On a busy machine it would else never get inside.
+                // Otherwise it might never finish joining on a busy machine.
                 if has_talked || !state.has_cut_early {
                     state.has_cut_early = !has_talked;
                     return false;
@@ -411,7 +408,7 @@ impl Occupant {
         false
     }
 
-    /// What is to go out again, and something new, once it is inside everywhere.
+    /// Once all rooms are joined, resends pending messages and sends a new one.
     fn say(&self, state: &mut State, connection: &mut Connection) {
         for place in &mut state.places {
             if place.stage == Stage::Outside {

@@ -1,4 +1,4 @@
-//! What a client has sent and the server has not answered for.
+//! A client's unacknowledged messages.
 
 use std::collections::VecDeque;
 
@@ -20,7 +20,7 @@ impl Outbox {
         }
     }
 
-    /// Whether the server has answered for everything.
+    /// Whether the server has acknowledged everything.
     pub fn is_empty(&self) -> bool {
         self.unanswered.is_empty()
     }
@@ -52,7 +52,7 @@ impl Outbox {
         again.collect()
     }
 
-    /// The server has answered for all up to its `h`.
+    /// Marks all messages up to the server's `h` as acknowledged.
     pub fn answered(&mut self, connection: &Connection) {
         let Some(management) = &connection.management else {
             return;

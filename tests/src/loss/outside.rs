@@ -1,4 +1,4 @@
-//! The same against a service that runs elsewhere: clients talk, and whatever happens to it others do.
+//! The loss test for an external deployment. It runs only the clients; the caller injects the faults.
 
 use std::io;
 use std::net::SocketAddr;
@@ -27,7 +27,7 @@ use crate::load::transport::Way;
 /// The seed selects the accounts of a run; the number of the first is below this. A failed run leaves its accounts behind:
 /// remove them before repeating its seed.
 const FIRST_MAX: u64 = 1 << 31;
-/// A page of an archive may take so long: the service has its own work.
+/// The timeout for reading one archive page from a busy database.
 const PAGE: Duration = Duration::from_secs(60);
 
 /// The service, and who makes accounts there.
@@ -56,10 +56,10 @@ pub struct Service {
     database: String,
 }
 
-/// Clients talk until the standard input ends; then everything is looked at.
+/// Runs the clients until standard input ends, and then checks the result.
 ///
 /// # Errors
-/// A broken promise, or a service that does not do as it is told.
+/// If a guarantee is broken, or the service fails a request.
 pub async fn run(options: &Options, service: &Service) -> Result<()> {
     let password = std::env::var("EIDER_PASSWORD");
     let password = password.context("EIDER_PASSWORD, the administrator's password")?;
@@ -105,9 +105,9 @@ impl Service {
         Ok(Clients { endpoint, keys })
     }
 
-    /// Reads the archives beside the servers, which go on.
+    /// Reads the archives directly while the servers keep running.
     async fn judge(&self, seen: &Seen) -> Result<Verdict> {
-        // The storage brings tables up to date as it opens: here they are somebody else's.
+        // Opening the storage runs migrations, but this database belongs to the deployment.
         let mark = if self.database.contains('?') {
             '&'
         } else {

@@ -1,5 +1,5 @@
-//! The owner of the rooms changes all the time who is what there. What was answered holds from then on, whatever ends the server;
-//! what was not answered may hold or not.
+//! The rooms' owner changes affiliations continuously. A confirmed change must survive any fault; an unconfirmed one may or may
+//! not take effect.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use super::record::is_outcome_unknown;
 use crate::load::connection::Connection;
 use crate::load::wire::{attribute, text_after};
 
-/// What somebody becomes in turn.
+/// The affiliations that each person cycles through.
 const AFFILIATIONS: [&str; 3] = ["member", "admin", "none"];
 /// Between two changes, and between two tries to reach a server.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -24,9 +24,7 @@ static NEXT_ID: AtomicU64 = AtomicU64::new(0);
 
 /// The account that has made the rooms.
 pub struct Owner {
-    /// Where it connects.
     pub doors: Doors,
-    /// Its account.
     pub account: u32,
     /// Addresses of the rooms, by their numbers.
     pub rooms: Vec<(u32, String)>,
@@ -36,24 +34,24 @@ pub struct Owner {
     pub stop: Arc<AtomicBool>,
 }
 
-/// What the lists of the rooms have to say.
+/// The expected affiliation lists.
 #[derive(Default, Clone)]
 pub struct Lists {
-    /// What a person may be in a room: what was answered last, and what has had no answer since.
+    /// A person's allowed affiliations in a room: the last confirmed one, and any unconfirmed ones since.
     may_be: BTreeMap<(u32, String), Vec<String>>,
-    /// What else became of the changes of a person in a room, for a finding.
+    /// The history of a person's changes in a room, for error reports.
     stories: BTreeMap<(u32, String), Vec<String>>,
     asked: usize,
     /// Changes that were answered with success.
     pub answered: usize,
-    /// What did not hold.
+    /// Confirmed changes that were lost.
     pub undone: Vec<String>,
 }
 
-/// Everybody on the lists of one room, with what they are.
+/// The affiliations in one room, by JID.
 pub type Listed = HashMap<String, String>;
 
-/// What somebody is: the reason tells each change from all others.
+/// An affiliation with its reason, which identifies the change.
 pub fn standing(affiliation: &str, reason: Option<&str>) -> String {
     match affiliation {
         "none" => "none".to_owned(),
@@ -62,7 +60,7 @@ pub fn standing(affiliation: &str, reason: Option<&str>) -> String {
 }
 
 impl Lists {
-    /// Compares what a room says with what it may say. From now on that holds.
+    /// Checks a room's lists against the allowed values, and expects the listed ones from now on.
     pub fn look(&mut self, room: u32, listed: &Listed) {
         let here = self.may_be.iter_mut().filter(|((at, _), _)| *at == room);
         for (key @ (_, person), may_be) in here {
@@ -95,7 +93,7 @@ impl Owner {
         while !self.stop.load(Ordering::Relaxed) {
             let opened = channel::open(&self.doors, self.account, &manner, None).await;
             if let Ok(mut channel) = opened {
-                // It ends with the stream, or where the rooms cannot be read: then it looks again.
+                // This returns when the stream ends or the lists cannot be read. The next attempt checks them again.
                 let _ = self.work(&mut channel.connection, &mut lists).await;
             }
             tokio::time::sleep(PAUSE).await;
@@ -103,7 +101,7 @@ impl Owner {
         lists
     }
 
-    /// Looks at the lists first: whoever was there before may have ended since the last answer.
+    /// Checks the lists first, because the server may have crashed since the last response.
     async fn work(&self, connection: &mut Connection, lists: &mut Lists) -> Result<()> {
         for (room, address) in &self.rooms {
             let listed = read(connection, address).await?;
@@ -171,7 +169,7 @@ async fn read(connection: &mut Connection, room: &str) -> Result<Listed> {
 }
 
 async fn ask(connection: &mut Connection, room: &str, kind: &str, item: &str) -> Result<Vec<u8>> {
-    // A home that dies behind its answer brings a second one, which must not be taken for that of the next request.
+    // A home that crashes after responding causes a second response, which must not match the next request.
     let id = NEXT_ID.fetch_add(1, Ordering::Relaxed).to_string();
     connection.push(&format!(
         "<iq type='{kind}' id='{id}' to='{room}'><query xmlns='http://jabber.org/protocol/muc#admin'>{item}</query></iq>"

@@ -32,18 +32,18 @@ pub const OF_OUTBOX: [&str; 5] = [
     "outbox-confirmed",
     "outbox-cleared",
 ];
-/// Whoever has just started, or taken the accounts over, loads a room.
+/// Reached when a room is loaded, after a start or a failover.
 const LOADED: &str = "room-loaded";
 
-/// A kill that does not come is given up after this.
+/// The timeout for reaching a fault point.
 const HIT_MAX: Duration = Duration::from_secs(180);
-/// Between two looks whether it has come.
+/// The polling interval.
 const LOOK: Duration = Duration::from_millis(5);
 /// Where members have loaded all rooms, the next one stops after this. The time grows until a kill comes, because a slow
 /// cluster may not have loaded any room yet.
 const SERVES: Duration = Duration::from_secs(4);
 
-/// Up to so often a point is met before the kill: some come with each message, some once for many.
+/// The most times that a point is passed before the kill. Some are reached for every message, others rarely.
 fn times_max(point: &str) -> u64 {
     match point {
         "acknowledgement-read" | "debt-cleared" => 40,
@@ -55,8 +55,8 @@ fn times_max(point: &str) -> u64 {
     }
 }
 
-/// Where the how many-th run kills itself. Every second does so while clients have just come back and sent again what the last
-/// one cut off.
+/// The fault point and count for run number `run`. Every second run is killed just after clients have reconnected and resent
+/// their messages.
 fn place(point: &str, run: u32, random: &Seeded) -> String {
     let times_max = match run % 2 {
         0 => times_max(point),
@@ -65,7 +65,7 @@ fn place(point: &str, run: u32, random: &Seeded) -> String {
     format!("{point}:{}", 1 + random.below(times_max))
 }
 
-/// Has the server kill itself so often, and starts it again; how often it came to that.
+/// Makes the server kill itself `hits` times, restarting it each time. Returns the number of kills.
 pub async fn hit(server: &mut Server, point: &str, hits: u32, random: &Seeded) -> Result<u32> {
     let mut killed = 0;
     for run in 0..hits {
@@ -107,7 +107,7 @@ async fn start(server: &mut Server, place: &str) -> Result<()> {
     server.launch().await
 }
 
-/// The same after a run that ends as it is told to: clients that are in rooms have their sessions still.
+/// Restarts with the fault point after a graceful shutdown, so that occupants keep their sessions.
 async fn take_over(server: &mut Server, place: &str, random: &Seeded) -> Result<()> {
     start(server, "").await?;
     tokio::time::sleep(Duration::from_millis(300 + random.below(1_200))).await;
@@ -115,8 +115,7 @@ async fn take_over(server: &mut Server, place: &str, random: &Seeded) -> Result<
     server.restart().await.map(drop)
 }
 
-/// Has members kill themselves so often, and starts them again.
-/// How often it came to that.
+/// Makes members kill themselves repeatedly, restarting them each time. Returns the number of kills.
 pub fn hit_members(
     cluster: &Cluster,
     crowd: &Crowd,
@@ -176,7 +175,7 @@ fn hit_homes(
     Ok(killed)
 }
 
-/// All members anew: only from its start on does one know where it is to kill itself.
+/// Restarts all members, because a fault point can only be set at startup.
 fn start_members(cluster: &Cluster, place: impl Fn(u32) -> String) -> Result<()> {
     cluster.members.iter().for_each(|member| member.kill());
     for (member, run) in cluster.members.iter().zip(0..) {

@@ -1,4 +1,4 @@
-//! Power cuts: takes back what was written and not synced (powercut.c says how it is noted).
+//! Simulates power cuts by undoing unsynced writes, which powercut.c records.
 
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -16,7 +16,7 @@ struct Write {
     new: Vec<u8>,
 }
 
-/// The layer, built for a run, and the journals of one server.
+/// The library built from powercut.c, and the journals of one server.
 pub struct PowerCut {
     library: PathBuf,
     data: PathBuf,
@@ -24,7 +24,7 @@ pub struct PowerCut {
 }
 
 impl PowerCut {
-    /// Builds the layer with the system's C compiler; `data` is the directory whose files forget.
+    /// Builds the library with the system's C compiler. Files in `data` lose their unsynced writes.
     pub fn new(directory: &Path, data: &Path) -> Result<PowerCut> {
         let source = directory.join("powercut.c");
         let library = directory.join("powercut.so");
@@ -55,8 +55,7 @@ impl PowerCut {
         ]
     }
 
-    /// After the kill: unsynced writes are gone, in every other cut only a random part of them.
-    /// How many writes were taken back.
+    /// After a kill, undoes all unsynced writes, or a random part of them. Returns how many were undone.
     pub fn cut(&self, all: bool, random: &Seeded) -> Result<usize> {
         let mut undone = 0;
         let mut entries = fs::read_dir(&self.journal)?.collect::<Result<Vec<_>, _>>()?;

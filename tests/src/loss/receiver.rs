@@ -17,14 +17,14 @@ use crate::load::connection::Management;
 use crate::load::fast::Device;
 
 const PAUSE: Duration = Duration::from_millis(50);
-/// How long one of thousands looks at nothing but its stream.
+/// How long a waiting receiver reads its stream before it checks anything else.
 const WAITS: Duration = Duration::from_secs(1);
-/// Logins that are under way of thousands who wait. This program has no more processors than the servers beside it, and a
-/// login that takes longer than its client waits has cost both for nothing.
+/// Limits the concurrent logins of waiting receivers. They share the CPU with the servers, and a login that times out wastes work
+/// on both sides.
 static LOGINS: Semaphore = Semaphore::const_new(64);
 /// A collecting receiver that has all it expects waits this long for duplicates and unacknowledged messages.
 const QUIET: Duration = Duration::from_secs(4);
-/// At the longest it collects for.
+/// The time limit for collecting.
 const COLLECT_MAX: Duration = Duration::from_secs(90);
 
 /// How a receiver behaves while messages are sent.
@@ -49,7 +49,7 @@ pub enum Habit {
 }
 
 impl Habit {
-    /// All that there is one account of, in their order.
+    /// The habits that have one account each, in account order.
     pub const ALL: [Habit; 6] = [
         Habit::Online,
         Habit::Flapping,
@@ -93,21 +93,15 @@ impl Habit {
 /// One receiving resource.
 #[derive(Clone)]
 pub struct Receiver {
-    /// Where it connects.
     pub doors: Doors,
-    /// Its account.
     pub account: u32,
-    /// How it behaves.
     pub habit: Habit,
-    /// Its resource.
     pub resource: &'static str,
-    /// Its priority.
     pub priority: i8,
     /// Its client ID and token, for Bind 2.
     pub device: Device,
     /// How far it has fetched its archive.
     pub catch_up: CatchUp,
-    /// Where it notes what came.
     pub record: Record,
     /// Set when it shall leave.
     pub stop: Arc<AtomicBool>,
@@ -140,7 +134,7 @@ impl Receiver {
         channel::open(&self.doors, self.account, manner, old).await
     }
 
-    /// Receives for `time` or until the connection breaks; false then. `came` is told of each stanza.
+    /// Receives for `time`, calling `came` for each stanza. Returns false if the connection breaks.
     async fn listen(
         &mut self,
         channel: &mut Channel,
@@ -170,7 +164,7 @@ impl Receiver {
         open
     }
 
-    /// Notes a stanza; the message it delivers, if it is no copy.
+    /// Records a stanza, and returns its message unless it is a carbon copy.
     fn note(&self, stanza: &[u8]) -> Option<Message> {
         if stanza.starts_with(b"<message")
             && let Some(message) = channel::body(stanza).and_then(Message::parse)

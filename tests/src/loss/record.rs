@@ -8,12 +8,12 @@ use parking_lot::Mutex;
 
 use crate::load::wire::{attribute, contains};
 
-/// So long before a message something may have happened that it waits for.
+/// An event up to this long before a message may have delayed it.
 const BEFORE: Duration = Duration::from_secs(5);
 /// The number of a client's last events that a failure reports.
 const EVENTS_REPORTED: usize = 12;
 
-/// One message: who sent it, and the how many-th it was for this recipient.
+/// Identifies a message by sender, recipient and sequence number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Message {
     /// Number of the sender's account.
@@ -50,7 +50,7 @@ impl Message {
 pub enum Fate {
     /// Sent, no answer yet.
     Sent,
-    /// The server has answered for it.
+    /// The server has acknowledged it.
     Acknowledged,
     /// The server returned it as not stored: no promise was made.
     Refused,
@@ -80,14 +80,12 @@ pub type Order = BTreeMap<(u32, &'static str, Way), Vec<Message>>;
 /// A message, and how long it waited for its answer.
 #[derive(Debug, Clone, Copy)]
 pub struct Wait {
-    /// The message.
     pub message: Message,
     since: Instant,
-    /// For how long.
     pub time: Duration,
 }
 
-/// Something that answers may have waited for.
+/// An event that may have delayed acknowledgements.
 #[derive(Debug, Clone)]
 struct Event {
     at: Instant,
@@ -110,9 +108,9 @@ struct Inner {
     sent: BTreeMap<Message, Fate>,
     /// The error stanza of each returned message.
     errors: HashMap<Message, String>,
-    /// What waits for an answer, since when.
+    /// The unanswered messages, and when each was sent.
     waiting: HashMap<Message, Instant>,
-    /// The longest of each sender.
+    /// Each sender's longest wait.
     waits: BTreeMap<u32, Wait>,
     events: Vec<Event>,
     is_throttled: bool,
@@ -146,7 +144,7 @@ impl Record {
         inner.waiting.insert(message, Instant::now());
     }
 
-    /// What became of it.
+    /// Records a message's outcome.
     pub fn fate(&self, message: Message, fate: Fate) {
         let mut inner = self.0.lock();
         inner.sent.insert(message, fate);
@@ -202,7 +200,7 @@ impl Record {
         }
     }
 
-    /// A client has counted this message as the how many-th stanza of its stream.
+    /// Records that a client received this message as stanza number `place` of its stream.
     pub fn counted(&self, client: Client, place: u32, message: Message) {
         let mut inner = self.0.lock();
         inner.again += usize::from(inner.acknowledged.contains(&(client, message)));
@@ -210,7 +208,7 @@ impl Record {
         waiting.push_back((place, message));
     }
 
-    /// A client has told the server that it has all up to this place.
+    /// Records that a client has acknowledged all stanzas up to `place`.
     pub fn told(&self, client: Client, place: u32) {
         let mut inner = self.0.lock();
         let inner = &mut *inner;
@@ -235,12 +233,12 @@ impl Record {
         self.0.lock().errors.get(&message).cloned()
     }
 
-    /// How many clients have been there.
+    /// The number of clients that have connected.
     pub fn came(&self) -> usize {
         self.0.lock().came.len()
     }
 
-    /// A resource was bound anew: what it gets may have come before.
+    /// Records a new session, which may receive messages that an earlier one already had.
     pub fn bound(&self, account: u32, resource: &'static str) {
         let mut inner = self.0.lock();
         inner.came.insert((account, resource));
@@ -262,17 +260,17 @@ impl Record {
         }
     }
 
-    /// How often that was.
+    /// The number of resumption attempts.
     pub fn returned(&self) -> usize {
         self.0.lock().returned
     }
 
-    /// Those whose session was gone.
+    /// The clients that could not resume, and how long each was away.
     pub fn anew(&self) -> Vec<(Client, Duration)> {
         self.0.lock().anew.clone()
     }
 
-    /// So long a client that wants to stay had no stream.
+    /// Records how long a client was involuntarily disconnected.
     pub fn away(&self, time: Duration) {
         let mut inner = self.0.lock();
         inner.longest_away = inner.longest_away.max(time);
@@ -288,7 +286,7 @@ impl Record {
         self.0.lock().waits.values().copied().collect()
     }
 
-    /// Notes what answers may wait for: what happened to one sender, or to all.
+    /// Records an event that may delay answers, for one sender or for all.
     pub fn happened(&self, sender: Option<u32>, what: String) {
         let at = Instant::now();
         self.0.lock().events.push(Event { at, sender, what });
@@ -307,7 +305,7 @@ impl Record {
         self.happened(Some(sender), format!("{FAILED}: {error:#}"));
     }
 
-    /// What happened to all, or to its sender, while a message waited and shortly before, each with its time from sending on.
+    /// The events that affected a message's sender during its wait or shortly before, timed relative to the sending.
     pub fn meanwhile(&self, wait: &Wait) -> Vec<String> {
         let inner = self.0.lock();
         let events = inner.events.iter().filter(|event| {
@@ -322,7 +320,7 @@ impl Record {
         told.collect()
     }
 
-    /// Whether this sender has an answer to what it sent after that.
+    /// Whether this sender has an answer to a message sent after `time`.
     pub fn talks_since(&self, sender: u32, time: Instant) -> bool {
         let answered = self.0.lock().answered.get(&sender).copied();
         answered.is_some_and(|sent| sent > time)

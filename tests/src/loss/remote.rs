@@ -1,4 +1,4 @@
-//! The same with most of those who receive, and one who sends, at another server.
+//! The loss test with federation: most receivers and one sender are on a remote server.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use crate::load::server::HOST;
 
 /// The other server's host.
 pub const FAR: &str = "far.example";
-/// What happens to it, and on the way there.
+/// The faults of the remote server and the link to it.
 pub const BLOWS: [Moment; 2] = [Moment::OtherServer, Moment::NoWay];
 
 /// The other server, and the network between the two.
@@ -34,7 +34,7 @@ pub struct Remote {
     relays: Vec<Relay>,
 }
 
-/// What a server has to be told to reach a domain at that port. Neither has a certificate that the other knows.
+/// The configuration for reaching `domain` at `port`. Neither server trusts the other's certificate.
 fn reaching(domain: &str, port: u16) -> String {
     format!(
         "[federation]\npause_seconds = 1\npause_max_seconds = 1\n\
@@ -45,7 +45,7 @@ fn reaching(domain: &str, port: u16) -> String {
 }
 
 impl Remote {
-    /// Where the options want one. It runs, with its accounts; there is no way to it yet.
+    /// Starts the remote server with its accounts, if the options ask for it. It is not reachable yet.
     pub async fn start(options: &Options) -> Result<Option<Self>> {
         if !options.remote {
             return Ok(None);
@@ -63,12 +63,12 @@ impl Remote {
         }))
     }
 
-    /// What the server under test has to be told.
+    /// The configuration for the server under test.
     pub fn config(&self) -> String {
         reaching(FAR, self.ports[0])
     }
 
-    /// Opens both ways; the same doors, with some accounts here. `here`: where the server under test takes other servers.
+    /// Connects the servers, and adds the remote accounts to `doors`. `here` has the federation addresses of the local server.
     pub async fn connect(&mut self, here: Vec<SocketAddr>, doors: Doors) -> Result<Doors> {
         let there = Vec::from_iter(self.server.server_address());
         for (port, targets) in self.ports.into_iter().zip([there, here]) {
@@ -77,10 +77,10 @@ impl Remote {
         Ok(doors.with_far(FAR, (self.server.address, self.server.port).into()))
     }
 
-    /// One of [`BLOWS`], so often.
+    /// Injects one of [`BLOWS`], `times` times.
     pub async fn meet(&self, moment: Moment, times: u32, random: &Seeded) -> Result<u32> {
         for time in 0..times {
-            // Every second comes while the last one is being made good.
+            // Every second fault hits during the recovery from the previous one.
             let pause = match time % 2 {
                 0 => 1_200 + random.below(1_200),
                 _ => 100 + random.below(1_000),
@@ -99,7 +99,7 @@ impl Remote {
     }
 }
 
-/// Compares what was seen with what is stored, also at the other server, which ends for that.
+/// Compares the observations with what both servers have stored. This stops the remote server.
 pub async fn judge(
     seen: &Seen,
     storage: Arc<dyn Storage>,

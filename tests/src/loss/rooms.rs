@@ -1,4 +1,4 @@
-//! Rooms that some of the crowd are in, and whether all of them have heard the same there.
+//! The rooms of a run, and the check that all occupants received the same messages.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -21,13 +21,13 @@ use crate::load::wire::attribute;
 pub const ROOMS: u32 = 2;
 /// Each is in all rooms; the last comes and goes.
 const OCCUPANTS: u32 = 5;
-/// The first of them send origin-ids.
+/// This many occupants use origin-ids.
 const WITH_ORIGIN_IDS: u32 = 2;
-/// In rooms so many times less is said than to accounts.
+/// The message rate in rooms is the chat rate divided by this.
 const CALMER: u32 = 2;
-/// So many more get affiliations, and have no account.
+/// Additional JIDs without an account that get affiliations.
 const STRANGERS: u32 = 3;
-/// So long the last answers are waited for.
+/// The timeout for the last acknowledgements.
 const LAST_ANSWERS: Duration = Duration::from_secs(120);
 
 /// Accounts that are in rooms.
@@ -83,7 +83,7 @@ impl Rooms {
                 flaps,
                 always_resumes: Arc::clone(&always_resumes),
                 random: options.random(&format!("occupant {account}")),
-                // What is sent again by who has not tried to resume is known by them alone.
+                // If a client resends without trying to resume, only the origin-id identifies the duplicate.
                 origin_ids: flaps || account < first + WITH_ORIGIN_IDS,
                 interval,
                 window: options.window,
@@ -114,12 +114,12 @@ impl Rooms {
         })
     }
 
-    /// Notes what happens to all.
+    /// Records a fault that affects all occupants.
     pub fn meets(&self, what: &str) {
         self.record.happened(None, what.to_owned());
     }
 
-    /// Nothing new is said, and once all is answered for, everybody leaves.
+    /// Stops sending, waits for all acknowledgements, and lets the occupants leave.
     pub async fn end(self) -> Result<Heard> {
         self.stop.store(true, Ordering::Relaxed);
         let began = Instant::now();
@@ -137,7 +137,7 @@ impl Rooms {
     }
 }
 
-/// A room that outlasts its occupants.
+/// Creates a persistent room.
 pub async fn make(doors: &Doors, owner: u32, room: &str) -> Result<()> {
     let manner = Manner {
         resource: "owner",
@@ -165,8 +165,8 @@ pub async fn make(doors: &Doors, owner: u32, room: &str) -> Result<()> {
 }
 
 impl Heard {
-    /// What was acknowledged has to be in the room's archive once, and what is there has to have come to all, in its order.
-    /// Affiliations are as they were changed last.
+    /// Checks that each acknowledged message is archived once, that all occupants received the archived messages in order, and
+    /// that affiliations match their last change.
     pub async fn judge(&self, verdict: &mut Verdict, storage: &dyn Storage) -> Result<()> {
         let (mut archives, mut lists) = (HashMap::new(), self.lists.clone());
         for (room, address) in &self.addresses {

@@ -24,9 +24,9 @@ use crate::load::postgres::Postgres;
 use crate::load::scram::KeyCache;
 use crate::load::server::{Archive, Engine, HOST, Kind, Plan, Rosters, Server, Site, eider_binary};
 
-/// A kill that does not come is given up after this.
+/// The timeout for an expected kill.
 const KILL_MAX: Duration = Duration::from_secs(60);
-/// Clients that should have resumed, told one by one.
+/// The most failed resumptions that are reported individually.
 const ANEW_TOLD_MAX: usize = 20;
 
 /// `loss --help`.
@@ -182,7 +182,7 @@ impl Options {
         self.partitions > 0 || self.outages > 0 || self.delays.is_some()
     }
 
-    /// What is done, and how often.
+    /// The faults to inject, each with its count.
     fn moments(&self) -> Vec<(Moment, u32)> {
         if self.members > 1 {
             return self.moments_of_members();
@@ -207,7 +207,7 @@ impl Options {
             .collect()
     }
 
-    /// Those that are the same for one server and for members.
+    /// The fault points, which are the same for a single server and a cluster.
     fn points(&self) -> impl Iterator<Item = (Moment, u32)> {
         let of_rooms = points::OF_ROOMS.into_iter().filter(|_| self.rooms);
         let points: &[&str] = if self.remote {
@@ -382,7 +382,7 @@ async fn run_in(options: &Options, directory: PathBuf) -> Result<()> {
     Ok(())
 }
 
-/// A server, without syncs where that is to be seen to lose.
+/// Starts a server, without syncs if the run is meant to demonstrate loss.
 async fn start(options: &Options, site: &mut Site, plan: &Plan) -> Result<Server> {
     let mut server = Server::start(Kind::Eider, site, plan).await?;
     if options.no_sync {
@@ -393,7 +393,7 @@ async fn start(options: &Options, site: &mut Site, plan: &Plan) -> Result<Server
     Ok(server)
 }
 
-/// Clients talk while the server meets the moments one after another; then everything is looked at.
+/// Injects the faults one after another while clients talk, and then checks the result.
 async fn one(
     options: &Options,
     site: &mut Site,
@@ -471,7 +471,7 @@ async fn kill_blindly(server: &mut Server, kills: u32, random: &Seeded) -> Resul
             .launch()
             .await
             .context("starting again after a kill")?;
-        // Every second comes while clients have just come back and sent again what the last one cut off.
+        // Every second kill hits just after clients have reconnected and resent their messages.
         let pause = match kill % 2 {
             0 => 300 + random.below(1_200),
             _ => 20 + random.below(180),
@@ -483,7 +483,7 @@ async fn kill_blindly(server: &mut Server, kills: u32, random: &Seeded) -> Resul
     Ok(kills)
 }
 
-/// Kills once a second for so many seconds, whatever the server is at.
+/// Kills the server once a second, whatever it is doing.
 async fn kill_each_second(server: &mut Server, seconds: u32) -> Result<u32> {
     let mut second = tokio::time::interval(Duration::from_secs(1));
     second.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -496,7 +496,7 @@ async fn kill_each_second(server: &mut Server, seconds: u32) -> Result<u32> {
     Ok(seconds)
 }
 
-/// Cuts the power so often: killed, what was not synced taken back, started again.
+/// Simulates power cuts: kills the server, undoes its unsynced writes, and restarts it.
 async fn cut_power(
     server: &mut Server,
     site: &Site,
@@ -528,7 +528,7 @@ async fn cut_power(
     Ok(cuts)
 }
 
-/// Kills PostgreSQL so often under a server that goes on.
+/// Kills PostgreSQL `kills` times while the server keeps running.
 async fn kill_database(site: &mut Site, crowd: &Crowd, kills: u32, random: &Seeded) -> Result<u32> {
     let postgres = site
         .postgres
@@ -546,7 +546,7 @@ async fn kill_database(site: &mut Site, crowd: &Crowd, kills: u32, random: &Seed
     Ok(kills)
 }
 
-/// Promotes a standby so often under a server that goes on, and says after how long messages are stored again.
+/// Promotes a standby repeatedly while the server keeps running, and prints the time until messages are stored again.
 async fn promote(site: &mut Site, crowd: &Crowd, promotions: u32, random: &Seeded) -> Result<u32> {
     let primary = site.postgres.as_mut();
     let primary = primary.context("this moment needs PostgreSQL")?;
@@ -583,7 +583,7 @@ async fn promote(site: &mut Site, crowd: &Crowd, promotions: u32, random: &Seede
     Ok(promotions)
 }
 
-/// Stops the server by SIGTERM so often, and starts it again.
+/// Stops the server with SIGTERM and restarts it, `drains` times.
 async fn drain(server: &mut Server, drains: u32, random: &Seeded) -> Result<u32> {
     for _ in 0..drains {
         tokio::time::sleep(Duration::from_millis(300 + random.below(1_200))).await;

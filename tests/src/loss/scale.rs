@@ -8,10 +8,10 @@ use tokio::task::block_in_place;
 use crate::harness::Cluster;
 use crate::harness::postgres::Postgres;
 
-/// So many times as many members are there in between.
+/// The factor by which the cluster grows.
 const GROWTH: u8 = 3;
 
-/// Starts so many members of a larger plan.
+/// Starts `members` members, and prepares those that join later.
 pub fn begin(members: u8, extra: &str) -> Result<Cluster> {
     let database = Postgres::start(&["fsync=off", "max_connections=500"])?;
     let cluster = Cluster::plan(Arc::new(database), members * GROWTH, extra)?;
@@ -21,7 +21,7 @@ pub fn begin(members: u8, extra: &str) -> Result<Cluster> {
     Ok(cluster)
 }
 
-/// [`scale`], so often.
+/// Repeats [`scale`].
 pub async fn many(cluster: &Cluster, times: u32) -> Result<u32> {
     for _ in 0..times {
         scale(cluster).await?;
@@ -29,7 +29,7 @@ pub async fn many(cluster: &Cluster, times: u32) -> Result<u32> {
     Ok(times)
 }
 
-/// Starts all others at once, then takes as many out for ever, those first that were there before.
+/// Starts all other members at once, and then removes as many, beginning with the original ones.
 async fn scale(cluster: &Cluster) -> Result<()> {
     let before = cluster.running();
     let others = (0..cluster.members.len()).filter(|member| !before.contains(member));
@@ -54,7 +54,7 @@ fn tell_shares(cluster: &Cluster) -> Result<()> {
     Ok(())
 }
 
-/// As an operator does it. The member gives everything away, and ends by itself.
+/// Removes a member as an operator would. It hands over its slots and exits.
 async fn retire(cluster: &Cluster, member: usize) -> Result<()> {
     let status = cluster.status(member).await?;
     let id = status["member"].as_str().unwrap_or_default();

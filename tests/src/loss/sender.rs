@@ -12,18 +12,15 @@ use super::outbox::Outbox;
 use super::record::{Message, Record};
 use crate::load::connection::{Connection, Management};
 
-/// Between two tries to reach a server that is starting.
+/// The pause between connection attempts.
 const PAUSE: Duration = Duration::from_millis(50);
 /// After sending has stopped, the last acknowledgements are waited for this long.
 const LAST_ANSWERS: Duration = Duration::from_secs(20);
 
 /// One sending account.
 pub struct Sender {
-    /// Where it connects.
     pub doors: Doors,
-    /// Its account.
     pub account: u32,
-    /// Whom it writes to.
     pub recipients: Vec<u32>,
     /// Whether it uses stream management. Without it nothing is ever acknowledged and nothing sent again: what it sent
     /// is there once or not at all, in its order, and delivered where it is in the recipient's archive.
@@ -34,7 +31,6 @@ pub struct Sender {
     pub interval: Duration,
     /// The maximum number of unanswered messages.
     pub window: Option<usize>,
-    /// Where it notes what happened.
     pub record: Record,
     /// Set when nothing new is to be sent.
     pub stop: Arc<AtomicBool>,
@@ -48,7 +44,7 @@ struct State {
 }
 
 impl Sender {
-    /// Sends until told to stop, then until everything is answered for.
+    /// Sends until it is stopped, and then waits for all acknowledgements.
     pub async fn run(self) {
         let manner = Manner {
             resource: "s",

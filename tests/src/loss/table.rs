@@ -8,7 +8,6 @@ use crate::load::server::Engine;
 pub const HEAD: &str = "engine    archive  moment                kills   sent  acknowledged  refused  copies  again  missing  \
                     undelivered  twice  repeated  disordered  unlike archive  removed      undone   stale  longest away  longest wait  resumed";
 
-/// One row.
 fn line(options: &Options, name: &str, killed: u32, verdict: &Verdict) -> String {
     format!(
         "{:<9} {:<7}  {name:<21} {killed:>5}  {:>5}  {:>12}  {:>7}  {:>6}  {:>5}  {:>7}  {:>11}  {:>5}  {:>8}  {:>10}  {:>14}  {:>7}  {:>10}  {:>6}  {:>9} ms  {:>9} ms  {}/{}",

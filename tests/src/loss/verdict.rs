@@ -1,4 +1,4 @@
-//! What was promised against what is there.
+//! Compares what was acknowledged with what was stored and delivered.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
@@ -14,7 +14,6 @@ use super::rooms::Heard;
 /// Counts of the closing table; from [`Verdict::missing`] on they have to be zero.
 #[derive(Debug, Default, Clone)]
 pub struct Verdict {
-    /// Messages sent.
     pub sent: usize,
     /// Of them acknowledged.
     pub acknowledged: usize,
@@ -28,9 +27,9 @@ pub struct Verdict {
     pub copies: usize,
     /// How often a client came back with a session to resume.
     pub returned: usize,
-    /// Those that had to begin anew, and how long they had been away.
+    /// The clients that could not resume, and how long each was away.
     pub anew: Vec<(Client, Duration)>,
-    /// The longest time that a client that wants to stay had no stream.
+    /// The longest time that a client was involuntarily disconnected.
     pub longest_away: Duration,
     /// The longest time that a message waited for its answer.
     pub longest_wait: Duration,
@@ -44,23 +43,23 @@ pub struct Verdict {
     pub undelivered: usize,
     /// More than once in one archive, or there although it was refused: its sender would send it again.
     pub twice: usize,
-    /// Come to one session more than once.
+    /// Delivered to one session more than once.
     pub repeated: usize,
     /// Later in an archive, or at a receiver, than a message sent after it.
     pub disordered: usize,
-    /// Come live to a resource in another order than the archive's.
+    /// Delivered live in a different order than the archive's.
     pub unlike_archive: usize,
-    /// Put outside a room although the session lived on.
+    /// Occupants that were removed from a room although their session survived.
     pub removed: usize,
-    /// Affiliations in a room that were changed, as was answered, and are not what they were changed to.
+    /// Confirmed affiliation changes that were lost.
     pub undone: usize,
     /// Entries of contact and occupant lists that were wrong or missing at the end.
     pub stale: usize,
-    /// The first findings, told one by one.
+    /// Descriptions of the first findings.
     pub findings: Vec<String>,
 }
 
-/// Findings that are told one by one.
+/// The most findings that are described.
 const FINDINGS_MAX: usize = 20;
 
 impl Verdict {
@@ -132,14 +131,14 @@ impl Verdict {
     }
 }
 
-/// Which accounts are what.
+/// The accounts, grouped by the guarantees that apply to them.
 pub struct Accounts {
     /// Those that archive, with their addresses.
     pub archiving: HashMap<u32, String>,
     /// Those with one resource: what comes to it comes in order, owed or live.
     pub single: HashSet<u32>,
-    /// Those that may miss what was on its way: without stream management a message is delivered once the server has written
-    /// it, and what lies between that and its client may end with it.
+    /// Accounts that may miss messages in transit. Without stream management, a message counts as delivered once the server has
+    /// written it, and a crash can still lose it.
     pub unsure: HashSet<u32>,
 }
 
@@ -147,7 +146,6 @@ pub struct Accounts {
 pub struct Seen {
     /// What senders and receivers noted.
     pub record: Record,
-    /// Who they are.
     pub accounts: Accounts,
     /// What was heard in rooms.
     pub rooms: Option<Heard>,
@@ -157,7 +155,7 @@ pub struct Seen {
     pub phones: Vec<String>,
 }
 
-/// What the archives have. `far`: the storage of the other server, where there is one.
+/// Reads the archives. `far` is the remote server's storage, if there is one.
 async fn archives(
     seen: &Seen,
     storage: &dyn Storage,
@@ -170,7 +168,7 @@ async fn archives(
         let id = storage.account_id(host, localpart).await?;
         let id = id.with_context(|| format!("{jid} is gone"))?;
         let mut messages = archived(storage, id).await?;
-        // What another server has returned, its sender has sent all the same.
+        // A message that the remote server bounced still counts as sent.
         let is_returned =
             |one: &Message| one.sender == *account && seen.record.error(*one).is_some();
         messages.retain(|one| far.is_none() || !is_returned(one));
@@ -179,7 +177,7 @@ async fn archives(
     Ok(archives)
 }
 
-/// Compares. `far`: the storage of the other server, where there is one.
+/// Compares the observations with the archives. `far` is the remote server's storage, if there is one.
 pub async fn verdict(
     seen: &Seen,
     storage: &dyn Storage,
@@ -212,7 +210,7 @@ pub async fn verdict(
     let archive = archives(seen, storage, far).await?;
     judge_archives(&mut verdict, record, &archive);
     let mut got = by_account(&received);
-    // Whoever acknowledges a copy has the message: nobody is owed it any more.
+    // Acknowledging a carbon copy also settles the delivery debt.
     let copies = orders.iter().filter(|((.., way), _)| *way == Way::Copied);
     got.extend(copies.flat_map(|((account, ..), messages)| {
         let account = *account;
@@ -251,7 +249,7 @@ pub async fn verdict(
     Ok(verdict)
 }
 
-/// What was acknowledged, or is in the recipient's archive, has to have come.
+/// Every message that was acknowledged, or is in the recipient's archive, must have been delivered.
 fn judge_deliveries<'sent>(
     verdict: &mut Verdict,
     sent: impl Iterator<Item = (&'sent Message, &'sent Fate)>,
