@@ -313,7 +313,7 @@ pub fn not_running() -> Failure {
 }
 
 /// The failure of a request that needs a cluster.
-pub fn not_a_member() -> Failure {
+pub(crate) fn not_a_member() -> Failure {
     Failure::new(FailureKind::Failed, "this server is not a cluster member")
         .hint("to form a cluster, set cluster.join_secret on every machine")
 }

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use crate::grant::{Grant, hash};
 
 /// How long a link can be used.
-pub const VALID_SECONDS: u32 = 10 * 60;
+pub(crate) const VALID_SECONDS: u32 = 10 * 60;
 /// Beyond this number of unused links for one host, or for the whole server, the oldest of them becomes invalid.
 const LINKS_MAX: usize = 1_000;
 

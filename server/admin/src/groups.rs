@@ -25,9 +25,9 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::protocol::Failure;
 
 /// The maximum number of members in a group.
-pub const MEMBERS_MAX: usize = 500;
+pub(crate) const MEMBERS_MAX: usize = 500;
 /// The maximum number of groups on a host.
-pub const GROUPS_MAX: usize = 1_000;
+pub(crate) const GROUPS_MAX: usize = 1_000;
 /// The maximum length of a group's name.
 const NAME_BYTES: usize = 200;
 /// Groups per query.

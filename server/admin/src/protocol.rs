@@ -15,7 +15,7 @@ pub use crate::operations::cluster::status::{
 use crate::operations::sessions::listing::SessionInfo;
 
 /// The longest line either side reads.
-pub const LINE_BYTES: usize = 4 * 1024 * 1024;
+pub(crate) const LINE_BYTES: usize = 4 * 1024 * 1024;
 
 /// One line of the server's response.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -131,7 +131,7 @@ async fn end(binding: Binding, error: Option<StreamError>) {
 }
 
 /// Writes the pending output, then close_notify and FIN, with a timeout.
-pub async fn flush_and_close(mut wire: Wire) {
+pub(crate) async fn flush_and_close(mut wire: Wire) {
     let closing = async {
         std::future::poll_fn(|cx| wire.poll_write(cx)).await?;
         std::future::poll_fn(|cx| wire.poll_shutdown(cx)).await
@@ -141,7 +141,7 @@ pub async fn flush_and_close(mut wire: Wire) {
 
 /// Like `flush_and_close`, for a client that may still be sending: its input is discarded for a while. Closing a socket with
 /// unread input resets the connection, and the client might never see the stream error.
-pub async fn close_and_drain(mut wire: Wire) {
+pub(crate) async fn close_and_drain(mut wire: Wire) {
     let closing = async {
         std::future::poll_fn(|cx| wire.poll_write(cx)).await?;
         std::future::poll_fn(|cx| wire.poll_shutdown(cx)).await?;
@@ -153,7 +153,7 @@ pub async fn close_and_drain(mut wire: Wire) {
 
 /// Like `flush_and_close`, for a client that closed its stream first and should therefore close the connection (RFC 6120 §4.4).
 /// Some clients miss the server's closing tag if the connection closes right after it.
-pub async fn close_in_turn(mut wire: Wire) {
+pub(crate) async fn close_in_turn(mut wire: Wire) {
     let closing = async {
         std::future::poll_fn(|cx| wire.poll_write(cx)).await?;
         drain(&mut wire).await;
@@ -197,13 +197,13 @@ pub async fn send_on(authenticated: Authenticated, address: String) {
 }
 
 /// Closes a stream whose session was resumed on a newer stream (XEP-0198 §5).
-pub async fn superseded(mut wire: Wire) {
+pub(crate) async fn superseded(mut wire: Wire) {
     wire.end(Some(&StreamError::new(StreamCondition::Conflict)));
     flush_and_close(wire).await;
 }
 
 /// Handles a stream whose session ended before the stream could resume it. A client that asked for that can bind a resource.
-pub async fn resume_failed((mut wire, resume): (Wire, Resume)) {
+pub(crate) async fn resume_failed((mut wire, resume): (Wire, Resume)) {
     match resume {
         Resume::Asked { failed, .. } => drop(failed.send(wire)),
         Resume::Carried(_) => {

@@ -440,7 +440,7 @@ impl Router {
     }
 
     /// Answers a stanza that could not be stored with `resource-constraint`, so that the sender can retry.
-    pub fn not_stored(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
+    pub(crate) fn not_stored(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
         let error = StanzaError::new(StanzaCondition::ResourceConstraint)
             .kind(eider_xmpp::error::ErrorType::Wait);
         refuse(from, stanza, &error);

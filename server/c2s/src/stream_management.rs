@@ -45,7 +45,7 @@ impl Sent {
     }
 
     /// Parses the stanza again, for passing it on if the client never acknowledges it.
-    pub fn into_delivery(self) -> Option<Delivery> {
+    pub(crate) fn into_delivery(self) -> Option<Delivery> {
         Some(Delivery {
             stanza: Stanza::parse_stored(self.bytes).ok()?,
             debt: self.debt,
@@ -58,7 +58,7 @@ impl Sent {
 
 /// Gives a message or presence a `<delay/>` from `host` unless it has one (XEP-0198 §4), so that a phone does not ring for an old
 /// call.
-pub fn with_delay(stanza: Stanza, at: Timestamp, host: &str) -> Stanza {
+pub(crate) fn with_delay(stanza: Stanza, at: Timestamp, host: &str) -> Stanza {
     if stanza.kind() == Kind::Iq || stanza.is_error() || stanza.has("delay", ns::DELAY) {
         return stanza;
     }
@@ -209,36 +209,36 @@ impl StreamManagement {
     }
 
     /// The size of the unacknowledged answers.
-    pub fn answer_bytes(&self) -> usize {
+    pub(crate) fn answer_bytes(&self) -> usize {
         self.answer_bytes
     }
 
     /// Takes the queue, when the session ends.
-    pub fn take_queue(&mut self) -> VecDeque<Sent> {
+    pub(crate) fn take_queue(&mut self) -> VecDeque<Sent> {
         self.queue_bytes = 0;
         self.answer_bytes = 0;
         std::mem::take(&mut self.queue)
     }
 
     /// Whether a request for an acknowledgement is due after `stanzas` or `bytes` unrequested ones.
-    pub fn request_due(&self, stanzas: u32, bytes: usize) -> bool {
+    pub(crate) fn request_due(&self, stanzas: u32, bytes: usize) -> bool {
         !self.requested && (self.unrequested >= stanzas || self.unrequested_bytes >= bytes)
     }
 
     /// Whether no `<r/>` is pending, and stanzas were sent since the last one.
-    pub fn unrequested(&self) -> bool {
+    pub(crate) fn unrequested(&self) -> bool {
         !self.requested && self.unrequested > 0
     }
 
     /// Records that `<r/>` was sent.
-    pub fn note_request(&mut self) {
+    pub(crate) fn note_request(&mut self) {
         self.requested = true;
         self.unrequested = 0;
         self.unrequested_bytes = 0;
     }
 
     /// Forgets a pending `<r/>`, because the session has a new stream.
-    pub fn new_stream(&mut self) {
+    pub(crate) fn new_stream(&mut self) {
         self.requested = false;
         self.unrequested = u32::try_from(self.queue.len()).unwrap_or(u32::MAX);
     }

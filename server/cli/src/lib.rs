@@ -63,7 +63,7 @@ use eider_admin::protocol::{Failure, FailureKind};
 use eider_config::{Config, Secrets, Sources};
 
 /// The end of `eider --help`.
-pub const EXIT_CODES: &str = "\
+pub(crate) const EXIT_CODES: &str = "\
 Exit codes:
   0  Success
   1  Other failure
@@ -120,7 +120,7 @@ impl Global {
     ///
     /// # Errors
     /// Every problem of it.
-    pub fn load_without_secrets(&self) -> Result<Config, Failure> {
+    pub(crate) fn load_without_secrets(&self) -> Result<Config, Failure> {
         self.read(&Sources {
             secrets: Secrets::Local,
             ..self.sources()
@@ -131,7 +131,7 @@ impl Global {
     ///
     /// # Errors
     /// Every problem of it.
-    pub fn load_without_files(&self) -> Result<Config, Failure> {
+    pub(crate) fn load_without_files(&self) -> Result<Config, Failure> {
         self.read(&Sources {
             secrets: Secrets::None,
             ..self.sources()

@@ -21,7 +21,7 @@ impl Secret {
     }
 
     /// Whether this is an `aws-secret:` reference that was not resolved, because `Sources::secrets` excludes it.
-    pub fn is_reference(&self) -> bool {
+    pub(crate) fn is_reference(&self) -> bool {
         self.0.starts_with(REFERENCE)
     }
 

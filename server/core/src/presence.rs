@@ -148,14 +148,14 @@ impl Presence {
     }
 
     /// Makes the loaded rooms of all members drop the affiliations of a removed account, or of an erased host's domain.
-    pub async fn end_affiliations(&self, gone: &BareJid) {
+    pub(crate) async fn end_affiliations(&self, gone: &BareJid) {
         if let Some(rooms) = self.rooms.get() {
             rooms.account_gone(gone).await;
         }
     }
 
     /// Destroys or changes a room, if the room service is running.
-    pub async fn order_room(&self, room: &BareJid, order: RoomOrder) {
+    pub(crate) async fn order_room(&self, room: &BareJid, order: RoomOrder) {
         if let Some(rooms) = self.rooms.get() {
             rooms.order(room, order).await;
         }
@@ -559,7 +559,7 @@ fn push(to: &SessionHandle, stanza: Stanza) {
 }
 
 /// Whether this is a `<delay/>` in the name of a local host, which only that host may add.
-pub fn forged_delay(config: &Config, child: &Child<'_>) -> bool {
+pub(crate) fn forged_delay(config: &Config, child: &Child<'_>) -> bool {
     let says = |child: &Child<'_>| {
         let element = child.element();
         let from = element.attr("from").map(Jid::parse);

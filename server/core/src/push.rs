@@ -140,7 +140,7 @@ impl Push {
 
     /// Writes the markers for a subscription request before it is stored at the time `at`, so that no crash comes between the
     /// two. The result must be passed to [`Push::end_request`].
-    pub async fn begin_request(
+    pub(crate) async fn begin_request(
         &self,
         account: &CachedAccount,
         stanza: &Stanza,
@@ -156,7 +156,7 @@ impl Push {
     }
 
     /// Wakes the devices if the request is new to the user, and otherwise removes its markers.
-    pub fn end_request(self: &Arc<Self>, begun: Option<(Wake, bool)>, is_new: bool) {
+    pub(crate) fn end_request(self: &Arc<Self>, begun: Option<(Wake, bool)>, is_new: bool) {
         match begun {
             Some((wake, is_marked)) if is_new => self.wake(&wake, is_marked),
             Some((wake, _)) => {

@@ -50,7 +50,7 @@ pub struct Entry {
 
 impl Entry {
     /// Whether any of its resources is available and does not hide from `viewer`.
-    pub fn is_available_to(&self, viewer: &Jid) -> bool {
+    pub(crate) fn is_available_to(&self, viewer: &Jid) -> bool {
         self.sessions
             .iter()
             .any(|handle| handle.priority().is_some() && handle.shows_to(viewer))
@@ -328,7 +328,7 @@ impl Sessions {
     }
 
     /// Collects the paid debts of every account whose ledger has changed since the last call.
-    pub fn take_dirty_ledgers(&self) -> Vec<(AccountId, Acknowledged)> {
+    pub(crate) fn take_dirty_ledgers(&self) -> Vec<(AccountId, Acknowledged)> {
         let mut dirty = Vec::new();
         for shard in &self.shards {
             let mut shard = shard.lock();

@@ -116,7 +116,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
     }
 
     /// Returns the next stream header without consuming it, or `None` if no header follows.
-    pub async fn peek_header(&mut self) -> Option<StreamHeader> {
+    pub(crate) async fn peek_header(&mut self) -> Option<StreamHeader> {
         let mut framer = Framer::new(*self.framer.limits());
         let (mut copy, mut copied) = (BytesMut::new(), 0);
         while copied < PEEK_BYTES {
@@ -288,7 +288,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Writer<T> {
     }
 
     /// Writes what is left, and ends the connection.
-    pub async fn shut_down(&mut self) {
+    pub(crate) async fn shut_down(&mut self) {
         let all = async {
             if self.flush().await.is_ok() {
                 let _ = self.half.shutdown().await;
@@ -391,7 +391,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Channel<T> {
     }
 
     /// Returns the connection for the TLS handshake. Fails if bytes are buffered, because they arrived unencrypted.
-    pub fn into_connection(self) -> Result<T, StreamEnd> {
+    pub(crate) fn into_connection(self) -> Result<T, StreamEnd> {
         if !self.reader.buffered.is_empty() {
             let text = "no data may be sent between STARTTLS and the TLS handshake";
             return Err(StreamError::with_text(StreamCondition::PolicyViolation, text).into());

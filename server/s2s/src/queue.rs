@@ -191,7 +191,7 @@ impl Queue {
     }
 
     /// Requires each of the next `stanzas` queued stanzas to be confirmed before another is taken.
-    pub fn send_singly(&self, stanzas: usize) {
+    pub(crate) fn send_singly(&self, stanzas: usize) {
         let mut inner = self.inner.lock();
         inner.singly = stanzas.min(inner.waiting.len());
     }

@@ -48,7 +48,13 @@ pub fn terms(config: &Config, ours: &str, theirs: &str, way: Direction) -> Optio
 }
 
 /// Whether the local bare JID `ours` may exchange stanzas with `theirs` in this direction.
-pub fn lets(config: &Config, lists: &BanLists, ours: &str, theirs: &Jid, way: Direction) -> bool {
+pub(crate) fn lets(
+    config: &Config,
+    lists: &BanLists,
+    ours: &str,
+    theirs: &Jid,
+    way: Direction,
+) -> bool {
     let domain = ours.rsplit('@').next().unwrap_or(ours);
     let mut fitting = fitting(config, domain, theirs.domain(), way);
     let is_meant = |rule: &&FederationRule| {

@@ -58,7 +58,7 @@ impl Post {
     ///
     /// # Errors
     /// If the message is refused or cannot be confirmed.
-    pub async fn send_again(
+    pub(crate) async fn send_again(
         &self,
         stanza: &Stanza,
         to: &Jid,

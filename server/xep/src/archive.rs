@@ -32,7 +32,7 @@ use self::ids::{named_ids, row_id};
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
 /// Declares support for XEP-0313.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 313,
     name: "Message Archive Management",
     version: "1.1.3",
@@ -46,7 +46,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// XEP-0431.
-pub const FULLTEXT_SPEC: Spec = Spec {
+pub(crate) const FULLTEXT_SPEC: Spec = Spec {
     number: 431,
     name: "Full Text Search in MAM",
     version: "0.3.0",
@@ -57,7 +57,7 @@ pub const FULLTEXT_SPEC: Spec = Spec {
 };
 
 /// XEP-0441.
-pub const PREFERENCES_SPEC: Spec = Spec {
+pub(crate) const PREFERENCES_SPEC: Spec = Spec {
     number: 441,
     name: "Message Archive Management Preferences",
     version: "0.2.0",

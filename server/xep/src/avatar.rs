@@ -21,7 +21,7 @@ use crate::pep::Pep;
 use crate::{Request, Spec, Status, Target};
 
 /// Declares support for XEP-0398.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 398,
     name: "User Avatar to vCard-Based Avatars Conversion",
     version: "1.0.1",
@@ -32,7 +32,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// XEP-0084, whose nodes the conversion looks at.
-pub const AVATAR_SPEC: Spec = Spec {
+pub(crate) const AVATAR_SPEC: Spec = Spec {
     number: 84,
     name: "User Avatar",
     version: "1.1.4",
@@ -43,7 +43,7 @@ pub const AVATAR_SPEC: Spec = Spec {
 };
 
 /// XEP-0153.
-pub const UPDATE_SPEC: Spec = Spec {
+pub(crate) const UPDATE_SPEC: Spec = Spec {
     number: 153,
     name: "vCard-Based Avatars",
     version: "1.1.1",
@@ -112,7 +112,7 @@ impl Avatars {
 
     /// §3.2: publishes the photo of a new vCard as the PEP avatar, or removes the avatar if there is no photo. The hashes are
     /// those of the old and the new photo.
-    pub async fn vcard_written(
+    pub(crate) async fn vcard_written(
         &self,
         request: &Request,
         id: AccountId,

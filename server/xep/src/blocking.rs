@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// Declares support for XEP-0191.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 191,
     name: "Blocking Command",
     version: "1.3",
@@ -35,7 +35,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// XEP-0377: abuse reports for administrators, sent with a block request.
-pub const REPORTS_SPEC: Spec = Spec {
+pub(crate) const REPORTS_SPEC: Spec = Spec {
     number: 377,
     name: "Blocking Command Reports",
     version: "0.4.1",

@@ -28,7 +28,7 @@ use crate::pep::Pep;
 use crate::{Answer, Request, Spec, Status, Target};
 
 /// XEP-0402, unified with the legacy PEP node.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 402,
     name: "PEP Native Bookmarks",
     version: "1.2.0",
@@ -39,7 +39,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// XEP-0402, unified with private XML.
-pub const PRIVATE_SPEC: Spec = Spec {
+pub(crate) const PRIVATE_SPEC: Spec = Spec {
     features: &[(Target::Account, ns::BOOKMARKS_COMPAT)],
     switch: Some(Feature::Private),
     ..SPEC
@@ -168,7 +168,10 @@ impl Bookmarks {
     ///
     /// # Errors
     /// Those of storage.
-    pub async fn read_private(&self, request: &Request) -> Result<Option<Element>, StanzaError> {
+    pub(crate) async fn read_private(
+        &self,
+        request: &Request,
+    ) -> Result<Option<Element>, StanzaError> {
         let Some(locked) = self.lock(request).await? else {
             return Ok(None);
         };
@@ -180,7 +183,7 @@ impl Bookmarks {
     ///
     /// # Errors
     /// Those of storage, and exceeded limits.
-    pub async fn write_private(
+    pub(crate) async fn write_private(
         &self,
         request: &Request,
         storage: &Element,
@@ -194,7 +197,7 @@ impl Bookmarks {
 }
 
 /// Whether the element is a legacy list of bookmarks.
-pub fn is_legacy(element: &Element) -> bool {
+pub(crate) fn is_legacy(element: &Element) -> bool {
     element.is("storage", ns::BOOKMARKS_OLD)
 }
 

@@ -22,7 +22,7 @@ use crate::{Access, Answer, Request, Route, features, handler};
 const TARGET: Target = Target::Component(Component::Proxy);
 
 /// Declares support for XEP-0065.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 65,
     name: "SOCKS5 Bytestreams",
     version: "1.8.2",

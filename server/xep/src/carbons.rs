@@ -6,7 +6,7 @@ use eider_xmpp::ns;
 use crate::{Access, Handler, Route, Spec, Status, Target};
 
 /// Declares support for XEP-0280.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 280,
     name: "Message Carbons",
     version: "1.0.1",

@@ -8,7 +8,7 @@ use eider_xmpp::{datetime, ns};
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
 /// Declares support for XEP-0494.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 494,
     name: "Client Access Management",
     version: "0.1.0",

@@ -23,7 +23,7 @@ use crate::pep::token;
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler};
 
 /// Declares support for XEP-0050.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 50,
     name: "Ad-Hoc Commands",
     version: "1.3.0",

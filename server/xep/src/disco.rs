@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// Declares support for XEP-0030.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 30,
     name: "Service Discovery",
     version: "2.5.0",
@@ -40,7 +40,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// XEP-0128.
-pub const EXTENSIONS_SPEC: Spec = Spec {
+pub(crate) const EXTENSIONS_SPEC: Spec = Spec {
     number: 128,
     name: "Service Discovery Extensions",
     version: "1.0.1",
@@ -51,7 +51,7 @@ pub const EXTENSIONS_SPEC: Spec = Spec {
 };
 
 /// XEP-0157.
-pub const CONTACT_SPEC: Spec = Spec {
+pub(crate) const CONTACT_SPEC: Spec = Spec {
     number: 157,
     name: "Contact Addresses for XMPP Services",
     version: "1.1.1",
@@ -62,7 +62,7 @@ pub const CONTACT_SPEC: Spec = Spec {
 };
 
 /// XEP-0232.
-pub const SOFTWARE_SPEC: Spec = Spec {
+pub(crate) const SOFTWARE_SPEC: Spec = Spec {
     number: 232,
     name: "Software Information",
     version: "0.3",
@@ -73,7 +73,7 @@ pub const SOFTWARE_SPEC: Spec = Spec {
 };
 
 /// The `node` of our own capabilities (XEP-0115 §4): names the software.
-pub const CAPS_NODE: &str = "urn:eider";
+pub(crate) const CAPS_NODE: &str = "urn:eider";
 
 /// Answers service discovery requests for hosts and accounts.
 pub struct Disco {
@@ -88,7 +88,7 @@ pub struct Disco {
 }
 
 /// The service discovery information of a host.
-pub fn host_info(config: &Config, host: &Host) -> Info {
+pub(crate) fn host_info(config: &Config, host: &Host) -> Info {
     Info {
         node: None,
         identities: vec![Identity::new("server", "im").named("Eider")],

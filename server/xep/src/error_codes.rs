@@ -8,7 +8,7 @@ use eider_xmpp::stanza::Stanza;
 use crate::{Spec, Status};
 
 /// Declares support for XEP-0086.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 86,
     name: "Error Condition Mappings",
     version: "1.0",

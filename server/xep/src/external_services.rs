@@ -11,7 +11,7 @@ use eider_xmpp::payload::external_services::Service;
 use crate::{Access, Answer, Handler, Request, Route, Spec, Status, Target};
 
 /// Declares support for XEP-0215.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 215,
     name: "External Service Discovery",
     version: "1.0.0",

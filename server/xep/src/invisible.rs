@@ -10,7 +10,7 @@ use crate::blocking::Blocking;
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
 /// Declares support for XEP-0186.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 186,
     name: "Invisible Command",
     version: "0.14.0",

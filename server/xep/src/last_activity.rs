@@ -17,7 +17,7 @@ use crate::pep::audience::Accounts;
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
 /// Declares support for XEP-0012.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 12,
     name: "Last Activity",
     version: "2.0",

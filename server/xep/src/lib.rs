@@ -60,7 +60,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
 /// Everything supported, by number.
-pub const SPECS: &[&Spec] = &[
+pub(crate) const SPECS: &[&Spec] = &[
     &last_activity::SPEC,
     &privacy::SPEC,
     &disco::SPEC,
@@ -232,7 +232,7 @@ impl Request {
     ///
     /// # Errors
     /// `not-allowed` if the requester has no session here.
-    pub fn own_session(&self) -> Result<&Arc<SessionHandle>, StanzaError> {
+    pub(crate) fn own_session(&self) -> Result<&Arc<SessionHandle>, StanzaError> {
         self.session
             .as_ref()
             .ok_or_else(|| StanzaError::new(StanzaCondition::NotAllowed))

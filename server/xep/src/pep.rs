@@ -35,7 +35,7 @@ use crate::capabilities::{Capabilities, Learned};
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler};
 
 /// Declares support for XEP-0163.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 163,
     name: "Personal Eventing Protocol",
     version: "1.2.2",
@@ -59,11 +59,12 @@ const fn published(number: u16, name: &'static str, version: &'static str) -> Sp
 }
 
 /// XEP-0172.
-pub const NICK_SPEC: Spec = published(172, "User Nickname", "1.1");
+pub(crate) const NICK_SPEC: Spec = published(172, "User Nickname", "1.1");
 /// XEP-0384.
-pub const OMEMO_SPEC: Spec = published(384, "OMEMO Encryption", "0.9.1");
+pub(crate) const OMEMO_SPEC: Spec = published(384, "OMEMO Encryption", "0.9.1");
 /// XEP-0490.
-pub const DISPLAYED_SPEC: Spec = published(490, "Message Displayed Synchronization", "1.0.1");
+pub(crate) const DISPLAYED_SPEC: Spec =
+    published(490, "Message Displayed Synchronization", "1.0.1");
 
 /// Pairs each feature with its target.
 const fn of<const N: usize>(
@@ -80,7 +81,7 @@ const fn of<const N: usize>(
 }
 
 /// XEP-0060: the service of a host, in `services/src/pubsub/`. Accounts have what XEP-0163 asks for.
-pub const PUBSUB_SPEC: Spec = Spec {
+pub(crate) const PUBSUB_SPEC: Spec = Spec {
     number: 60,
     name: "Publish-Subscribe",
     version: "1.30.0",
@@ -91,7 +92,7 @@ pub const PUBSUB_SPEC: Spec = Spec {
 };
 
 /// XEP-0248, at the same services.
-pub const COLLECTIONS_SPEC: Spec = Spec {
+pub(crate) const COLLECTIONS_SPEC: Spec = Spec {
     number: 248,
     name: "PubSub Collection Nodes",
     version: "0.5.0",
@@ -105,7 +106,7 @@ pub const COLLECTIONS_SPEC: Spec = Spec {
 };
 
 /// XEP-0115, for `+notify`.
-pub const CAPABILITIES_SPEC: Spec = Spec {
+pub(crate) const CAPABILITIES_SPEC: Spec = Spec {
     number: 115,
     name: "Entity Capabilities",
     version: "1.6.0",

@@ -6,7 +6,7 @@ use eider_xmpp::ns;
 use crate::{Access, Handler, Route, Spec, Status, Target};
 
 /// Declares support for XEP-0199.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 199,
     name: "XMPP Ping",
     version: "2.0.1",

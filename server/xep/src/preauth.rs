@@ -20,7 +20,7 @@ use futures_util::future::BoxFuture;
 use crate::{Answer, Spec, Status, request_kind};
 
 /// Declares support for XEP-0445.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 445,
     name: "Pre-Authenticated In-Band Registration",
     version: "0.2.0",
@@ -31,7 +31,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// Declares support for XEP-0379.
-pub const SUBSCRIPTION_SPEC: Spec = Spec {
+pub(crate) const SUBSCRIPTION_SPEC: Spec = Spec {
     number: 379,
     name: "Pre-Authenticated Roster Subscription",
     version: "0.3.3",

@@ -17,7 +17,7 @@ use crate::blocking::{Blocking, log_presence, push};
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
 /// Declares support for XEP-0016.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 16,
     name: "Privacy Lists",
     version: "1.7",
@@ -28,7 +28,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// Declares support for XEP-0126.
-pub const INVISIBILITY_SPEC: Spec = Spec {
+pub(crate) const INVISIBILITY_SPEC: Spec = Spec {
     number: 126,
     name: "Invisibility",
     version: "1.1",
@@ -63,7 +63,7 @@ pub fn routes(parts: &Arc<Blocking>) -> Vec<Route> {
 }
 
 /// XEP-0191 §5: a change to the block list changes the default list. Only clients that read their lists get the push.
-pub async fn push_default(parts: &Blocking, session: &SessionHandle) {
+pub(crate) async fn push_default(parts: &Blocking, session: &SessionHandle) {
     let mut sessions = parts.sessions.of(session.bare.as_str());
     sessions.retain(|one| one.privacy.get().is_some_and(|state| state.is_interested));
     if !sessions.is_empty()

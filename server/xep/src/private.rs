@@ -13,7 +13,7 @@ use crate::bookmarks::{Bookmarks, is_legacy};
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
 /// Declares support for XEP-0049.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 49,
     name: "Private XML Storage",
     version: "1.2",

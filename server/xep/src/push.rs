@@ -15,7 +15,7 @@ use eider_xmpp::payload::push::{self, Enable};
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler};
 
 /// Declares support for XEP-0357.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 357,
     name: "Push Notifications",
     version: "0.4.1",
@@ -34,7 +34,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// Declares support for XEP-0492.
-pub const SETTINGS_SPEC: Spec = Spec {
+pub(crate) const SETTINGS_SPEC: Spec = Spec {
     number: 492,
     name: "Chat notification settings",
     version: "0.2.0",

@@ -31,7 +31,7 @@ use crate::{
 };
 
 /// Declares support for XEP-0077.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 77,
     name: "In-Band Registration",
     version: "2.4",

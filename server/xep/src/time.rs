@@ -8,7 +8,7 @@ use eider_xmpp::payload::time;
 use crate::{Access, Handler, Route, Spec, Status, Target};
 
 /// Declares support for XEP-0202.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 202,
     name: "Entity Time",
     version: "2.0",

@@ -21,7 +21,7 @@ use crate::{Access, Answer, Request, Route, features, handler};
 const TARGET: Target = Target::Component(Component::Upload);
 
 /// Declares support for XEP-0363.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 363,
     name: "HTTP File Upload",
     version: "1.2.0",

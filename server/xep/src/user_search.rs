@@ -20,7 +20,7 @@ use crate::commands::{Command, Outcome};
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler};
 
 /// Declares support for XEP-0055.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 55,
     name: "Jabber Search",
     version: "1.3",

@@ -15,7 +15,7 @@ use crate::avatar::Avatars;
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
 /// Declares support for XEP-0054.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 54,
     name: "vcard-temp",
     version: "1.3.0",

@@ -8,7 +8,7 @@ use eider_xmpp::payload::version;
 use crate::{Access, Handler, Route, Spec, Status, Target};
 
 /// Declares support for XEP-0092.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 92,
     name: "Software Version",
     version: "1.1",

@@ -102,7 +102,7 @@ const PROXY_HEADER_UNSET: Kind = Kind {
 };
 
 /// The kinds of finding that this module reports.
-pub const KINDS: &[&Kind] = &[
+pub(crate) const KINDS: &[&Kind] = &[
     &INVALID,
     &IGNORED,
     &FILE_READABLE,

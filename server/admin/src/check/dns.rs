@@ -93,7 +93,7 @@ const TARGET_NO_ADDRESS: Kind = Kind {
 };
 
 /// The kinds of finding that this module reports.
-pub const KINDS: &[&Kind] = &[
+pub(crate) const KINDS: &[&Kind] = &[
     &UNREACHABLE,
     &NO_ADDRESS,
     &NO_IPV6,
@@ -154,7 +154,7 @@ pub async fn check(dns: &Dns, config: &Config) -> Vec<Finding> {
 }
 
 /// The target to suggest for a new SRV record of a host or its services.
-pub async fn suggested_target(dns: &Dns, config: &Config, host: &str) -> String {
+pub(crate) async fn suggested_target(dns: &Dns, config: &Config, host: &str) -> String {
     let found = services(dns, &format!("{CLIENT}.{host}.")).await;
     target(config, host, &found.unwrap_or_default())
 }

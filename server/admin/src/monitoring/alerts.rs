@@ -68,7 +68,7 @@ pub async fn run(answers: Starting, metrics: Arc<Metrics>, lifecycle: Lifecycle)
 }
 
 /// The report of each other member, by its run.
-pub async fn ask_others(live: &Live) -> Vec<(u64, Option<Report>)> {
+pub(crate) async fn ask_others(live: &Live) -> Vec<(u64, Option<Report>)> {
     let peers = &live.accounts.sessions.peers;
     let replies = peers.ask_all_by_run(&AlertReport {}).await.into_iter();
     let parse = |reply: Value| serde_json::from_value(reply).ok();

@@ -36,7 +36,7 @@ pub struct MetricValue {
 }
 
 /// The current values of the other members, each with its run. `None` means that the member did not answer.
-pub async fn ask_members(peers: &Peers) -> Vec<(u64, Option<Values>)> {
+pub(crate) async fn ask_members(peers: &Peers) -> Vec<(u64, Option<Values>)> {
     let outcomes = peers.ask_all_by_run(&messages::Scrape {}).await;
     let parse = |(member, text): (Option<String>, String)| Values::parse(member, &text);
     let outcomes = outcomes.into_iter();
@@ -49,7 +49,7 @@ pub async fn ask_members(peers: &Peers) -> Vec<(u64, Option<Values>)> {
 ///
 /// # Errors
 /// If the server is stopped.
-pub async fn cluster_values(context: &Context) -> Result<Vec<Values>, Failure> {
+pub(crate) async fn cluster_values(context: &Context) -> Result<Vec<Values>, Failure> {
     let live = context.live()?;
     let others = ask_members(&live.accounts.sessions.peers).await;
     let mut all = vec![live.metrics.values()];

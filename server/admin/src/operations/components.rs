@@ -175,7 +175,7 @@ pub async fn load_added(
 }
 
 /// The components that were added by command, or `None` if there is no readable list.
-pub async fn read_added(
+pub(crate) async fn read_added(
     storage: &dyn Storage,
 ) -> Result<Option<Vec<ExternalComponent>>, eider_storage::Error> {
     let Some(bytes) = storage.meta_get(KEY).await? else {

@@ -43,7 +43,7 @@ fn name(hash: ScramHash) -> String {
 
 impl HostMechanisms {
     /// The offered mechanisms that the host's users would lose if an account with these `missing` keys were added.
-    pub fn withdrawn_by(&self, missing: MissingKeys) -> Vec<String> {
+    pub(crate) fn withdrawn_by(&self, missing: MissingKeys) -> Vec<String> {
         let names = hashes_in(missing).into_iter().map(name);
         names
             .filter(|name| self.has_users && self.offered.contains(name))

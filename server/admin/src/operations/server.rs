@@ -31,7 +31,7 @@ pub(super) const OPERATIONS: &[Entry] = &[
 ];
 
 /// The longest delay of [`ServerStop`], which cannot be cancelled.
-pub const STOP_DELAY_SECONDS_MAX: u32 = 600;
+pub(crate) const STOP_DELAY_SECONDS_MAX: u32 = 600;
 
 inputs! {
     /// Shows the state of the running server.

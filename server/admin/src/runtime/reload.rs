@@ -165,7 +165,7 @@ impl Reloader {
     }
 
     /// Replaces the hosts that were added by command. This reads certificates, so it blocks.
-    pub fn set_hosts(&self, list: StoredHostList) {
+    pub(crate) fn set_hosts(&self, list: StoredHostList) {
         let _turn = self.turn.lock();
         if *self.hosts.lock() != list {
             self.install(with_hosts((*self.current()).clone(), &list));
@@ -187,12 +187,12 @@ impl Reloader {
     }
 
     /// The components that were added by command.
-    pub fn added_components(&self) -> Vec<ExternalComponent> {
+    pub(crate) fn added_components(&self) -> Vec<ExternalComponent> {
         self.added.lock().clone()
     }
 
     /// Replaces the components that were added by command.
-    pub fn add_components(&self, all: Vec<ExternalComponent>) {
+    pub(crate) fn add_components(&self, all: Vec<ExternalComponent>) {
         let _turn = self.turn.lock();
         let mut added = self.added.lock();
         let mut config = (*self.current()).clone();

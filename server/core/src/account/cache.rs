@@ -200,7 +200,7 @@ impl CachedAccount {
     }
 
     /// The user's archive preference for messages with `peer` (XEP-0441 §2). If `None`, the host's default applies.
-    pub fn archive_choice(&self, peer: &Jid) -> Option<ArchiveDefault> {
+    pub(crate) fn archive_choice(&self, peer: &Jid) -> Option<ArchiveDefault> {
         let preferences = self.archive_preferences.as_ref()?;
         let names = |list: &[String]| {
             list.iter()

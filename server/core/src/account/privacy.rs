@@ -175,7 +175,7 @@ impl CachedLists {
     }
 
     /// Whether a change to the roster makes this copy stale.
-    pub fn has_roster(&self) -> bool {
+    pub(crate) fn has_roster(&self) -> bool {
         self.roster.is_some()
     }
 

@@ -103,7 +103,11 @@ impl Hooks {
     ///
     /// # Errors
     /// If the database fails.
-    pub async fn remove_target(&self, storage: &dyn Storage, account: &str) -> Result<(), Error> {
+    pub(crate) async fn remove_target(
+        &self,
+        storage: &dyn Storage,
+        account: &str,
+    ) -> Result<(), Error> {
         let is_meant = |one: &Added| one.jid.as_deref() == Some(account);
         if !read_or_none(storage).await?.iter().any(is_meant) {
             return Ok(());

@@ -48,7 +48,7 @@ pub enum Verdict {
 ///
 /// `resource_bound` is `None` for a bare JID, and otherwise whether the named resource is bound. `reachable` is whether any
 /// resource is available with a non-negative priority. `kept` is whether the message would be stored for offline delivery.
-pub fn message_verdict(
+pub(crate) fn message_verdict(
     kind: MessageType,
     resource_bound: Option<bool>,
     reachable: bool,

@@ -122,7 +122,7 @@ pub struct Row {
 impl Row {
     /// Converts the row for storage. `message` is the index of the message's bytes in the commit, and `acked_up_to` returns an
     /// account's watermark.
-    pub fn owner_row(
+    pub(crate) fn owner_row(
         &self,
         of: &Message,
         message: usize,

@@ -209,7 +209,12 @@ impl Writer {
     /// Submits the sender's side of a message that its recipient already has. While somebody waits for `done`, it is not
     /// refused but retried, and nothing of its weight overtakes it. The senders' inboxes limit the number of these. On a busy
     /// server it waits briefly to share the commit of another message.
-    pub fn submit_until_stored(&self, own: Message, weight: u32, done: oneshot::Sender<Stored>) {
+    pub(crate) fn submit_until_stored(
+        &self,
+        own: Message,
+        weight: u32,
+        done: oneshot::Sender<Stored>,
+    ) {
         self.push(own, weight, done, true);
     }
 

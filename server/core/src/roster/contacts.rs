@@ -101,7 +101,7 @@ fn contact(item: &RosterItem, names: &mut HashSet<Arc<str>>) -> Option<Contact> 
 }
 
 /// The subscription state of a stored item, given whether the contact's request is pending.
-pub fn state_of(item: &RosterItem, pending_in: bool) -> State {
+pub(crate) fn state_of(item: &RosterItem, pending_in: bool) -> State {
     let (to, from) = match item.subscription {
         Subscription::None => (false, false),
         Subscription::To => (true, false),

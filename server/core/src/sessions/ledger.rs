@@ -286,7 +286,7 @@ impl Ledger {
     }
 
     /// Returns the state to store, if it has changed since the last call.
-    pub fn take_dirty(&mut self) -> Option<Acknowledged> {
+    pub(crate) fn take_dirty(&mut self) -> Option<Acknowledged> {
         if !self.dirty {
             return None;
         }

@@ -33,7 +33,7 @@ pub const STANZA_OVERHEAD_BYTES: usize = 192;
 const TAKEN_BYTES: usize = 32 * 1024;
 
 /// The maximum number of resources whose dropped unavailable presence is remembered.
-pub const GONE_MAX: usize = 256;
+pub(crate) const GONE_MAX: usize = 256;
 
 /// Why a stanza was not queued.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -330,7 +330,7 @@ impl Mailbox {
     ///
     /// # Errors
     /// [`Refused::Full`] if that member should stop sending for now, and [`Refused::Closed`] if the stanza was not queued.
-    pub fn push_over(&self, delivery: Delivery) -> Result<(), Refused> {
+    pub(crate) fn push_over(&self, delivery: Delivery) -> Result<(), Refused> {
         if self.outlet.is_some() || delivery.origin == Origin::Copy {
             return self.push(delivery);
         }
@@ -490,7 +490,7 @@ impl Mailbox {
 
     /// Takes the resources whose unavailable presence was dropped. The count of additional ones stays until
     /// [`Mailbox::gone_are_told`] clears it.
-    pub fn take_gone(&self) -> Gone {
+    pub(crate) fn take_gone(&self) -> Gone {
         let mut inner = self.inner.lock();
         let Some(mut gone) = inner.gone.take() else {
             return Gone::default();
@@ -504,7 +504,7 @@ impl Mailbox {
     }
 
     /// Records that the client's presence is up to date again, for the `more` resources that [`Mailbox::take_gone`] reported.
-    pub fn gone_are_told(&self, more: u32) {
+    pub(crate) fn gone_are_told(&self, more: u32) {
         let mut inner = self.inner.lock();
         if let Some(gone) = &mut inner.gone {
             gone.more -= gone.more.min(more);

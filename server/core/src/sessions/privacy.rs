@@ -30,7 +30,7 @@ pub struct Relation {
 pub type Relations = BTreeMap<String, Relation>;
 
 /// Whether any of these items refers to the roster.
-pub fn needs_roster(items: &[Item]) -> bool {
+pub(crate) fn needs_roster(items: &[Item]) -> bool {
     let refers = |item: &Item| matches!(item.subject, Subject::Group(_) | Subject::Subscription(_));
     items.iter().any(refers)
 }
@@ -85,7 +85,7 @@ impl Privacy {
     }
 
     /// Whether the session hides by its own choice, and so must not affect the account's last activity.
-    pub fn is_hiding(&self) -> bool {
+    pub(crate) fn is_hiding(&self) -> bool {
         let hides = |item: &Item| !item.allows && item.applies_to(Traffic::PresenceOut);
         self.is_invisible || (self.active.is_some() && self.items.iter().any(hides))
     }
@@ -174,7 +174,7 @@ impl SessionHandle {
     }
 
     /// See [`Privacy::is_hiding`].
-    pub fn is_hiding(&self) -> bool {
+    pub(crate) fn is_hiding(&self) -> bool {
         self.privacy.get().is_some_and(|state| state.is_hiding())
     }
 
@@ -185,7 +185,7 @@ impl SessionHandle {
 
     /// Whether this is a request that must be answered as if the session did not exist. Clients answer requests by themselves,
     /// so an invisible session gets them only from addresses to which it has sent directed presence.
-    pub fn hides_from(&self, iq: &Stanza) -> bool {
+    pub(crate) fn hides_from(&self, iq: &Stanza) -> bool {
         let is_stranger = |from: &Jid| {
             let from = from.bare_str();
             from != self.bare.as_str() && from != self.bare.domain() && !self.has_directed(from)

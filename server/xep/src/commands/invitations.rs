@@ -14,7 +14,7 @@ use crate::preauth::stanza_error;
 use crate::{Request, Spec, Status};
 
 /// Declares support for XEP-0401.
-pub const SPEC: Spec = Spec {
+pub(crate) const SPEC: Spec = Spec {
     number: 401,
     name: "Ad-hoc Account Invitation Generation",
     version: "0.6.0",

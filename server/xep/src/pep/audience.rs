@@ -48,7 +48,7 @@ impl Accounts {
 }
 
 /// The available resources of `entity` that this member knows, each with whether it wants notifications from `node`.
-pub fn local_resources(
+pub(crate) fn local_resources(
     sessions: &Sessions,
     remote_domains: &RemoteDomains,
     entity: &BareJid,

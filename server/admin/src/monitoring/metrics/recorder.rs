@@ -22,12 +22,12 @@ pub struct Resolution {
 }
 
 /// Five minutes for two days. Rows of both resolutions are written at this interval.
-pub const FINE: Resolution = Resolution {
+pub(crate) const FINE: Resolution = Resolution {
     step_seconds: 300,
     kept_seconds: 2 * 86_400,
 };
 /// One hour for 30 days.
-pub const COARSE: Resolution = Resolution {
+pub(crate) const COARSE: Resolution = Resolution {
     step_seconds: HOUR_SECONDS,
     kept_seconds: 30 * 86_400,
 };
@@ -126,7 +126,11 @@ pub(super) fn decode(stored: &MetricRow, keys: &[String]) -> Row {
 ///
 /// # Errors
 /// If a query fails.
-pub async fn expire(storage: &dyn Storage, now: Timestamp, limit: u32) -> Result<u64, Error> {
+pub(crate) async fn expire(
+    storage: &dyn Storage,
+    now: Timestamp,
+    limit: u32,
+) -> Result<u64, Error> {
     let mut rows = 0;
     for resolution in [FINE, COARSE] {
         let before = now.minus_seconds((resolution.kept_seconds + resolution.step_seconds).into());

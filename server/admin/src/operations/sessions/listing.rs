@@ -15,7 +15,11 @@ use crate::operations::Context;
 pub const SILENT_MEMBERS: &str = "cluster members that did not answer";
 
 /// The sessions of one account (bare JID) on all members that answer, ordered by JID.
-pub async fn of_account(context: &Context, sessions: &Sessions, account: &str) -> Vec<SessionInfo> {
+pub(crate) async fn of_account(
+    context: &Context,
+    sessions: &Sessions,
+    account: &str,
+) -> Vec<SessionInfo> {
     let request = messages::Sessions {
         account: Some(account.to_owned()),
     };
