@@ -240,7 +240,7 @@ impl Saved {
     }
 
     /// Converts the session to its database record. Its remaining resumption time starts now.
-    pub(crate) fn stored(&self, id: String, account: AccountId) -> Option<SavedSession> {
+    pub fn stored(&self, id: String, account: AccountId) -> Option<SavedSession> {
         let mut resume = Duration::from_secs(self.resume_seconds);
         if let Some(hibernation) = self.hibernation {
             let whole = resume.max(Duration::from_secs(hibernation.seconds.into()));

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use bytes::{Bytes, BytesMut};
 use eider_base::metrics::history::{Period, Row};
 
+use self::samples::*;
 use super::frame::{Address, Frame};
 use super::messages::{self, AnyMessage};
 use super::payload::*;
