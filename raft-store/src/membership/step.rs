@@ -1,7 +1,7 @@
 //! Computes the next membership change as a pure function of the leader's view. The rules, in order:
 //!
 //! 1. A joint configuration is finished before anything else; an uncommitted membership is waited for. A barred member gets its
-//! tombstone before that.
+//!    tombstone before that.
 //! 2. Voters: 1, 3 or 5, in one change. Three when there are three fit members, five from eight members, back to three
 //!    below six. Lost and leaving ones give their place to learners that are caught up; zones are spread.
 //!    Never fewer voters that answer than a majority of the last resting number. The leader hands over before it leaves.
