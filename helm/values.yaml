@@ -8,12 +8,17 @@ imagePullPolicy: ""
 # The domain to serve: the part after the @ in addresses. For several domains, use `config.hosts`.
 domain: ""
 
+# The user name of an account that administers the first host, can log in to the console and receives alerts. If `secrets` has
+# `first_account.password`, the server creates the account.
+administrator: ""
+
 # 1 runs a single server, by default with SQLite. 3 or more form a cluster on PostgreSQL (see `secrets`). 0 stops all servers.
 replicas: 1
 
 # Maps secret options to Secrets in this namespace. The key in the Secret is the option's name, unless another follows a slash:
 # `storage.dsn: database/uri`. A gateway's secret is named after its domain: `components.irc.example.org.secret`.
 # So is that of a host's account source: `hosts.example.org.source.ldap.bind_password`.
+# A webhook's secret is named after the hook: `hooks.crm.secret`.
 secrets: {}
 
 # All other options of the server; `eider config example` lists them.
@@ -28,6 +33,18 @@ config:
       port: 8080
   web:
     public_port: 443
+
+# How a job validates the configuration before an upgrade. `options` reads no Secret. `secrets` also validates the Secrets, which
+# must then exist before the upgrade. `none` runs no job.
+configCheck: options
+
+# Additional files in /etc/eider, by name, for example the scripts of hooks. They are executable, and not secret.
+files: {}
+
+# Adds statically linked programs to the server's PATH, for hooks and extauth: `directory` is copied from `image`, which needs `cp`.
+programs:
+  image: ""
+  directory: /bin
 
 # The persistent volume of each server.
 volume:
@@ -55,6 +72,12 @@ service:
     type: LoadBalancer
     externalTrafficPolicy: Local
 
+# A ClusterIP Service, NAME-admin, for the console and the API. It serves HTTPS on port 5280.
+admin:
+  enabled: false
+  # The peers that the NetworkPolicy admits. If empty, all pods of this namespace.
+  from: []
+
 # An Ingress for the web client, WebSocket, BOSH and uploads. It needs `route.proxyNetworks`.
 ingress:
   enabled: false
@@ -75,6 +98,8 @@ route:
   proxyNetworks: []
   # If empty, `config.public_name` or the served domains.
   hosts: []
+  # Additional path prefixes, for example /upload for the old URLs of imported files.
+  extraPaths: []
   # The port of the web listener without TLS that the chart adds for the proxy.
   port: 5480
 

@@ -14,18 +14,23 @@
 {{- if and (include "eider.fileProxy" .) (gt $replicas 1) (not (.Values.pod.spec).hostNetwork) -}}
 {{- fail "both parties of a file transfer must reach the same member, which a Service cannot ensure: set pod.spec.hostNetwork to true, or remove config.file_proxy" -}}
 {{- end -}}
-{{- $components := list -}}
-{{- range .Values.config.components -}}
-{{- $option := printf "components.%s.secret" .name -}}
-{{- if not (or .secret_file (hasKey $.Values.secrets $option)) -}}
-{{- fail (printf "the component %s has no secret: add `%s: NAME_OF_A_SECRET` to secrets" .name $option) -}}
+{{- range $section, $noun := dict "components" "component" "hooks" "hook" -}}
+{{- $options := list -}}
+{{- range get $.Values.config $section | default list -}}
+{{- $option := printf "%s.%s.secret" $section .name -}}
+{{- if and (or (eq $section "components") .url) (not (or .secret_file (hasKey $.Values.secrets $option))) -}}
+{{- fail (printf "the %s %s has no secret: add `%s: NAME_OF_A_SECRET` to secrets" $noun .name $option) -}}
 {{- end -}}
-{{- $components = append $components $option -}}
+{{- $options = append $options $option -}}
 {{- end -}}
-{{- range $option, $_ := .Values.secrets -}}
-{{- if and (hasPrefix "components." $option) (not (has $option $components)) -}}
-{{- fail (printf "secrets has %s, but config.components has no entry with that name" $option) -}}
+{{- range $option, $_ := $.Values.secrets -}}
+{{- if and (hasPrefix (print $section ".") $option) (not (has $option $options)) -}}
+{{- fail (printf "secrets has %s, but config.%s has no entry with that name" $option $section) -}}
 {{- end -}}
+{{- end -}}
+{{- end -}}
+{{- if and (.Values.admin).enabled (eq (toString (.Values.config.listeners.http).enabled) "false") -}}
+{{- fail "admin.enabled needs the listener of the console and the API: leave config.listeners.http.enabled true" -}}
 {{- end -}}
 {{- if and (include "eider.routed" .) (not (.Values.route).proxyNetworks) -}}
 {{- fail "Eider serves plain HTTP only to proxies that it trusts: set route.proxyNetworks to the network of your Ingress controller or Gateway, for example [10.244.0.0/16]" -}}
@@ -81,13 +86,14 @@
 {{- define "eider.needsSecrets" -}}
 A cluster of %d members needs a PostgreSQL database and a join secret. Create a Secret for each:
 
-  kubectl --namespace {{ .Release.Namespace }} create secret generic {{ include "eider.name" . }}-database --from-literal=storage.dsn='postgres://USER:PASSWORD@ADDRESS/DATABASE'
+  kubectl --namespace {{ .Release.Namespace }} create secret generic {{ include "eider.name" . }}-database --from-literal=storage.dsn='postgres://USER@ADDRESS/DATABASE' --from-literal=storage.password='PASSWORD'
   kubectl --namespace {{ .Release.Namespace }} create secret generic {{ include "eider.name" . }}-join --from-literal=cluster.join_secret="$(openssl rand -hex 32)"
 
 Then add them to the values:
 
   secrets:
     storage.dsn: {{ include "eider.name" . }}-database
+    storage.password: {{ include "eider.name" . }}-database
     cluster.join_secret: {{ include "eider.name" . }}-join
 {{- end -}}
 

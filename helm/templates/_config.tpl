@@ -2,6 +2,20 @@
 {{- define "eider.config" -}}
 {{- $config := deepCopy .Values.config -}}
 {{- if not $config.hosts }}{{ $_ := set $config "hosts" (list (dict "name" .Values.domain)) }}{{ end -}}
+{{- if .Values.administrator }}{{ include "eider.addAdministrator" (dict "config" $config "Values" .Values) }}{{ end -}}
+{{- /* The server does not look for a hook's secret among its credentials. */ -}}
+{{- range $config.hooks -}}
+{{- $option := printf "hooks.%s.secret" .name -}}
+{{- if hasKey $.Values.secrets $option }}{{ $_ := set . "secret_file" (print "/run/eider/secrets/" $option) }}{{ end -}}
+{{- end -}}
+{{- if (.Values.admin).enabled -}}
+{{- $_ := set $config.listeners "http" (merge ($config.listeners.http | default dict) (dict "address" "*")) -}}
+{{- $service := printf "%s-admin" (include "eider.name" .) -}}
+{{- $qualified := printf "%s.%s" $service .Release.Namespace -}}
+{{- $names := list $service $qualified (print $qualified ".svc") (print $qualified ".svc.cluster.local") -}}
+{{- $_ := set $config "admin" ($config.admin | default dict) -}}
+{{- include "eider.extend" (dict "table" $config.admin "key" "host_names" "items" $names) -}}
+{{- end -}}
 {{- $storage := $config.storage | default dict -}}
 {{- if and (hasKey .Values.secrets "storage.dsn") (not $storage.engine) -}}
 {{- $_ := set $config "storage" (set $storage "engine" "postgres") -}}
@@ -20,6 +34,33 @@
 {{- $_ := set $config.listeners "web" (append $web $listener) -}}
 {{- end -}}
 {{- include "eider.toml" $config -}}
+{{- end -}}
+
+{{- /* Changes `config` in place. */ -}}
+{{- define "eider.addAdministrator" -}}
+{{- $host := first .config.hosts -}}
+{{- $account := printf "%s@%s" .Values.administrator $host.name -}}
+{{- include "eider.extend" (dict "table" $host "key" "admins" "items" (list $account)) -}}
+{{- $_ := set $host "console_login" (dig "console_login" true $host) -}}
+{{- $alerts := .config.alerts | default dict -}}
+{{- $_ := set .config "alerts" (set $alerts "recipients" (dig "recipients" (list $account) $alerts)) -}}
+{{- if and (hasKey .Values.secrets "first_account.password") (not (.config.first_account).address) -}}
+{{- $_ := set .config "first_account" (dict "address" $account) -}}
+{{- if ($host.source).kind -}}
+{{- include "eider.extend" (dict "table" $host.source "key" "local_accounts" "items" (list .Values.administrator)) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* Adds `items` to the list `key` of `table`. The server also accepts a list as one text with commas. */ -}}
+{{- define "eider.extend" -}}
+{{- $given := get .table .key | default list -}}
+{{- if kindIs "string" $given }}{{ $given = regexFindAll "[^, ]+" $given -1 }}{{ end -}}
+{{- $_ := set .table .key (concat $given .items | uniq) -}}
+{{- end -}}
+
+{{- define "eider.adminPort" -}}
+{{- int ((.Values.config.listeners.http).port | default 5280) -}}
 {{- end -}}
 
 {{- define "eider.healthPort" -}}

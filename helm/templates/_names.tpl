@@ -20,7 +20,12 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- /* The first lines of each object. */ -}}
 {{- define "eider.labels" -}}
 {{ include "eider.selector" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/version: {{ include "eider.labelValue" .Chart.AppVersion }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+helm.sh/chart: {{ include "eider.labelValue" (printf "%s-%s" .Chart.Name .Chart.Version) }}
+{{- end -}}
+
+{{- /* Flux appends +REVISION to a version, and a label cannot contain a plus sign. */ -}}
+{{- define "eider.labelValue" -}}
+{{- replace "+" "_" . | trunc 63 | trimAll "-_." | quote -}}
 {{- end -}}

@@ -1,4 +1,4 @@
-{{- /* The parts that the server's pods and the backup job share. */ -}}
+{{- /* The parts that the server's pods and the jobs share. */ -}}
 {{- define "eider.container" -}}
 name: eider
 image: {{ .Values.image | quote }}
@@ -13,6 +13,9 @@ env:
   # Kubernetes tells a pod its zone from 1.35 on; before, this is empty.
   - name: EIDER_CLUSTER__ZONE
     valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+  {{- if (.Values.programs).image }}
+  - {name: PATH, value: "/usr/local/bin:/usr/bin:/bin:/programs/bin"}
+  {{- end }}
   {{- with .Values.pod.container.env }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
@@ -20,7 +23,11 @@ env:
 envFrom:
   {{- toYaml . | nindent 2 }}
 {{- end }}
-{{- /* The default is not in values.yaml, where Helm would merge it with a user's limits, which may be lower. */}}
+{{ include "eider.containerLimits" . }}
+{{- end -}}
+
+{{- define "eider.containerLimits" -}}
+{{- /* The default is not in values.yaml, where Helm would merge it with a user's limits, which may be lower. */ -}}
 resources:
   {{- .Values.pod.container.resources | default (dict "requests" (dict "cpu" "100m" "memory" "128Mi")) | toYaml | nindent 2 }}
 securityContext:
@@ -42,7 +49,7 @@ securityContext:
 {{- /* All mounted volumes except `data`. */ -}}
 {{- define "eider.volumes" -}}
 - name: config
-  configMap: {name: {{ include "eider.name" . }}}
+  configMap: {name: {{ include "eider.name" . }}{{ if .Values.files }}, defaultMode: 0555{{ end }}}
 - name: secrets
   projected:
     defaultMode: 0440

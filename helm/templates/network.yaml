@@ -42,6 +42,20 @@ spec:
   ports:
     - {name: members, port: {{ include "eider.membersPort" . }}, targetPort: members}
     - {name: health, port: {{ include "eider.healthPort" . }}, targetPort: health}
+{{- if (.Values.admin).enabled }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-admin
+  labels:
+    {{- include "eider.labels" . | nindent 4 }}
+spec:
+  selector:
+    {{- include "eider.selector" . | nindent 4 }}
+  ports:
+    - {name: https, port: 5280, targetPort: {{ include "eider.adminPort" . }}}
+{{- end }}
 {{- if .Values.networkPolicy }}
 ---
 apiVersion: networking.k8s.io/v1
@@ -64,6 +78,10 @@ spec:
         # The server itself refuses addresses outside route.proxyNetworks.
         - {port: {{ include "eider.proxyPort" . }}}
         {{- end }}
+    {{- if (.Values.admin).enabled }}
+    - ports: [{port: {{ include "eider.adminPort" . }}}]
+      from: {{ .Values.admin.from | default (list (dict "podSelector" dict)) | toJson }}
+    {{- end }}
     - ports: [{port: members}]
       from:
         - podSelector:

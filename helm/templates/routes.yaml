@@ -6,6 +6,7 @@
 {{- $hosts = (.Values.route).hosts | default $hosts -}}
 {{- /* Only Eider's own paths, so that a website can use the same host name. */ -}}
 {{- $paths := list "/ws" "/bosh" "/chat" "/files" "/invite" "/account" "/http-bind" "/xmpp-websocket" "/.well-known/host-meta" "/.well-known/host-meta.json" -}}
+{{- $paths = concat $paths (.Values.route.extraPaths | default list) | uniq -}}
 apiVersion: v1
 kind: Service
 metadata:

@@ -3,6 +3,7 @@
 {{- $config := include "eider.config" . | trim -}}
 {{- /* `helm upgrade --reuse-values` does not add new defaults, so every template must allow newer values to be missing. */ -}}
 {{- $maintenance := (.Values.maintenance).enabled -}}
+{{- $programs := (.Values.programs).image -}}
 {{- $backups := and $maintenance (.Values.backup).volume -}}
 apiVersion: v1
 kind: ConfigMap
@@ -13,6 +14,9 @@ metadata:
 data:
   eider.toml: |
     {{- $config | nindent 4 }}
+  {{- range $file, $text := .Values.files }}
+  {{ quote $file }}: {{ toJson $text }}
+  {{- end }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -46,6 +50,9 @@ spec:
       annotations:
         # Another configuration makes new pods.
         eider/configuration: {{ sha256sum $config }}
+        {{- with .Values.files }}
+        eider/files: {{ toJson . | sha256sum }}
+        {{- end }}
         {{- with .Values.pod.annotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -63,7 +70,26 @@ spec:
               {{- include "eider.selector" $ | nindent 14 }}
         {{- end }}
       {{- end }}
-      {{- toYaml .Values.pod.spec | nindent 6 }}
+      {{- $spec := .Values.pod.spec }}
+      {{- if not (or .Values.pod.sidecars $spec.initContainers $spec.hostPID (hasKey $spec "shareProcessNamespace")) }}
+      # The pause container then reaps the orphans of hook programs. Not with sidecars, which could read the server's secrets.
+      shareProcessNamespace: true
+      {{- end }}
+      {{- toYaml (omit $spec "initContainers") | nindent 6 }}
+      {{- if or $programs $spec.initContainers }}
+      initContainers:
+        {{- if $programs }}
+        - name: programs
+          image: {{ quote $programs }}
+          # -d keeps hard links, of which BusyBox has hundreds.
+          command: [cp, -dfR, {{ print (.Values.programs.directory | default "/bin") "/." | quote }}, /programs/bin]
+          {{- include "eider.containerLimits" . | nindent 10 }}
+          volumeMounts: [{name: programs, mountPath: /programs}]
+        {{- end }}
+        {{- with $spec.initContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- end }}
       containers:
         - {{- include "eider.container" . | nindent 10 }}
           {{- if $maintenance }}
@@ -86,6 +112,9 @@ spec:
           {{- end }}
           volumeMounts:
             {{- include "eider.volumeMounts" . | nindent 12 }}
+            {{- if $programs }}
+            - {name: programs, mountPath: /programs, readOnly: true}
+            {{- end }}
             {{- if $backups }}
             - {name: backups, mountPath: /backups}
             {{- end }}
@@ -94,6 +123,9 @@ spec:
         {{- end }}
       volumes:
         {{- include "eider.volumes" . | nindent 8 }}
+        {{- if $programs }}
+        - {name: programs, emptyDir: {}}
+        {{- end }}
         {{- with .Values.pod.volumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -103,7 +135,10 @@ spec:
         {{- end }}
   # None of this can be changed later: no label here may have a version, and _checks.tpl sees to the rest.
   volumeClaimTemplates:
-    - metadata:
+    # The API server adds apiVersion and kind. Without them here, Argo CD reports a difference.
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]

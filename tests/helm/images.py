@@ -10,13 +10,15 @@ from kubernetes import Object
 from steps import ROOT, run
 
 
-def load(name: str, binary: Path, configuration: Object) -> None:
-    """Loads an image with `binary` in /usr/bin, under the name of the entry point. It has no shell and no tar."""
+def load(name: str, binary: Path, configuration: Object, *others: Path) -> None:
+    """Loads an image with `binary` in /usr/bin, under the name of the entry point, and with no programs but `others`."""
     with tempfile.TemporaryDirectory() as temporary:
         directory = Path(temporary)
         run("strip", "-o", directory / "binary", binary)
         with tarfile.open(directory / "layer.tar", "w", dereference=True) as layer:
             layer.add(directory / "binary", f"usr/bin/{Path(configuration['Entrypoint'][0]).name}")
+            for other in others:
+                layer.add(other, f"usr/bin/{other.name}")
             for library in {word for word in run("ldd", binary).split() if word.startswith("/")}:
                 layer.add(library)
         with open(directory / "layer.tar", "rb") as layer:

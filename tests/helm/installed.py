@@ -61,8 +61,8 @@ class Release:
         self.directory = kubernetes.directory / namespace
         self.directory.mkdir()
         certificate_secret(self, self.directory)
-        # The arguments of every upgrade.
-        self.arguments = [*LEAST, self.values_file("certificate", CERTIFICATE_VALUES)]
+        # The arguments of every upgrade. The configuration check takes seconds, so only some steps run it.
+        self.arguments = [*LEAST, "--no-hooks", self.values_file("certificate", CERTIFICATE_VALUES)]
 
     def values_file(self, name: str, text: str) -> str:
         """Writes values to a file, and returns Helm's argument for it."""
@@ -164,11 +164,11 @@ def check_upgrade(kubernetes: Kubernetes, released_image: str) -> Release:
         [pod] = release.pods()
         assert pod["metadata"]["uid"] not in before and pod["status"]["qosClass"] == "Burstable", pod
         assert release.chat().archive() == ["before the upgrade"]
-    with step("a later version of the chart, with a node port: clients connect there"):
+    with step("a later version of the chart as Flux names it, with a node port: clients connect there"):
         later = release.directory / "later"
         shutil.copytree(CHART, later)
         described = (later / "Chart.yaml").read_text()
-        (later / "Chart.yaml").write_text(re.sub("(?m)^(version|appVersion): .*", r"\1: 99.0.0", described))
+        (later / "Chart.yaml").write_text(re.sub("(?m)^(version|appVersion): .*", r"\1: 99.0.0+0123456789ab", described))
         release.upgrade("--set=service.spec.type=NodePort,ports.xmpps.nodePort=30223,ports.https.nodePort=30443", chart=later)
         assert Chat(GATEWAY, 30223, 30443, release.directory / "certificate.pem").archive() == ["before the upgrade"]
     with step("upgraded to other options: ClusterIP, another health port, labels and variables from a ConfigMap"):

@@ -41,7 +41,9 @@ def start_containerd(kubernetes: Kubernetes) -> None:
     """)
     kubernetes.keep("containerd", "--config=containerd.toml")
     until("containerd listens", CONTAINERD_SOCKET.exists)
-    load(PAUSE_IMAGE, Path(shutil.which("sleep")), {"Entrypoint": ["/usr/bin/sleep", "infinity"]})
+    # With SIGCHLD ignored, orphans are reaped, as they are by the real pause container.
+    pause = ["/usr/bin/env", "--ignore-signal=CHLD", "/usr/bin/sleep", "infinity"]
+    load(PAUSE_IMAGE, Path("/usr/bin/env"), {"Entrypoint": pause}, Path(shutil.which("sleep")))
 
 
 def start_kubelet(kubernetes: Kubernetes) -> None:

@@ -41,7 +41,7 @@ class Cluster(Release):
         assert len(commands) == 2, said
         for command in commands:
             address = f"eider@{GATEWAY}:5432/postgres"
-            run("bash", "-c", command.replace("USER:PASSWORD@ADDRESS/DATABASE", address))
+            run("bash", "-c", command.replace("USER@ADDRESS/DATABASE", address))
         secrets = textwrap.dedent(said[said.index("  secrets:") :].split("\n\n")[0])
         self.arguments += [self.values_file("members", secrets), "--set=replicas=3,config.cluster.port=7285"]
 

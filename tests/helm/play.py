@@ -8,6 +8,7 @@ from pathlib import Path
 
 import extras
 import installed
+import integrations
 import members
 import recovery
 import values
@@ -50,10 +51,11 @@ def main() -> None:
             recovery.check_scheduled_backup(one)
             extras.check_ingress(one)
             extras.check_sidecar(one)
+            integrations.check(one)
         one.helm("uninstall")
         cluster = members.check_found(kubernetes, directory)
         if is_short:
-            print("left out: scheduled backups, Ingress, sidecars, scaling and cluster recovery; `tests/run helm` has them")
+            print("left out: scheduled backups, Ingress, sidecars, hooks, scaling and cluster recovery; `tests/run helm` has them")
         else:
             members.check_return(cluster)
             recovery.check_lost_majority(cluster)

@@ -43,8 +43,12 @@ def main() -> None:
     before = SCHEMA.read_text()
     schema, options = json.loads(before), json.loads(OPTIONS.read_text())
     schema["properties"]["config"] = without_secrets(options)
-    of_hosts = "|".join(map(re.escape, sorted(secret_names(options["properties"]["hosts"]["items"]))))
-    pattern = rf"^(components\..+\.secret|hosts\..+\.({of_hosts})|{re.escape(OLD_SECRET_NAME)})$"
+    in_lists = [
+        rf"{section}\..+\.{re.escape(name)}"
+        for section, option in sorted(options["properties"].items())
+        for name in sorted(secret_names(option.get("items", {})))
+    ]
+    pattern = f"^({'|'.join([*in_lists, re.escape(OLD_SECRET_NAME)])})$"
     names = [{"enum": sorted(secret_names(options))}, {"pattern": pattern}]
     schema["properties"]["secrets"]["propertyNames"] = {"anyOf": names}
     after = json.dumps(schema, indent=1) + "\n"

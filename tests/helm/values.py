@@ -24,12 +24,27 @@ config:
   login: {plain: false, deadline_seconds: "1 minute"}
   acme: {dns_command: [/bin/true, "ü"]}
 """
+INTEGRATIONS = """
+administrator: anna
+admin: {enabled: true}
+secrets: {first_account.password: anna, hooks.crm.secret: crm}
+ingress: {enabled: true}
+httpRoute: {enabled: true, parentRefs: [{name: public}]}
+route: {proxyNetworks: [10.0.0.0/8], extraPaths: [/upload]}
+config:
+  hosts: [{name: example.org, admins: [bert@example.org], source: {kind: command, command: {program: [extauth]}}}]
+  hooks: [{name: crm, events: [account], url: "http://crm/"}]
+  listeners: {http: {port: 6280}}
+"""
 
 
 def configuration(*arguments: str | Path) -> str:
     """The server's file that the chart makes."""
-    rendered = run("helm", "template", "eider", CHART, "--show-only=templates/server.yaml", *arguments)
-    return textwrap.dedent(rendered.split("eider.toml: |\n")[1].split("\n---")[0])
+    return file_in(run("helm", "template", "eider", CHART, *arguments))
+
+
+def file_in(rendered: str) -> str:
+    return textwrap.dedent(re.findall(r"eider.toml: \|\n((?:    .*\n|\n)+)", rendered)[0])
 
 
 def dry_run(*arguments: str) -> str:
@@ -66,6 +81,25 @@ def check_moved_listeners() -> None:
            "--set=pod.sidecars[0].ports[0].containerPort=5222", warned=("6222",))
 
 
+def check_integrations(values: Path) -> None:
+    values.write_text(INTEGRATIONS)
+    rendered = dry_run(f"--values={values}")
+    options = tomllib.loads(file_in(rendered))
+    [host] = options["hosts"]
+    assert host["admins"] == ["bert@example.org", "anna@example.org"] and host["source"]["local_accounts"] == ["anna"], host
+    assert options["alerts"]["recipients"] == [options["first_account"]["address"]] == ["anna@example.org"], options
+    assert options["hooks"][0]["secret_file"] == "/run/eider/secrets/hooks.crm.secret", options
+    assert options["listeners"]["http"] == {"address": "*", "port": 6280}, options
+    policy = '[{port: 6280}]\n      from: [{"podSelector":{}}]'
+    for text in (policy, "path: /upload\n", "value: /upload}", "kind: PersistentVolumeClaim", "shareProcessNamespace: true",
+                 "helm.sh/hook: pre-upgrade"):
+        assert text in rendered, text
+    assert "WARNING" not in rendered
+    plain = dry_run("--set=pod.sidecars[0].name=gateway,configCheck=none")
+    assert "No account receives alerts" in plain and not re.search("eider-admin|port: 5280|shareProcess|kind: Job", plain), plain
+    refused([*LEAST, "--set=config.hooks[0].name=crm,config.hooks[0].url=http://crm/"], "add `hooks.crm.secret: ")
+
+
 def check_subchart(parent: Path) -> None:
     shutil.copytree(CHART, parent / "charts/eider")
     uses = (f"{{name: eider, version: '*', alias: {alias}, condition: {alias}.enabled}}" for alias in ("staff", "guests"))
@@ -92,7 +126,7 @@ def check_manual(eider: Path, directory: Path) -> None:
         rendered = run("helm", "template", "eider", CHART, *LEAST, f"--values={directory}/values.yaml")
         for name in re.findall('key: ".*", path: "(.*)"', rendered):
             (credentials / name).touch()
-        (directory / "eider.toml").write_text(configuration(*LEAST, f"--values={directory}/values.yaml"))
+        (directory / "eider.toml").write_text(file_in(rendered))
         run("env", f"CREDENTIALS_DIRECTORY={credentials}", eider, f"--config={directory}/eider.toml", "config", "check", "--no-files")
 
 
@@ -142,6 +176,8 @@ def check(eider: Path, directory: Path) -> None:
         assert "file-proxy" not in dry_run(secrets, proxy, "--set=pod.spec.hostNetwork=true")
     with step("the notes of maintenance mode say which pod to delete afterwards"):
         assert "delete pod eider-2 " in dry_run(secrets, "--set=maintenance.enabled=true,maintenance.pod=2")
+    with step("the administrator, the API's Service, a hook's secret and old upload URLs are configured only on request"):
+        check_integrations(directory / "integrations.yaml")
     with step("it can be a subchart, twice, and be switched off"):
         check_subchart(directory / "parent")
     with step("the chart and the server accept the values in the manual"):
