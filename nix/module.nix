@@ -18,7 +18,8 @@ let
     inherit (config) services;
     inherit (config.networking) domain;
     inherit (config.security.acme) acceptTerms certs;
-    inherit (options) settings secrets;
+    inherit (options) administrator settings secrets;
+    inherit (options.nginx) extraNames;
     acmeHost = options.useACMEHost;
     certificates = if hasCertificate then certificate.directory else null;
     behindNginx = options.nginx.enable;
@@ -35,6 +36,10 @@ let
   '';
   canRunProgram = pkgs.stdenv.buildPlatform.canExecute pkgs.stdenv.hostPlatform;
   groups = lib.optional hasCertificate certificate.group;
+  # Unlike `types.anything`, this concatenates the lists of several modules.
+  settingType = with types; nullOr (oneOf [ bool int float str path (attrsOf settingType) (listOf settingType) ]) // {
+    description = "TOML value";
+  };
 in
 {
   options.services.eider = {
@@ -43,8 +48,20 @@ in
       type = types.package;
       description = "The Eider package.";
     };
+    administrator = mkOption {
+      type = types.nullOr (types.strMatching "[^@/ ]+");
+      default = null;
+      example = "anna";
+      description = "The user name of an account that administers the first host, can log in to the console and receives alerts.";
+    };
+    extraPackages = mkOption {
+      type = types.listOf types.package;
+      default = [ pkgs.python3 ];
+      defaultText = lib.literalExpression "[ pkgs.python3 ]";
+      description = "Packages on the `PATH` of hook programs, custom commands and extauth programs, in addition to a shell.";
+    };
     settings = mkOption {
-      type = types.attrsOf types.anything;
+      type = types.attrsOf settingType;
       default = { };
       example = {
         archive.retention_days = 365;
@@ -65,6 +82,11 @@ in
       description = "The name of a certificate in `security.acme.certs` to use. Without one, the server orders its own.";
     };
     nginx.enable = lib.mkEnableOption "nginx virtual hosts that forward Eider's ACME challenges, so that nginx can keep port 80";
+    nginx.extraNames = mkOption {
+      type = types.listOf types.str;
+      default = [ ];
+      description = "Additional names whose ACME challenges nginx forwards, for hosts that are added with `eider host add`.";
+    };
     database.createLocally = mkOption {
       type = types.bool;
       default = false;
@@ -117,6 +139,7 @@ in
       # Not `requires`, which would stop the server whenever one of them stops.
       wants = service.dependencies;
       after = service.dependencies;
+      path = [ pkgs.bash ] ++ options.extraPackages;
       reloadTriggers = [ service.file ];
       restartTriggers = [ service.readAtStart ];
       serviceConfig = {

@@ -63,7 +63,8 @@ in
   entries = walk [ ] root;
   # The keys of the secret options, except those in lists of sections.
   secretKeys = secretsBelow "" root;
-  hostSecretKeys = secretsBelow "" root.properties.hosts.items;
+  # For each top-level list of sections, the keys of the secret options in one section.
+  sectionSecretKeys = builtins.mapAttrs (_: option: secretsBelow "" option.items or { }) root.properties;
   sectionDefault = section: name: root.properties.${section}.properties.${name}.default;
   defaultPort = kind: root.properties.listeners.properties.${kind}.items.properties.port.default;
 }

@@ -3,9 +3,8 @@
   # The settings, as schema.nix lists them.
   entries,
   secrets,
-  # The domains of the configured components and hosts.
-  components,
-  hosts,
+  # Returns the names in a list of sections, such as "hosts".
+  namesIn,
 }:
 let
   inherit (builtins)
@@ -26,17 +25,15 @@ let
   matches = pattern: value: isString value && match pattern value != null;
   isInStore = file: isPath file || file ? outPath || matches "${storeDir}/.*" file;
 
-  inherit (import ./schema.nix) secretKeys hostSecretKeys;
-  credentialNames =
-    secretKeys
-    ++ map (name: "components.${name}.secret") components
-    ++ concatMap (name: map (key: "hosts.${name}.${key}") hostSecretKeys) hosts;
-  # The credential of a component or a host is named after its domain, not after its place in the list.
+  inherit (import ./schema.nix) secretKeys sectionSecretKeys;
+  credentialsIn = list: concatMap (key: map (name: "${list}.${name}.${key}") (namesIn list)) sectionSecretKeys.${list};
+  credentialNames = secretKeys ++ concatMap credentialsIn (attrNames sectionSecretKeys);
+  # The credential of a component, a hook or a host contains its name, not its place in the list.
   credentialOf =
     key:
     let
-      parts = match "(components|hosts)[.]([0-9]+)[.](.+)" key;
-      name = elemAt { inherit components hosts; }.${head parts} (fromJSON (elemAt parts 1));
+      parts = match "([^.]+)[.]([0-9]+)[.](.+)" key;
+      name = elemAt (namesIn (head parts)) (fromJSON (elemAt parts 1));
     in
     if parts == null then key else "${head parts}.${name}.${elemAt parts 2}";
 
@@ -65,7 +62,7 @@ map (entry: {
 ++ concatMap (name: [
   {
     assertion = elem name credentialNames;
-    message = "services.eider.secrets.\"${name}\" is none of the secret options: ${concatStringsSep ", " credentialNames}. A component or a host must be listed in services.eider.settings.";
+    message = "services.eider.secrets.\"${name}\" is none of the secret options: ${concatStringsSep ", " credentialNames}. A component, a hook or a host must be listed in services.eider.settings.";
   }
   {
     assertion = matches "/.*" secrets.${name} && !isInStore secrets.${name};

@@ -4,6 +4,8 @@
   # The machine's domain, which is served if `settings` names no host.
   domain ? null,
   settings ? { },
+  # The user name of the first host's administrator.
+  administrator ? null,
   # Secret options, each with the name of the file that holds it.
   secrets ? { },
   # The directory of a certificate that the machine orders itself, and its name in `security.acme.certs`.
@@ -13,6 +15,8 @@
   acceptTerms ? false,
   # Whether nginx forwards the ACME challenges.
   behindNginx ? false,
+  # Names that it forwards them for, besides those that follow from `settings`.
+  extraNames ? [ ],
   # The machine's PostgreSQL as { port, version }, if Eider's database is to be created there.
   localDatabase ? null,
   # The machine's `services` and `security.acme.certs`, to find conflicts.
@@ -30,6 +34,7 @@ let
     elem
     filter
     genList
+    head
     isAttrs
     isList
     isString
@@ -39,11 +44,13 @@ let
     readFile
     replaceStrings
     split
+    tail
     toJSON
     ;
   schema = import ./schema.nix;
 
   optionals = condition: values: if condition then values else [ ];
+  optionalAttrs = condition: attrs: if condition then attrs else { };
   byKey =
     make: list:
     listToAttrs (
@@ -132,6 +139,7 @@ let
   forwardedNames = optionals (behindNginx && (domain != null || given ? hosts)) (
     concatMap namesOfHost (if given ? hosts then sections "hosts" else [ "hosts.0" ])
     ++ texts "public_name"
+    ++ extraNames
     ++ optionals federates (concatMap namesOfComponent (sections "components"))
   );
   webServers = import ./web-servers.nix {
@@ -139,11 +147,40 @@ let
     isPlainExplicit = given ? "listeners.plain.enabled";
   };
 
+  hosts = given.hosts or [ { name = domain; } ];
+  administratorSettings =
+    let
+      host = head hosts;
+      account = "${administrator}@${toString host.name}";
+      isCreated = secrets ? "first_account.password" && !given ? "first_account.address";
+      including = item: key: filter (other: other != item) (texts key) ++ [ item ];
+      administered =
+        { console_login = true; }
+        // host
+        // { admins = including account "hosts.0.admins"; }
+        // optionalAttrs (isCreated && host ? source.kind) {
+          source = host.source // { local_accounts = including administrator "hosts.0.source.local_accounts"; };
+        };
+    in
+    { hosts = [ administered ] ++ tail hosts; }
+    // optionalAttrs (!given ? "alerts.recipients") { alerts = settings.alerts or { } // { recipients = [ account ]; }; }
+    // optionalAttrs isCreated { first_account.address = account; };
+
+  # The server does not look for a hook's secret among its credentials.
+  withCredential =
+    hook:
+    let
+      name = "hooks.${hook.name or ""}.secret";
+    in
+    if secrets ? ${name} then hook // { secret_file = "/run/credentials/eider.service/${name}"; } else hook;
+
   complete = {
     data_directory = "/var/lib/eider";
-    hosts = [ { name = domain; } ];
+    inherit hosts;
   }
   // settings
+  // optionalAttrs (administrator != null) administratorSettings
+  // optionalAttrs (sections "hooks" != [ ]) { hooks = map withCredential settings.hooks; }
   // {
     acme = { agree_terms = usesAcme; } // settings.acme or { };
     storage = {
@@ -272,8 +309,7 @@ in
   ]) entries
   ++ import ./secrets.nix {
     inherit entries secrets;
-    components = map (key: given."${key}.name" or "") (sections "components");
-    hosts = map (key: given."${key}.name" or "") (sections "hosts");
+    namesIn = list: map (key: given."${key}.name" or "") (sections list);
   }
   ++ webServers.assertions;
 }

@@ -3,6 +3,7 @@
 let
   databaseAddress = "postgres://eider@database/eider";
   joinSecret = "0123456789abcdef0123456789abcdef";
+  password = "a-password-for-tests";
   machine = {
     imports = [ module ];
     networking.domain = "example.org";
@@ -28,10 +29,22 @@ in
 {
   one = pkgs.testers.runNixOSTest {
     name = "eider-one";
-    nodes.server = machine;
+    nodes.server = {
+      imports = [ machine ];
+      networking.hosts."127.0.0.1" = [ "example.org" ];
+      services.eider = {
+        administrator = "anna";
+        secrets."first_account.password" = "/run/eider-password";
+        settings.commands = [ { name = "answer"; description = "Uses PATH"; command = [ "sh" "-c" "python3 -c 'print(42)'" ]; } ];
+      };
+      systemd.tmpfiles.rules = [ "f /run/eider-password 0400 root root - ${password}" ];
+    };
     testScript = ''
       server.wait_for_unit("eider.service")
       server.wait_for_open_port(5222)
+      server.succeed("install -D ${../tests/appliance/client.py} /root/client.py")
+      server.succeed("PYTHONPATH=/root ${pkgs.python3.interpreter} ${../tests/nix/invitation.py} anna@example.org ${password}")
+      assert "42" in server.succeed("${eider} run answer")
       server.succeed("echo a password for tests | ${eider} user add you@example.org")
       server.succeed("systemctl reload eider.service")
       server.shutdown()

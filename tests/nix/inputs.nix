@@ -5,7 +5,10 @@ let
   options = {
     domain = "example.org";
     acceptTerms = true;
+    administrator = "anna";
     secrets = {
+      "first_account.password" = "/root/it's secret";
+      "hooks.crm.secret" = "/root/hook";
       "calls.secret" = "/root/it's secret";
       "components.irc.example.org.secret" = "/root/it's secret";
       "storage.reader_dsn" = "/root/reader";
@@ -16,8 +19,9 @@ let
       archive.retention_days = 365;
       calls.enabled = true;
       components = [ { name = "irc.example.org"; } ];
-      listeners.c2s = [ { max_connections = 5; } ];
-      login.plain = false;
+      hooks = [ { name = "crm"; events = [ "report" ]; url = "http://127.0.0.1:9/"; } ];
+      listeners.c2s = [ { max_connections = 5; } { port = 5223; tls = "direct"; } ];
+      listeners.health.enabled = false;
       web.headers.X-Quoted = "a \"quoted\" \\ text";
     };
   };

@@ -112,6 +112,20 @@ in
     settings.storage.dsn = "postgres://eider@database/eider?password=hunter2";
   });
 
+  "the lists of several modules are concatenated, and can be ordered and replaced" =
+    let
+      merged = lists: (fileOf (machine (map (hosts: { services.eider.settings = { inherit hosts; }; }) lists))).hosts;
+      one = [ { name = "one.example"; } ];
+      two = [ { name = "two.example"; } ];
+    in
+    merged [ one (lib.mkAfter two) ] == one ++ two && merged [ one (lib.mkForce two) ] == two;
+  "a setting can be null or a package" =
+    accepts (eider { settings = { public_name = null; acme.dns_command = [ package ]; }; });
+  "hook programs find a shell and Python" = map toString (eider { }).systemd.services.eider.path == [ "/bash" "/python3" ];
+  "the administrator receives alerts" = (fileOf (eider { administrator = "anna"; })).alerts.recipients == [ "anna@example.org" ];
+  "nginx forwards the challenges of additional names" =
+    (eider { nginx = { enable = true; extraNames = [ "example.net" ]; }; }).services.nginx.virtualHosts ? "example.net";
+
   "a misspelt setting is refused" = refuses "retention_day" (eider { settings.archive.retention_day = 1; });
   "the build has the server check the settings, unless that is switched off" =
     lib.any (check: lib.hasInfix "config check" check.text) (eider { }).system.checks

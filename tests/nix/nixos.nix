@@ -9,6 +9,7 @@ let
   optionalText = option (types.nullOr types.str) null;
   named = module: option (types.attrsOf (types.submodule module)) { };
   script = name: text: { inherit name text; };
+  package = name: { type = "derivation"; outPath = "/${name}"; };
   platform = {
     canExecute = _: true;
   };
@@ -73,6 +74,7 @@ in
     systemd.packages = list types.package;
     systemd.services = named {
       options = lib.genAttrs [ "after" "reloadTriggers" "restartTriggers" "wantedBy" "wants" ] (_: list types.str) // {
+        path = list types.package;
         serviceConfig = option (types.attrsOf types.anything) { };
       };
     };
@@ -91,12 +93,14 @@ in
       lib.filterAttrs (_: host: host.enableACME) config.services.nginx.virtualHosts
     );
     _module.args.pkgs = {
+      bash = package "bash";
+      python3 = package "python3";
       coreutils = "/coreutils";
       util-linux = "/util-linux";
       runCommand = name: _: script name;
       stdenv = lib.genAttrs [ "buildPlatform" "hostPlatform" ] (_: platform);
       writeShellScriptBin = script;
-      writeText = builtins.toFile;
+      writeText = name: text: builtins.toFile name (builtins.unsafeDiscardStringContext text);
     };
   };
 }

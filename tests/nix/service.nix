@@ -224,6 +224,24 @@ in
     in
     refuses credential (directory { bind_password = "hunter2"; })
     && accepts (directory { } // { secrets.${credential} = "/run/keys/ldap"; });
+  "a hook's secret is a credential that is named after the hook, and cannot be in the store" =
+    let
+      hook = attrs: { settings.hooks = [ ({ name = "crm"; } // attrs) ]; };
+    in
+    refuses "hooks.crm.secret" (hook { secret = "open"; })
+    && refuses "outside of" (hook { secret_file = "${builtins.storeDir}/crm"; })
+    && accepts (hook { } // { secrets."hooks.crm.secret" = "/run/keys/crm"; });
+  "the administrator is added to the settings, as a local account if the host has a source" =
+    let
+      file = fileOf {
+        administrator = "anna";
+        secrets."first_account.password" = "/run/keys/anna";
+        settings.hosts = [ { name = "a.example"; admins = "bert@a.example"; source.kind = "ldap"; } ];
+        settings.alerts.recipients = [ ];
+      };
+      host = builtins.head file.hosts;
+    in
+    host.admins == [ "bert@a.example" "anna@a.example" ] && host.source.local_accounts == [ "anna" ] && file.alerts.recipients == [ ];
   "a password is refused wherever it is in a DSN" =
     builtins.all (dsn: refuses "readable by everyone" { settings.storage.reader_dsn = dsn; }) [
       "postgres://eider@database/eider?password=hunter2"
