@@ -16,6 +16,7 @@ x-member: &member
     EIDER_CLUSTER__JOIN_SECRET: ${JOIN_SECRET:?run ./prepare first}
     EIDER_UPLOADS__BUCKET__SECRET_KEY: ${BUCKET_SECRET_KEY:?run ./prepare first}
     SSL_CERT_FILE: /certificates/ca.pem # to trust the bucket
+  init: true # reaps the orphans of hook programs
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

@@ -21,6 +21,7 @@ services:
     volumes:
       - data:/eider-data
       - ./config:/etc/eider:ro,z
+    init: true # reaps the orphans of hook programs
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
