@@ -2,8 +2,9 @@
 # The cache outside the clone, which holds downloaded tools and CI's compiled dependencies. It can be deleted at any time.
 
 CACHE=${EIDER_TESTS_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/eider-tests}
-# shellcheck disable=SC2034 # Used by the scripts that source this file.
 TOOLS=$CACHE/tools
+# Debian leaves /usr/sbin out of an ordinary user's path. The cache has a Go only if the machine's is too old.
+export PATH=$TOOLS/go/bin:$PATH:$TOOLS/cargo-nextest/bin:$TOOLS/cargo-deny/bin:/usr/sbin:/sbin
 
 # Points target/tools and target/clients, where the tests look for their programs, at the cache.
 link_cache() {

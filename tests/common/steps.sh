@@ -1,18 +1,23 @@
 # shellcheck shell=bash
-# How tests/run runs its steps and reports them. A step is a function step_NAME; NEEDS[NAME] lists what it needs.
+# How tests/run runs its steps and reports them. A step is a function step_NAME. NEEDS[NAME] lists what it cannot run without,
+# and WANTS[NAME] what only some of its tests need.
 
-# Holds each step's log and the list of results.
+# Each step's output, kept until the step runs again.
+LOGS=target/test-logs
+# The state that the lanes of this run share.
 WORK=$(mktemp -d)
-trap 'rm -rf "$WORK"' EXIT
-mkdir "$WORK/logs"
-touch "$WORK/results" "$WORK/notes"
+trap 'stop_tree $(jobs -p); rm -rf "$WORK"' EXIT
+mkdir -p "$LOGS" "$WORK"/{running,claimed}
+touch "$WORK"/{results,notes,missing}
+# Progress goes here, also from background lanes.
+exec 3>&1
 
 # Background jobs ignore Ctrl-C, so it is passed on to them and to what they started.
-trap 'trap - INT TERM; stop_tree $(jobs -p); exit 130' INT TERM
+trap 'exit 130' INT TERM
 stop_tree() {
     local pid children
     for pid in "$@"; do
-        mapfile -t children < <(pgrep -P "$pid")
+        mapfile -t children < <(grep -lsx "PPid:.$pid" /proc/[0-9]*/status | cut -d / -f 3)
         kill "$pid" 2>/dev/null
         stop_tree "${children[@]}"
     done
@@ -25,56 +30,83 @@ STATUS=0
 # The exit code of a step that did not run, and has printed "skipped: WHY".
 SKIPPED=77
 
-# lacks NAME: installs NEEDS[NAME]. Succeeds if something is still missing, and names it in LACKING.
+# lacks NAME: installs NEEDS[NAME] and WANTS[NAME]. Succeeds if something is still missing, and lists it in MISSING. Nothing is
+# installed for a step that could not run anyway.
+# shellcheck disable=SC2086 # Each word is a name.
 lacks() {
-    local output
-    # shellcheck disable=SC2086 # Each word is a name.
-    output=$(tests/install ${NEEDS[$1]:-} 2>&1) && return 1
-    echo "$output"
-    LACKING="missing: $(sed -n 's/.*missing: //p' <<<"$output" | paste -sd ' ')"
+    local output=$WORK/install-$1
+    MISSING=""
+    { tests/install --check ${NEEDS[$1]:-} && tests/install ${NEEDS[$1]:-} ${WANTS[$1]:-}; } 2>&1 | tee "$output" && return 1
+    MISSING=$(sed -n '$s/.*missing: //p' "$output" | tee -a "$WORK/missing")
+}
+
+# Whether any of the arguments is in MISSING.
+is_missing() {
+    local name
+    for name in "$@"; do [[ " $MISSING " != *" $name "* ]] || return 0; done
+    return 1
 }
 
 attempt() {
     local name=$1
     shift
-    if lacks "$name"; then
+    # shellcheck disable=SC2086 # Each word is a name.
+    if lacks "$name" && { [ -n "$STRICT" ] || is_missing ${NEEDS[$name]:-}; }; then
         # Without the Rust tests a run would say nothing, so they are never skipped.
-        [ -z "$STRICT" ] || { echo "FAILED: $name cannot run ($LACKING)" && return 1; }
-        [[ $name == build || $name == cargo || $name == scripts ]] || { echo "skipped: $name ($LACKING)" && return $SKIPPED; }
+        if [[ -n $STRICT || $name =~ ^(build|cargo|quick)$ ]]; then
+            echo "FAILED: $name cannot run (missing: $MISSING)" && return 1
+        fi
+        echo "skipped: $name (missing: $MISSING)" && return $SKIPPED
     fi
     "step_$name" "$@"
 }
 
-# step NAME [ARGUMENT...]: runs a step, and records its result and time.
+# step NAME [ARGUMENT...]: runs a step, and records its result and times.
 step() {
-    local name=$1 began=$SECONDS status result=FAILED
-    printf '\n==== %s\n' "$*"
-    attempt "$@" 2>&1 </dev/null | tee "$WORK/logs/$name"
-    status=${PIPESTATUS[0]}
+    local name=$1 log=$LOGS/$1.log status result=FAILED wall user system TIMEFORMAT='%0R %0U %0S'
+    printf '==== %s%s\n' "$*" "${IN_BACKGROUND:+ (in the background, see $log)}" >&3
+    # In a subshell, so that the CPU time of a lane that ends meanwhile is not counted.
+    (time attempt "$@" 2>&1 </dev/null 3>&- | tee "$log") 2>"$WORK/running/$name"
+    status=$?
+    read -r wall user system < <(tail -n 1 "$WORK/running/$name")
+    rm "$WORK/running/$name"
     if [ "$status" = 0 ]; then
         result=passed
-    elif [ "$status" = $SKIPPED ] && grep -qa '^skipped: ' "$WORK/logs/$name"; then
+    elif [ "$status" = $SKIPPED ] && grep -qa '^skipped: ' "$log"; then
         result=skipped
     fi
-    printf '%-12s %-8s %5d s\n' "$name" $result $((SECONDS - began)) | tee -a "$WORK/results" | sed 's/^/==== /'
+    printf '%-12s %-8s %5d s %5d s CPU\n' "$name" $result "$wall" $((user + system)) |
+        tee -a "$WORK/results" | sed 's/^/==== /' >&3
     [ $result != FAILED ] || { STATUS=1 && return 1; }
 }
 
-# Runs a command beside the others. Its output is held back until finish_background.
+# Prints the last line of each running step once a minute.
+report_progress() {
+    local name
+    while sleep 60 >/dev/null 2>&1 3>&- && kill -0 $$ 2>/dev/null; do
+        for name in "$WORK"/running/*; do
+            [ -e "$name" ] || continue
+            name=${name##*/}
+            printf '.... %d min, %s: %.100s\n' $((SECONDS / 60)) "$name" "$(tail -n 1 "$LOGS/$name.log" | tr -s ' ')"
+        done
+    done
+}
+
+# Runs steps beside the others. Their output goes only to their logs.
 LANES=()
 in_background() {
-    { "$@"; exit "$STATUS"; } >"$WORK/lane-${#LANES[@]}" 2>&1 &
+    { IN_BACKGROUND=yes "$@"; exit "$STATUS"; } >/dev/null &
     LANES+=($!)
 }
 
 finish_background() {
     local lane
-    for lane in "${!LANES[@]}"; do
-        wait "${LANES[$lane]}" || STATUS=1
-        cat "$WORK/lane-$lane"
-    done
+    for lane in "${LANES[@]}"; do wait "$lane" || STATUS=1; done
     LANES=()
 }
+
+# Succeeds for the first lane that calls it with this name.
+claim() { mkdir "$WORK/claimed/$1" 2>/dev/null; }
 
 # For a background lane only: the priority cannot be raised again.
 at_low_priority() {
@@ -84,24 +116,28 @@ at_low_priority() {
 
 note() { echo "$*" >>"$WORK/notes"; }
 
-# Repeats the failures, then lists times and everything that did not run. Fails if any step did.
+# Lists times and everything that did not run. The failures come last, because a CI system may show only the end of the output.
 summary() {
-    local name failed slowest
-    failed=$(awk '$2 == "FAILED" { print $1 }' "$WORK/results" | paste -sd ' ')
-    for name in $failed; do
-        printf '\n==== %s FAILED:\n' "$name"
-        grep -aE -B2 -A12 'FAILED|panicked at|^(error|warning)\b|^failed|Error' "$WORK/logs/$name" | tail -n 100
-        tail -n 15 "$WORK/logs/$name"
+    local name result log logs=() failed=() failed_logs=() slowest
+    while read -r name result _; do
+        logs+=("$LOGS/$name.log")
+        [ "$result" != FAILED ] || failed+=("$name") failed_logs+=("$LOGS/$name.log")
+    done <"$WORK/results"
+    for log in "${failed_logs[@]}"; do
+        printf '\n==== from %s\n' "$log"
+        grep -aE -B2 -A12 'FAILED|panicked at|^(error|warning)\b|^failed|Error' "$log" | tail -n 100
+        tail -n 15 "$log"
     done
-    slowest=$(cat "$WORK"/logs/* | sed -nE 's/^ *PASS \[ *([0-9]+)\.[0-9]+s\] +(\([^)]*\) )?/\1 s  /p' | sort -rn | sed -n 1,10p)
+    slowest=$(sed -nE 's/^ *PASS \[ *([0-9]+)\.[0-9]+s\] +(\([^)]*\) )?/\1 s  /p' "${logs[@]}" | sort -rn | sed -n 1,10p)
     [ -z "$slowest" ] || printf '\n==== slowest Rust tests\n%s\n' "$slowest"
-    printf '\n==== summary\n'
-    cat "$WORK/results"
-    grep -ahE '^(skipped|left out): ' "$WORK"/logs/* | sort -u
+    printf '\n==== summary (logs are in %s)\n' "$LOGS"
+    tee "$LOGS/times" <"$WORK/results"
+    grep -ahE '^(skipped|left out): ' "${logs[@]}" | sort -u
     cat "$WORK/notes"
-    if [ "$STATUS" != 0 ]; then
-        printf 'failed after %d s: %s\n' $SECONDS "${failed:-a background lane ended early}"
-        return 1
-    fi
-    printf 'no failures, %d s\n' $SECONDS
+    tr ' ' '\n' <"$WORK/missing" | sort -u | xargs tests/install --advise
+    [ "$STATUS" != 0 ] || { printf 'no failures, %d s\n' $SECONDS && return; }
+    printf '\n==== failures\n'
+    awk -f tests/common/failures.awk "${failed_logs[@]}" </dev/null
+    printf 'failed after %d s: %s\n' $SECONDS "${failed[*]:-a background lane ended early}"
+    return 1
 }
