@@ -122,7 +122,9 @@ const commands = {
       const form = url.includes("/interaction/") ? { method: "POST", body: new URLSearchParams({ user: subject }) } : {};
       const headers = { cookie: [...cookies.values()].join("; ") };
       const response = await fetch(url, { ...form, headers, redirect: "manual" });
-      for (const line of response.headers.getSetCookie()) cookies.set(line.split("=")[0], line.split(";")[0]);
+      // Debian 12's Node.js has no getSetCookie().
+      const lines = response.headers.get("set-cookie")?.split(/, (?=[\w.]+=)/) ?? [];
+      for (const line of lines) cookies.set(line.split("=")[0], line.split(";")[0]);
       if (!response.headers.has("location")) throw new Error(await response.text());
       url = new URL(response.headers.get("location"), url).href;
     }
