@@ -15,14 +15,13 @@ const disabled = new Set();
 const counts = { keys: 0, refreshed: 0, failed: 0 };
 let state = "up";
 
-/** @param {string} kid */
-function newKey(kid) {
-  const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
-  return { ...privateKey.export({ format: "jwk" }), kid };
+/** Exporting a key after generating it can deadlock Node.js, so it is generated as a JWK. @param {string} kid */
+function newKey(kid, type = "ec", options = { namedCurve: "P-256" }) {
+  return { ...generateKeyPairSync(type, { ...options, privateKeyEncoding: { format: "jwk" } }).privateKey, kid };
 }
 /** Only the first key is published, until the test rotates them. */
 const keys = [newKey("first"), newKey("second")];
-const rsa = { ...generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ format: "jwk" }), kid: "rsa" };
+const rsa = newKey("rsa", "rsa", { modulusLength: 2048 });
 
 /** @param {string} subject */
 const claims = (subject) => ({ sub: subject, preferred_username: subject.split("#")[0] });
