@@ -31,13 +31,13 @@ pub enum Point {
     OutboxConfirmed,
     /// Its row is deleted.
     OutboxCleared,
-    /// The key of an account with a CA is kept.
+    /// The ACME account's key is stored.
     AccountKept,
-    /// The CA has made the account.
+    /// The CA has created the account.
     AccountMade,
     /// The key and names of an order are kept.
     OrderKept,
-    /// The CA has made the order.
+    /// The CA has created the order.
     OrderMade,
     /// The order's URL is stored.
     OrderNoted,
@@ -45,9 +45,9 @@ pub enum Point {
     AnswersKept,
     /// The CA was asked to validate the challenges.
     ChallengesTold,
-    /// It was sent the request for the certificate.
+    /// The CSR was sent to the CA.
     Finalised,
-    /// It has given the certificate.
+    /// The certificate was downloaded.
     Fetched,
     /// The certificate is kept.
     CertificateKept,

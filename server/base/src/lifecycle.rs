@@ -272,7 +272,7 @@ pub fn end_on_signals() -> std::io::Result<()> {
 /// The delay before a server that seems stuck is checked again.
 const RECHECK_DELAY: Duration = Duration::from_secs(1);
 
-/// The exit code after an aborted shutdown.
+/// The exit code if another stop signal arrives after the hard stop.
 const EXIT_UNFINISHED: i32 = 1;
 
 /// Reports readiness to systemd. Until the hard stop, notifies its watchdog whenever `beats` returns true.

@@ -1,5 +1,5 @@
-//! After a failover, compares the queue of a device with push notifications with the end of its account's archive. The failed home
-//! may have committed a message without sending it, or its carbon copy, to the session's mirror.
+//! After a failover, compares the queue of a device with push notifications with the end of its account's archive. The failed
+//! home may have committed a message without sending it, or its carbon copy, to the session's mirror.
 
 use std::sync::Arc;
 

@@ -85,8 +85,8 @@ impl OwedMessages {
         }
     }
 
-    /// Whether an `expire-at` rule (XEP-0079) discards a message that is about to be delivered. Also tells the sender, if the rule
-    /// asks for that and `reader` does not hide from the sender.
+    /// Whether an `expire-at` rule (XEP-0079) discards a message that is about to be delivered. Also tells the sender, if the
+    /// rule asks for that and `reader` does not hide from the sender.
     pub(crate) fn has_expired(&self, message: &Stanza, reader: &SessionHandle) -> bool {
         let Some(rule) = amp::expired_rule(message, eider_base::clock::timestamp().0) else {
             return false;

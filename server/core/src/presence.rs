@@ -379,7 +379,7 @@ impl Presence {
         }
     }
 
-    /// Notifies rooms on other members that a client is inactive (XEP-0352) or disconnected.
+    /// Notifies rooms on other members, which cannot see the session, that its client is inactive (XEP-0352) or disconnected.
     pub fn asleep(&self, client: &Arc<SessionHandle>) {
         for seat in client.with_seats(|seats| seats.0.clone()) {
             let asleep = || messages::Awake {

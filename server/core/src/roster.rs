@@ -265,7 +265,7 @@ impl Rosters {
     /// RFC 6121 §2.5: removes an item and its subscriptions.
     ///
     /// # Errors
-    /// [`Error::NotFound`], or if the database fails.
+    /// [`Error::NotFound`], [`Error::Shared`], or if the database fails.
     pub async fn remove(&self, account: AccountId, jid: &Jid) -> Result<Removal, Error> {
         let item = self.storage.roster_item(account, jid.as_str()).await?;
         let item = item.filter(|item| !item.hidden).ok_or(Error::NotFound)?;
@@ -336,7 +336,7 @@ impl Rosters {
     /// RFC 6121 §A.2: applies and stores the account's subscription stanza. Returns its effects and the push's `<query/>`.
     ///
     /// # Errors
-    /// [`Error::Full`], or if the database fails.
+    /// [`Error::Full`], [`Error::Shared`], or if the database fails.
     pub async fn outbound(
         &self,
         account: AccountId,

@@ -29,7 +29,7 @@ use super::requests::{self, COMMAND};
 
 /// The timeout for a query that only the leader can answer.
 const ANSWER: Duration = Duration::from_secs(2);
-/// The timeout for the read barrier before the store is saved.
+/// The timeout for changing a pin, and for the read barrier before the store is saved.
 const BARRIER: Duration = Duration::from_secs(20);
 
 /// The maximum number of pinned names. All are stored in one record.
@@ -250,7 +250,7 @@ impl MemberCommands {
     }
 }
 
-/// What another member answers; `None` if it does not, or has failed.
+/// Runs an operation on another member. Returns `None` if it fails or gets no answer.
 pub(super) async fn ask<O: Operation>(link: &Link, operation: O) -> Option<O::Output> {
     let request = Request::new(operation);
     let (replies, mut answers) = mpsc::channel(1);

@@ -49,9 +49,9 @@ struct Signs {
 #[derive(Debug, Clone, PartialEq)]
 struct Watched {
     signs: Signs,
-    /// When the last sign of life was seen.
+    /// When the watch began, or the signs last changed or showed a connected member.
     since: Instant,
-    /// The addresses that it came from.
+    /// The addresses of the members that were active at that time.
     heard: Vec<String>,
 }
 

@@ -121,7 +121,7 @@ impl BeforeLogin for Registrations {
     }
 }
 
-/// Answers a forwarded registration request. An invalid one gets no answer.
+/// Answers a forwarded registration request. Sends nothing if the stanza is not one.
 pub async fn register(registration: &dyn BeforeLogin, payload: &[u8], mut asker: WireEnd) {
     let Ok(forwarded) = serde_json::from_slice::<RegistrationRequest>(payload) else {
         return;

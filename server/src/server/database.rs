@@ -11,11 +11,10 @@ use eider_storage::{Config, Error, Members, Password, Run, Storage};
 
 /// The delay between attempts to open an unavailable database.
 const RETRY: Duration = Duration::from_secs(1);
-/// Reasons that the log names while it waits, each once: the first is often a timeout, and a later one its cause.
+/// The most distinct errors that are logged while waiting. The first is often a timeout, and a later one its cause.
 const REASONS_MAX: usize = 8;
 
-/// What the database is opened with, by a run of a cluster's member or by a server of its own. A password that is refused is
-/// read from the configuration again.
+/// The database settings for a member's run, or for a single server. A rejected password is reread from the configuration.
 fn settings(reloader: &Arc<Reloader>, run: Option<Run>) -> Config {
     let config = reloader.current();
     let mut settings = match run {
@@ -31,8 +30,8 @@ fn settings(reloader: &Arc<Reloader>, run: Option<Run>) -> Config {
     settings
 }
 
-/// Opens the database and takes it for this server, however long that takes: its tables may be those of an older
-/// version. `None` if the server is told to stop meanwhile.
+/// Opens and claims the database, without a timeout, because a migration can take long. Returns `None` if the server is told to
+/// stop meanwhile.
 pub(crate) async fn open(
     reloader: &Arc<Reloader>,
     lifecycle: &Lifecycle,

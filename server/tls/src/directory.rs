@@ -71,7 +71,7 @@ pub struct PassedOver {
     pub path: PathBuf,
     /// Why it is ignored, and how to fix that.
     pub reason: String,
-    /// Whether this is an error: the file is unreadable, or may contain something that a host lacks.
+    /// Whether this is an error: the file is unreadable or invalid, or may contain something that a host lacks.
     pub is_fault: bool,
     /// Whether the file could not be read.
     pub is_unread: bool,
@@ -196,7 +196,7 @@ struct Content {
 
 enum Verdict {
     Good,
-    /// Irrelevant to TLS.
+    /// Ignored without an error, for example a backup or a file without certificates and keys.
     Idle(String),
     /// It may hold what a host lacks.
     Withheld(String),

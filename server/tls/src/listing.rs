@@ -54,7 +54,7 @@ pub(crate) fn list(config: &Config) -> Result<Vec<Listed>, Error> {
         }
         Ok(()) => {}
     }
-    // Its certificates are made again by their own rules.
+    // Skip the local CA's directory, because its certificates are renewed separately.
     let local = local::directory(&config.data_directory);
     listed.retain(|file| !file.path.starts_with(&local));
     listed.sort_by(|a, b| a.path.cmp(&b.path));
@@ -64,7 +64,7 @@ pub(crate) fn list(config: &Config) -> Result<Vec<Listed>, Error> {
 fn visit(directory: &Path, listed: &mut Vec<Listed>, folders: bool) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let path = entry?.path();
-        // What a file system has for itself, and shows to nobody.
+        // Only root can read this directory.
         if path.ends_with("lost+found") {
             continue;
         }
@@ -79,7 +79,7 @@ fn visit(directory: &Path, listed: &mut Vec<Listed>, folders: bool) -> io::Resul
                 bytes: found.len(),
                 mode: found.mode(),
             }),
-            // A directory in a directory, a socket, a pipe that would be read forever.
+            // Skip deeper directories, sockets, and pipes, which could block forever.
             Ok(_) => continue,
             Err(error) => match fs::read_link(&path) {
                 Ok(target) if error.kind() == ErrorKind::NotFound => Err(format!(

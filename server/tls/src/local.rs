@@ -24,7 +24,7 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const AUTHORITY_DAYS: u32 = 20 * 365;
 /// How long a host's certificate is valid, in days; some clients refuse more than 398.
 const HOST_DAYS: u32 = 397;
-/// A host's certificate is made again when fewer days are left.
+/// A host's certificate is reissued when fewer days are left.
 const RENEW_DAYS: u32 = 30;
 
 /// The certificate of the local CA, which clients have to trust.
@@ -56,7 +56,7 @@ pub fn certificate_for(
     Ok(file)
 }
 
-/// The CA itself.
+/// The local CA's certificate and key.
 pub struct Authority {
     pem: String,
     key: String,
@@ -99,8 +99,7 @@ impl Authority {
         format!("{}{}", self.pem, self.key)
     }
 
-    /// Puts another CA, as [`Authority::to_pem`] writes it, in the place of this one. Certificates of hosts are made
-    /// again when they are next looked at.
+    /// Replaces the CA with one from [`Authority::to_pem`]. Host certificates are reissued when they are next loaded.
     ///
     /// # Errors
     /// [`Error`] if files cannot be written.

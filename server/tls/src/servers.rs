@@ -273,8 +273,8 @@ impl PeerChain {
         }
     }
 
-    /// Whether a CA in the chain has name constraints. They are enforced only for DNS names and IP addresses (RFC 5280
-    /// §4.2.1.10), so other kinds of names would bypass them.
+    /// Whether a CA in the chain, or its root, has name constraints (RFC 5280 §4.2.1.10). rustls enforces them only for DNS names
+    /// and IP addresses, so other kinds of names would bypass them.
     fn is_constrained(&self, authorities: &ServerAuthorities) -> bool {
         let anchors = authorities.roots.roots.iter();
         let bound = anchors.filter(|anchor| anchor.name_constraints.is_some());

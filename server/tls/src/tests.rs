@@ -267,7 +267,7 @@ fn the_directory_is_there_after_the_first_start() {
     assert_eq!(made.permissions().mode() & 0o777, 0o700);
 }
 
-/// A name and a certificate of the own CA would hide that the host's own is away.
+/// A fallback to the local CA would hide that the host's own certificate is unreadable.
 #[test]
 fn what_cannot_be_read_is_not_replaced() {
     let directory = Directory::new();

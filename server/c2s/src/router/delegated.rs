@@ -48,7 +48,7 @@ impl Router {
         let Some(component) = managing(config, to.domain(), payload) else {
             return false;
         };
-        // The server answers the component's own requests, and those that it makes for accounts, which have no resource.
+        // The server answers the component's own requests, and those that it makes for accounts (from a bare JID).
         let is_acting = from.account.is_some() && from.full.resource().is_none();
         if is_acting || component.names().any(|name| name == from.bare.domain()) {
             return false;

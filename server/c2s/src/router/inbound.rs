@@ -379,7 +379,7 @@ impl Router {
         }
     }
 
-    /// Stores such an error at the sender's home.
+    /// Stores the error for an undeliverable message at its sender's home. The result is that of `keep_for_sender`.
     pub async fn keep_locally(&self, reply: &Stanza) -> Option<bool> {
         let (Some(from), Some(to)) = (reply.from(), reply.to()) else {
             return Some(false);

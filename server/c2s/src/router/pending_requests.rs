@@ -32,7 +32,7 @@ impl PendingRequests {
     /// Registers a request, and returns its id and the receiver of its answer. `None` if a limit is reached.
     pub fn expect(&self, asker: &BareJid) -> Option<(String, oneshot::Receiver<Stanza>)> {
         let mut pending = self.0.lock();
-        // Drop the requests that have timed out.
+        // Drop the requests that have timed out or were cancelled.
         pending.retain(|_, one| !one.waiter.is_closed());
         let of_one = pending.values().filter(|one| one.asker == *asker).count();
         if pending.len() >= PENDING_MAX || of_one >= PER_ASKER_MAX {

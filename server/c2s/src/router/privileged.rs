@@ -211,7 +211,7 @@ impl Router {
         payload: Element,
     ) -> Result<(), StanzaError> {
         let payload = match request_kind(asked) {
-            // Drop the version, which would cause separate pushes. A component needs the whole roster.
+            // Drop the version, which would cause separate pushes. A component keeps no copy, and needs the whole roster.
             Some(false) => Element::new("query", ns::ROSTER),
             _ => payload,
         };

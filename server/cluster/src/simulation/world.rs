@@ -319,7 +319,7 @@ impl World {
             && (!self.spreads || processes.iter().all(|one| is_even(one.run)))
     }
 
-    /// Waits until `holds`; how long that took, `None` if it was longer than `limit`.
+    /// Waits until `holds`, and returns how long that took. Returns `None` after `limit` or a violation.
     pub async fn wait(&self, limit: Duration, holds: impl Fn() -> bool) -> Option<Duration> {
         let began = Instant::now();
         while !holds() {
@@ -346,7 +346,7 @@ impl World {
         }
     }
 
-    /// Called when a run is fenced.
+    /// Checks that a run which is being fenced is not healthy and connected.
     pub fn is_killed(&self, by: Number, run: u64) {
         self.trace
             .note(format_args!("{by} has run {run} declared dead"));

@@ -278,7 +278,7 @@ impl AccountChanges {
 
     /// Changes an account, and runs to completion even if the caller is cancelled. A removed account's contacts are notified
     /// first, and the cache is invalidated whatever the outcome. Sessions that are no longer authorised are closed, except
-    /// `asking`, which the caller closes after answering it. Returns the number of closed sessions.
+    /// `asking`, which the caller must first answer. Returns the number of closed sessions.
     ///
     /// # Errors
     /// Fails if the account already exists or is missing, the password is unusable, or the database or the account's home

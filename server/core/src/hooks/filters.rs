@@ -1,4 +1,4 @@
-//! Asks hooks whether a message, a registration, a room join or a transfer is allowed. They are asked in order, until one refuses.
+//! Asks hooks in order, until one refuses, whether a message, a registration, a room join or a transfer is allowed.
 
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -41,7 +41,8 @@ const WAIT_MAX: Duration = Duration::from_millis(4_500);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// How often changed watermarks are written. In between, each new row also stores its owner's watermark.
 const LEDGER_PERIOD: Duration = Duration::from_secs(2);
-/// Senders' rows wait for a commit that carries a delivery until this long after the last one. An idle writer stores them at once.
+/// Senders' rows wait for a commit that carries a delivery until this long after the last one. An idle writer stores them at
+/// once.
 const LINGER: Duration = Duration::from_millis(10);
 
 /// Why a message was not stored.

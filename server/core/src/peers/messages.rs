@@ -333,8 +333,8 @@ protocol::messages! {
     /// Lists the names of a service's occupied public rooms on a run, with their numbers of occupants.
     58 => OccupantCounts { service: String } -> Json<Vec<(String, u32)>>;
 
-    /// An administrator retracts the next messages of `sender` after a position of a room's archive. The reply is their number, and
-    /// the position to continue after, unless the archive has ended. With `erase`, the sender is removed from them instead.
+    /// An administrator retracts the next messages of `sender` after a position of a room's archive. The reply is their number,
+    /// and the position to continue after, unless the archive has ended. With `erase`, the sender is removed from them instead.
     59 => RetractPage { room: BareJid, sender: BareJid, reason: Option<String>, after: i64, erase: bool }
         -> Json<(u32, Option<i64>)>;
 

@@ -78,8 +78,8 @@ impl Presence {
         });
     }
 
-    /// Sends a presence to all subscribed contacts. Callers other than the session itself pass it as `while_current`, so that the
-    /// broadcast stops if the session sends a newer presence.
+    /// Sends a presence to all subscribed contacts. If `while_current` is set, the broadcast stops once that session has a newer
+    /// presence, which must not be overtaken.
     pub(super) async fn broadcast(
         &self,
         own: &Own,
@@ -147,7 +147,8 @@ impl Presence {
         }
     }
 
-    /// Sends a presence to an account's available resources, unless it blocks the sender. False if the account is not cached.
+    /// Sends a presence to a remote contact, or to a local account's available resources unless it blocks the sender. Returns
+    /// false if the account has sessions but is not cached.
     pub(super) fn tell(
         &self,
         to: &BareJid,

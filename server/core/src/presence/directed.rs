@@ -216,7 +216,7 @@ impl Presence {
         })
     }
 
-    /// Tells the prober that it has no subscription (RFC 6121 §4.3.2, rule 1).
+    /// Tells the prober that it has no subscription, and cancels one that its roster still lists (RFC 6121 §4.3.2, rule 1).
     async fn unsubscribed(
         self: &Arc<Self>,
         config: &Arc<Config>,

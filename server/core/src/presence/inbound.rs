@@ -17,7 +17,7 @@ const SEEN_MAX: usize = 1_000;
 const CAPS_BYTES: usize = 1_024;
 
 impl Presence {
-    /// Handles a remote user's presence. Invalid presence is dropped silently, as for a non-contact.
+    /// Handles a remote user's presence. Invalid presence is dropped silently.
     ///
     /// # Errors
     /// If a subscription change cannot be stored.

@@ -1,4 +1,5 @@
-//! Makes an inviter and an invitee contacts, after a registration (XEP-0401 §5.5) or a subscription request with a token (XEP-0379).
+//! Makes an inviter and an invitee contacts, after a registration (XEP-0401 §5.5) or a subscription request with a token
+//! (XEP-0379).
 //!
 //! The two rosters can have different homes. The invitation therefore stays pending in the database until both have changed, and
 //! every step here can be repeated.
@@ -108,8 +109,8 @@ impl Presence {
         }
     }
 
-    /// Handles [`messages::AddContact`] at the account's home. Returns false if the account cannot have this contact, and `None` if
-    /// the attempt should be repeated.
+    /// Handles [`messages::AddContact`] at the account's home. Returns false if the account cannot have this contact, and `None`
+    /// if the attempt should be repeated.
     pub async fn add_contact_locally(
         self: &Arc<Self>,
         account: &BareJid,

@@ -1,8 +1,8 @@
 //! Repeats recent presence after a failover.
 //!
-//! A home accepts a presence before the recipient's mirror has it. If the home fails in between, the recipient resumes its session
-//! without that presence. So each member remembers which of its sessions have recently changed their presence, and sends their
-//! current state again to the contacts of a failed home.
+//! A home accepts a presence before the recipient's mirror has it. If the home fails in between, the recipient resumes its
+//! session without that presence. So each member remembers which of its sessions have recently changed their presence, and sends
+//! their current state again to the contacts of a failed home.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -31,7 +31,7 @@ const WAIT_MAX: Duration = Duration::from_secs(15);
 const RETRY: Duration = Duration::from_secs(2);
 /// Slots that are given to this home within this time have their records read together.
 const READ_DELAY: Duration = Duration::from_secs(10);
-/// The same while clients of a failed member may be due.
+/// The shorter delay after a takeover, when the time for the failed member's clients to return may be about to expire.
 const READ_DELAY_AFTER_TAKEOVER: Duration = Duration::from_secs(1);
 /// Records that are read or written at once.
 const PAGE: usize = 1_000;
@@ -52,7 +52,7 @@ pub(super) struct Records {
 }
 
 impl Records {
-    /// Schedules an update of the session's record, because its viewers outside this member have changed.
+    /// Schedules an update of the session's record, for example because its viewers or its privacy state have changed.
     pub(super) fn note(&self, session: &SessionHandle) {
         if let Some(account) = session.account {
             session.set_recorded();

@@ -131,7 +131,7 @@ impl Presence {
         }
     }
 
-    /// Closes gaps as they come.
+    /// Resynchronises each domain with which presence may have been lost, once it is reachable again.
     pub(super) async fn close_gaps(self: &Arc<Self>) {
         let mut waiting = JoinSet::new();
         loop {

@@ -41,7 +41,7 @@ pub fn visible(stanza: &Stanza) -> Option<Visible> {
     }
 }
 
-/// Whether a message retracts another one (XEP-0424, XEP-0425). Its body is only a fallback, so it causes no visible notification.
+/// Whether a message is a retraction (XEP-0424, XEP-0425). Its body is only a fallback, so it causes no visible notification.
 pub fn is_retraction(stanza: &Stanza) -> bool {
     stanza.kind() == Kind::Message && !stanza.is_error() && stanza.has("retract", ns::RETRACTION)
 }

@@ -78,7 +78,7 @@ pub trait InboundRoute: Send + Sync {
 /// How long a sender waits for room in the queue to a remote server.
 const BACKPRESSURE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Forwards a visitor's mailbox to its server.
+/// Forwards the mailbox of a visitor, or of a handle that acts for an account, to an [`OutboundRoute`].
 pub(super) struct ToServer {
     pub way: Arc<dyn OutboundRoute>,
     pub to: Jid,

@@ -34,7 +34,7 @@ const REMEMBERED_MESSAGES: usize = 50_000;
 /// Messages, and bytes of them, that are read at once.
 const PAGE_MESSAGES: u32 = 5_000;
 const PAGE_BYTES: u64 = 1024 * 1024;
-/// Older messages are not compared. This is twice the longest time that a session waits for its client.
+/// Older messages are not compared. This is twice the longest resumption time of a session without push notifications.
 const REMEMBERED: Duration = Duration::from_secs(7_200);
 /// For this long after its session's start an account's messages are compared.
 const WATCHED: Duration = Duration::from_secs(300);

@@ -199,7 +199,7 @@ impl Attempts {
 }
 
 impl State {
-    /// How long until there is room for one more wrong attempt of an account from an address.
+    /// The time until the limits of the account and the address allow another failure; `None` if they do now.
     fn wait(&mut self, attempt: &Attempt, now: Instant) -> Option<Duration> {
         let limits = &attempt.limits;
         let account = self.accounts.lanes.get_mut(&attempt.account)?;
@@ -262,7 +262,7 @@ impl Attempt {
     /// Checks the limits. Call it before any response that depends on whether the password is right.
     ///
     /// # Errors
-    /// How long to wait before the next attempt, which is all that may be told.
+    /// How long to wait before the next attempt. The response must reveal nothing else.
     pub fn may_tell(&self, now: Instant) -> Result<(), Duration> {
         let mut state = self.attempts.state.lock();
         let logins = self.limits.logins_per_minute;
@@ -274,7 +274,7 @@ impl Attempt {
     /// reveals the failure.
     ///
     /// # Errors
-    /// How long to wait before the next attempt, which is all that may be told.
+    /// How long to wait before the next attempt. The response must reveal nothing else.
     pub fn failed(&mut self, password: Option<Mark>, now: Instant) -> Result<Duration, Duration> {
         let attempts = self.attempts.clone();
         let mut state = attempts.state.lock();
@@ -328,7 +328,7 @@ impl Attempt {
         Some(Duration::from_secs(u64::from(times) - 1).min(HELD_BACK))
     }
 
-    /// Removes the failure at this time, because its password has already been counted.
+    /// Removes the failure that was counted at `at`, because another failure had the same password.
     pub fn give_back(&self, at: Instant) {
         let mark = self.attempts.mark_of_try(at);
         let mut state = self.attempts.state.lock();

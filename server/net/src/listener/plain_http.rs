@@ -20,7 +20,7 @@ const CONNECTIONS: usize = 500;
 const LASTS: Duration = Duration::from_secs(20);
 /// The request buffer's size, which is hyper's minimum.
 const HEADER_BYTES: usize = 8 * 1024;
-/// The pause after running out of sockets.
+/// The pause after a failed accept, for example if file descriptors have run out.
 const RETRY: Duration = Duration::from_millis(100);
 
 /// Serves one request per connection, forever. A load balancer's PROXY protocol header is skipped.

@@ -18,7 +18,7 @@ use tokio::time::sleep;
 use super::asked_domain;
 use crate::listener::plain_http;
 
-/// The delay before binding is retried if the port is in use.
+/// The delay before a failed bind is retried, for example if the port is in use.
 const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The route for ACME challenges. Web listeners have it too, for when a proxy has port 80.

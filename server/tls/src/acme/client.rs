@@ -25,7 +25,7 @@ const AGENT: &str = concat!("eider/", env!("CARGO_PKG_VERSION"));
 pub struct Refusal {
     /// The error message.
     pub what: String,
-    /// The problem type (RFC 8555 §6.7), such as `rateLimited`. `None` if the CA did not respond.
+    /// The problem type (RFC 8555 §6.7), such as `rateLimited`. `None` if the CA sent no problem document.
     pub kind: Option<String>,
     /// Names that are the reason, each with what is wrong with it.
     pub names: Vec<(String, String)>,
@@ -34,7 +34,7 @@ pub struct Refusal {
 }
 
 impl Refusal {
-    /// A failure without a response from the CA.
+    /// A failure without a problem document from the CA, such as a network error or an invalid response.
     pub fn away(what: impl ToString) -> Self {
         Refusal {
             what: what.to_string(),

@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 
 /// The maximum names in one certificate. CAs accept at least 25.
 pub const NAMES_MAX: usize = 25;
-/// Orders of a host within a day, whatever goes wrong, unless the operator asks for more. CAs allow more.
+/// The maximum orders per host and day, which is below the CAs' limits. A manual renewal resets the count.
 pub const ORDERS_A_DAY: usize = 10;
-/// The backoff for a failed challenge. The first retry is early, in case a restart caused the failure. The second wait then
-/// doubles each time, which makes fewer than five attempts per hour.
+/// The backoff for a failed challenge or a refusal. The first retry is early, in case a restart caused the failure. Later waits
+/// double, starting from `SECOND_WAIT`, which makes fewer than five attempts per hour.
 const FIRST_WAIT: u64 = 20;
 const SECOND_WAIT: u64 = 10 * 60;
 const LONGEST_WAIT: u64 = DAY;
@@ -101,7 +101,7 @@ pub struct Answer {
 /// A failure and its backoff.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
-    /// The CA's error message.
+    /// The error message, which is the CA's own if it sent one.
     pub what: String,
     /// How often in a row.
     pub count: u32,

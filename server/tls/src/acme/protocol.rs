@@ -51,7 +51,7 @@ pub fn leaf(issued: &Issued) -> Option<CertificateDer<'static>> {
     CertificateDer::from_pem_slice(issued.chain.as_bytes()).ok()
 }
 
-/// The certificate that the CA has given, to be renewed when its time comes.
+/// Parses an issued certificate, and chooses its renewal time.
 pub fn issued(chain: String, key: String, now: u64) -> Result<Issued, Refusal> {
     let leaf = CertificateDer::from_pem_slice(chain.as_bytes());
     let leaf = leaf

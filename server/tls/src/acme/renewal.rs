@@ -56,7 +56,7 @@ mod tests {
         assert_eq!(window.moment(Some(150), 7), 150);
         assert_eq!(window.moment(Some(250), 7), 107);
         assert_eq!(window.moment(Some(50), 7), 107);
-        // Nonsense of a CA is no reason to panic.
+        // An inverted window from the CA must not cause a panic.
         let turned = Window { start: 9, end: 3 };
         assert_eq!(turned.moment(None, 7), 9);
     }

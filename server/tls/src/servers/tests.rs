@@ -258,7 +258,7 @@ fn an_authority_with_bounds_stays_within_them() {
     );
 }
 
-/// A server with the local CA's certificates, and what trusts that CA.
+/// A server with certificates from the local CA, and a trust store with that CA.
 fn server(hosts: &[&str]) -> (TlsContext, ServerAuthorities) {
     let directory = Directory::new();
     let mut config = directory.config(hosts);

@@ -18,8 +18,8 @@ pub(super) fn generate() -> String {
     bytes.into_iter().map(character).collect()
 }
 
-/// The id under which a token's invitation is stored: half of its SHA-256, so that a copy of the database contains no usable link.
-/// Returns `None` if the text cannot be a token.
+/// The id under which a token's invitation is stored: half of its SHA-256, so that a copy of the database contains no usable
+/// link. Returns `None` if the text cannot be a token.
 pub fn id_of(token: &str) -> Option<String> {
     if token.len() != LENGTH || !token.bytes().all(|byte| ALPHABET.contains(&byte)) {
         return None;

@@ -27,7 +27,7 @@ const WINDOW_MESSAGES: usize = 10_000;
 const PAGE_MESSAGES: u32 = 500;
 /// The most windows that are cached per pair of domains. Beyond this, all are read again.
 const WINDOWS_MAX: usize = 10_000;
-/// The most domains that are tracked. Beyond this, duplicates are expected from all domains.
+/// The most domains that are tracked. Beyond this, those without streams are forgotten, and may then send duplicates.
 const DOMAINS_MAX: usize = 100_000;
 
 /// Longer than any run.
@@ -171,7 +171,7 @@ impl State {
     }
 }
 
-/// The doubt for a message: the one that its sender reported, or a new one if it was repeated after a failover.
+/// Why a message may be a duplicate: its sender's home has reported that, or it was repeated after a failover.
 pub fn doubt_of(
     reported: Option<messages::Doubt>,
     repeated: Option<Timestamp>,

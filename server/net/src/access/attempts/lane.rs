@@ -25,8 +25,9 @@ impl Rate {
     /// Attempts that are never paced, because people mistype.
     const FREE_TRIES: u32 = 3;
 
-    /// How long a client that failed after `before` other failures is expected back: 3/4 of `window / limit` for each failure
-    /// beyond 30% of the limit. One device then never exhausts the limit, and three rarely do.
+    /// How long retries are paced for a client that failed after `before` other failures (it is "expected back"): 3/4 of `window
+    /// / limit` for each failure beyond 30% of the limit, or `FREE_TRIES` if higher. One device then never exhausts the limit,
+    /// and three rarely do.
     fn expected_for(self, before: u32) -> Duration {
         let free = (self.limit / 10 * 3).max(Self::FREE_TRIES);
         let paced = before.min(self.limit).saturating_sub(free);
@@ -97,8 +98,8 @@ impl Lane {
         self.wrong.back().map(|wrong| wrong.at)
     }
 
-    /// Registers an attempt, and returns a ticket if it must wait. If as many already wait as are expected back, an unknown one
-    /// of them is new, so all may proceed.
+    /// Registers an attempt, and returns a ticket if it must wait. With more attempts than failed clients are expected back, one
+    /// must be from a new client. It cannot be identified, so all may proceed.
     pub fn arrive(&mut self, now: Instant) -> Option<Ticket> {
         self.expected.retain(|until| *until > now);
         self.arrivals += 1;

@@ -124,7 +124,7 @@ impl Reader {
         }
     }
 
-    /// Parses a complete frame header.
+    /// Parses the frame header. Returns `None` while it is incomplete.
     fn begun(&self) -> Result<Option<Frame>, Fault> {
         let header = &self.header[..self.read.into()];
         let [first, second, rest @ ..] = header else {

@@ -24,7 +24,7 @@ fn waits_are_read_in_both_forms() {
     assert_eq!(retry_after(&answer("soon")), None);
 }
 
-/// A CA that gives this answer to everything; nothing: it keeps whoever asks waiting.
+/// A CA that sends this response to every request. If it is empty, requests hang.
 async fn authority(name: &str, answer: String) -> (Acme, PathBuf) {
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let file = std::env::temp_dir().join(format!("eider-acme-{name}-{}.pem", std::process::id()));
