@@ -4,7 +4,7 @@
 //! fourth carries the application's traffic on its runtime. Each begins with a hello from both sides. If both dial at once, the
 //! lower id's connection is kept. Requests of a connection are started in order and served concurrently, so a slow append holds
 //! up neither votes nor pings. A connection that is silent for 2 s is closed and the peer is notified, so loss in one direction
-//! closes it on both sides. The traffic connection may be silent for 15 s, but also ends with that for calls.
+//! closes it on both sides. The traffic connection may be silent for 15 s, but also closes when the connection for calls does.
 //!
 //! Two live runs of one id mean a copied disk. Neither is talked to until one has been silent for
 //! five seconds.

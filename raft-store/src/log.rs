@@ -11,8 +11,9 @@
 //! - A purge is deferred. A segment's file is deleted when a *published* snapshot covers every entry ever written in it and a
 //!   later segment has a durable frame; the oldest goes first. openraft purges before it installs a snapshot, and a log that
 //!   obeyed at once could lose both in a power cut.
-//! - A snapshot that the log does not reach resets the log to continue after it. At startup, the reset is made durable before
-//!   openraft sees the log, because openraft's own repair compares ids and would leave unrelated entries after the snapshot.
+//! - A snapshot that the log does not reach, or conflicts with, resets the log to continue after it. At startup, the reset is
+//!   made durable before openraft sees the log, because openraft's own repair compares ids and would leave unrelated entries
+//!   after the snapshot.
 //! - On a full disk `append` refuses before anything is queued. A part of each segment is kept for
 //!   votes, so that they still fit. The log fails only if the disk fills while entries wait for the
 //!   next segment already.

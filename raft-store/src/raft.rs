@@ -28,9 +28,9 @@
 //! - The queues to the core, to each stream and to the state machine have no bound. Two entries are
 //!   under way at most (`crate::proposer`), one heartbeat (`reign`), one append of each sender
 //!   (`inbox`), and an append waits while apply is far behind (`pacing`).
-//! - The core panics, in release builds too, at an answer to another request than the last one, at a vote from a member that is
-//!   no voter (`proposer/candidate.rs:91`), and at a missing stream (`core/raft_core.rs:1703`). A peer has one request at a time,
-//!   a hand-over waits until its target has the newest membership, and the process exits if the core stops.
+//! - The core panics, in release builds too, at an answer to any request but the last one, at a vote from a non-voter
+//!   (`proposer/candidate.rs:91`), and at a missing stream (`core/raft_core.rs:1703`). A peer has one request at a time, a
+//!   hand-over waits until its target has the newest membership, and the process exits if the core stops.
 //! - `PayloadTooLarge` as the answer to a snapshot unwraps a `None` (`replication/mod.rs:301`).
 //!   `Unreachable` begins a back-off with a random `select!` (`replication/mod.rs:610`). Neither is
 //!   ever returned.

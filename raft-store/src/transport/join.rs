@@ -1,8 +1,8 @@
 //! The protocol for requesting a certificate, either to join with the join secret or to renew one.
 //!
 //! Messages are `[length 2][body]`, at most 4 KiB. A joiner begins with a proof for each secret it has (≤ 2); the member answers
-//! with its own proof, or a refusal; only then do they trust each other. Then, and on a renewal at once: a request (PKCS #10),
-//! and `[0][authority][certificate]` or `[1][reason]`.
+//! with its own proof, or a refusal; only then do they trust each other. A renewal skips the proofs. Next comes a request (PKCS
+//! #10), which is answered with `[0][authority][certificate]` or `[1][reason]`.
 //!
 //! The key in the request is the one that the connection was opened with, and the registry ties each id to one key for
 //! ever, so that neither a copied id nor a second joiner with the same one gets a certificate.

@@ -1,5 +1,5 @@
-//! The ad-hoc commands of XEP-0133, as a front end to the [operations](crate::operations). This file lists the commands with their
-//! forms; its submodules translate submitted forms into operations, and results into forms.
+//! The ad-hoc commands of XEP-0133, as a front end to the [operations](crate::operations). This file lists the commands with
+//! their forms; its submodules translate submitted forms into operations, and results into forms.
 
 mod changes;
 mod client;

@@ -219,7 +219,8 @@ pub trait CommandForwarder: Send + Sync {
 pub type Replies = mpsc::Sender<Reply>;
 
 impl Commands {
-    /// Authorizes and audits a request, runs or forwards it, and sends every reply, including the last. All front ends enter here.
+    /// Authorizes and audits a request, runs or forwards it, and sends every reply, including the last. All front ends enter
+    /// here.
     pub async fn run(self: &Arc<Self>, caller: Caller, request: Request, replies: &Replies) {
         let request = address::normalise(request);
         // The member that forwards a request has recorded it.

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::Config;
 
 /// Keys that are not compared: each machine's sizing, files, sockets and discovery; secrets, which all serialise alike; and
-/// components added by command, which reach members at different times.
+/// components, because those added by command reach members at different times.
 const OWN: &[&str] = &[
     "data_directory",
     "worker_threads",

@@ -199,7 +199,7 @@ impl Config {
     }
 }
 
-/// The problems that involve more than one key.
+/// Validates the components beyond the types of their options.
 pub(crate) fn faults(config: &Config) -> Vec<Fault> {
     let mut faults = Vec::new();
     let classes = config.traffic.all_classes();

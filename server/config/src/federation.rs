@@ -179,7 +179,7 @@ pub fn is_within(domain: &str, other: &str) -> bool {
 /// What is wrong with a key: its name, its value, and why.
 pub(crate) type Fault = (String, serde_json::Value, String);
 
-/// The problems that involve more than one key.
+/// Validates the section beyond the types of its options.
 pub(crate) fn faults(config: &Config) -> Vec<Fault> {
     let federation = &config.federation;
     let mut faults = Vec::new();

@@ -1,8 +1,8 @@
 //! The hosts that have `keep_together`, and the domains whose names therefore share one slot in a cluster.
 //!
 //! All members must agree on a name's slot. It therefore comes only from a host's row in the database, whatever its state,
-//! even if it is invalid or the configuration file defines it too. `admin/src/hosts/together.rs` keeps that part of the row from
-//! changing while any member serves the host.
+//! even if it is invalid or the configuration file defines the host too. `admin/src/hosts/together.rs` keeps that part of the row
+//! from changing while any member serves the host.
 
 use std::collections::HashMap;
 

@@ -86,7 +86,7 @@ impl Config {
         }
     }
 
-    /// Whether this host's accounts may upload files, which requires a store that clients can reach.
+    /// Whether this host's accounts may upload files, which requires the feature, a store and a web listener.
     pub fn takes_uploads(&self, host: &Host) -> bool {
         let is_served = !self.listeners.web.is_empty() && self.upload_place().is_some();
         host.has(Feature::Uploads) && is_served

@@ -129,7 +129,7 @@ impl Components {
         self.0.cleared.write(&*self.0.parts.storage).await;
     }
 
-    /// Waits until a domain's queue is at most half full.
+    /// Waits until each queue for a domain is at most half full.
     async fn half_empty(&self, domain: &str) {
         let config = self.0.parts.config.borrow().clone();
         let Some(component) = config.component(domain) else {

@@ -14,7 +14,7 @@ use eider_xmpp::payload::{delegation, privilege};
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 
-/// The messages for a component that connects: one from each host that grants it permissions.
+/// The messages for a component that connects: one from each host that grants it permissions or delegates namespaces to it.
 pub fn announcements(config: &Config, component: &ExternalComponent) -> Vec<Stanza> {
     let delegations = component.delegations.iter();
     let delegated = delegations.map(|one| (one.namespace.as_str(), one.attributes.as_slice()));

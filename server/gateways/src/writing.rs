@@ -271,7 +271,8 @@ impl<'a> Writing<'a> {
         first.is_some_and(|first| first.waiting.breaks > 0)
     }
 
-    /// Sends a ping if stanzas need confirmation. Its answer shows that the component has read everything before it.
+    /// Sends a ping if stanzas need confirmation. XEP-0114 has no acknowledgements, but the answer shows that the component has
+    /// read everything before it.
     fn ask<T: AsyncRead + AsyncWrite + Unpin>(&mut self, writer: &mut Writer<T>) {
         let is_asked = self.asked.is_some() || self.answers == Some(false);
         let Some(first) = self.unconfirmed.front().filter(|_| !is_asked) else {

@@ -24,7 +24,8 @@ fn moderator_in(message: &Stanza, name: &str) -> Option<(String, String)> {
 }
 
 impl Task {
-    /// Replaces the first `rows` of `sender` with tombstones from the room itself. Returns `None` unless that is known to be stored.
+    /// Replaces the first `rows` of `sender` with tombstones from the room itself. Returns `None` unless that is known to be
+    /// stored.
     pub(crate) async fn erase_rows(
         &mut self,
         sender: &BareJid,
@@ -90,8 +91,8 @@ impl Task {
             .ok()
     }
 
-    /// The tombstones of the message `target` and of its corrections for which [`moderator_in`] returns `mark`. The moderator's own
-    /// messages are left out, because they are erased anyway. Returns `None` if a query fails.
+    /// The tombstones of the message `target` and of its corrections for which [`moderator_in`] returns `mark`. The moderator's
+    /// own messages are left out, because they are erased anyway. Returns `None` if a query fails.
     async fn moderated_rows(
         &mut self,
         moderator: &BareJid,

@@ -1,8 +1,8 @@
 //! Keeps occupants in their rooms when a slot moves or a member fails.
 //!
 //! In a cluster, a room and each of its occupants have their own homes, and any of these can change. Each session then reports
-//! its occupant address and the last message that it received (`core/src/sessions/joined_rooms.rs`), and the room continues from there.
-//! The other occupants notice nothing. An occupant whose session does not report back in time is removed.
+//! its occupant address and the last message that it received (`core/src/sessions/joined_rooms.rs`), and the room continues from
+//! there. The other occupants notice nothing. An occupant whose session does not report back in time is removed.
 
 use std::sync::Arc;
 use std::time::Duration;

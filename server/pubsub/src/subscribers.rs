@@ -107,7 +107,8 @@ impl Engine {
         Ok(answer)
     }
 
-    /// Whether an owner may subscribe an address that has not asked for it. Any user can own a node, and could send spam this way.
+    /// Whether an owner may subscribe an address that has not asked for it. Any user can own a node, and could send spam this
+    /// way.
     async fn may_add(&self, call: &Call<'_>, node: &Node, jid: &Jid) -> Result<(), Problem> {
         if jid.bare_str() == call.from.bare_str() {
             return Ok(());

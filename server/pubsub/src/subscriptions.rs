@@ -193,7 +193,8 @@ fn own_jid(call: &Call<'_>, jid: Option<&str>, wrong: Problem) -> Result<Jid, Pr
     Ok(jid)
 }
 
-/// Whether two rows are one subscription. Concurrent requests and version 0.1 store it several times, and each of its ids is valid.
+/// Whether two rows are one subscription. Concurrent requests and version 0.1 store it several times, and each of its ids is
+/// valid.
 pub(crate) fn is_same(a: &PubsubRelation, b: &PubsubRelation) -> bool {
     a.jid == b.jid && a.node == b.node && Options::of(a) == Options::of(b)
 }

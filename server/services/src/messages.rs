@@ -150,7 +150,7 @@ impl Post {
         }
     }
 
-    /// Archives a message that a room has forwarded in its sender's account.
+    /// Stores a private message that a room has forwarded, in its sender's own archive.
     pub async fn keep_own(&self, own: Message) {
         match self.peers.enter(&own.from) {
             Ok(_stay) => drop(self.commit(own).await),

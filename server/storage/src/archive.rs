@@ -71,7 +71,8 @@ pub struct NewMessage {
 #[derive(Debug, Clone)]
 pub struct OwnerRow {
     pub owner: AccountId,
-    /// When it was received. If the owner's previous row has a later time, that time is stored instead.
+    /// When it was received. If the owner's previous row is up to a minute later, or the clock has not been set yet, that row's
+    /// time is stored instead.
     pub at: Timestamp,
     /// Index into [`Commit::messages`].
     pub message: usize,
@@ -270,11 +271,11 @@ pub struct ArchiveMetadata {
 /// messages.
 pub const DEBT_SCAN_ROWS_MAX: u32 = 4096;
 
-/// A page of delivery debts in order, and the end of the scanned range.
+/// A page of delivery debts in order, and the position up to which it is complete.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct DebtPage {
     pub rows: Vec<ArchivedRow>,
-    /// The last scanned position, after which the next page begins.
+    /// `rows` has every debt from the start of the page up to this position. The next page begins after it.
     pub up_to: Position,
     /// The owner had no row above `up_to`. What is committed later lies above it.
     pub complete: bool,

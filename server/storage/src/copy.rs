@@ -30,7 +30,8 @@ const READABLE: std::ops::RangeInclusive<i64> = 2..=postgres_migrate::NEWEST;
 const _: () = assert!(postgres_migrate::NEWEST == sqlite_migrate::NEWEST);
 
 /// How far a restore advances archive positions and roster versions, so that values issued to clients after the backup are not
-/// reused. They advance at least to the current time in microseconds, where positions on PostgreSQL continue.
+/// reused. Positions are then set to the current time in microseconds, where those on PostgreSQL continue, unless a clock that
+/// was ahead has put them beyond it.
 const SKIPPED: i64 = 1 << 32;
 
 /// Copies everything from one database to another, which must be empty or hold a part of this very copy. No server may

@@ -30,7 +30,8 @@ pub trait Erasures {
         up_to: Position,
     ) -> Result<(), Error>;
 
-    /// Deletes the server's own records of a bare JID that do not go with its account. This reads several tables without an index.
+    /// Deletes the server's own records of a bare JID that do not go with its account. This reads several tables without an
+    /// index.
     async fn erasure_forget(&self, account: &str) -> Result<(), Error>;
 }
 

@@ -76,7 +76,8 @@ macro_rules! inherited_trust {
 }
 pub(crate) use inherited_trust;
 
-/// Invitations. The calls that use one up do not check its expiry, because XEP-0445 §4 checks it only when the token is presented.
+/// Invitations. The calls that use one up do not check its expiry, because XEP-0445 §4 checks it only when the token is
+/// presented.
 #[async_trait]
 pub trait Invitations {
     /// Stores an invitation. Returns false, and stores nothing, if its inviter already has `limit` invitations that have not

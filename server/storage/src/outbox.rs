@@ -49,8 +49,8 @@ pub trait Outbox: Archive + Sync {
     /// Pairs that have messages waiting: our domain and theirs.
     async fn outbox_pairs(&self) -> Result<Vec<(String, String)>, Error>;
 
-    /// The queued messages of a pair after the number `after`, in order, at most `limit` and, beyond the first, at most
-    /// `bytes_max` together.
+    /// The queued messages of a pair after the number `after`, in order: at most `limit`, with a total size of at most
+    /// `bytes_max`. The first is returned whatever its size.
     async fn outbox_read(
         &self,
         from: &str,

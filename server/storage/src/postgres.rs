@@ -180,7 +180,7 @@ impl Postgres {
         }
     }
 
-    /// One statement that writes; returns what it returns.
+    /// Runs one statement that writes, and returns its rows.
     async fn write(&self, statement: Statement<'_>) -> Result<Vec<PgRow>, Error> {
         self.check_ours()?;
         self.login.acquire().await?.write(statement).await

@@ -69,8 +69,8 @@ pub trait Preferences {
         jids: Option<&[String]>,
     ) -> Result<BlockList, Error>;
 
-    /// Replaces the privacy lists, which are read with the account, together with the block list. `blocked` must be sorted. Returns
-    /// false, and changes nothing, if the block list's version is no longer `version`; this raises it too.
+    /// Replaces the privacy lists, which are read with the account, together with the block list. `blocked` must be sorted.
+    /// Returns false, and changes nothing, if the block list's version is no longer `version`; this raises it too.
     async fn privacy_set(
         &self,
         account: AccountId,

@@ -119,8 +119,8 @@ pub struct PubsubAlong<'a> {
 
 /// Storage of pubsub nodes. `service` is an account's bare JID or a service's domain. Nodes are read by name but changed by id,
 /// so that a change never affects a new node with the same name. `news` is an optional notification (a message without `to`) that
-/// is stored with the change. An empty one sends nothing, but causes each subscription to be rechecked. The result is `Full` if
-/// too many notifications are pending.
+/// is stored with the change. An empty one sends nothing, but causes each subscription to be rechecked. If too many notifications
+/// are pending, the result is `Full`, except for configuring or deleting a node.
 #[async_trait]
 pub trait Pubsub {
     /// Makes a node; `Conflict` if it exists or the service has `nodes_max` already.
@@ -183,8 +183,8 @@ pub trait Pubsub {
     ) -> Result<bool, Error>;
 
     /// Stores an item (an equal id is replaced and becomes the newest) and trims to what the node keeps in the same
-    /// transaction. `None`: no such node. `Full` if the service's items would come to more bytes than they may
-    /// and more than before. `Conflict` if the id is that of another publisher's item, which stays.
+    /// transaction. `None`: no such node. `Full` if the service's items would grow beyond `service_bytes`. `Conflict` if the id
+    /// is that of another publisher's item, which stays.
     async fn pubsub_publish(
         &self,
         service: &str,
@@ -203,8 +203,7 @@ pub trait Pubsub {
     /// Nodes that keep their items for a time, in the order of their numbers above `after`, at most `limit`.
     async fn pubsub_expiring(&self, after: i64, limit: u32) -> Result<Vec<i64>, Error>;
 
-    /// Deletes items that have been at a node for longer than it keeps them, the oldest first, at most `limit`; returns how
-    /// many.
+    /// Deletes up to `limit` expired items of a node, oldest first, and returns their number.
     async fn pubsub_expire(&self, node: i64, limit: u32, now: Timestamp) -> Result<u64, Error>;
 
     /// The newest `limit` items, oldest of them first.

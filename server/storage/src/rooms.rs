@@ -121,7 +121,7 @@ pub enum RoomsListed {
 /// Rooms are keyed by (service, name): the domain and the localpart of their address.
 #[async_trait]
 pub trait Rooms {
-    /// A room, or what has become of it; `None` if its name is free.
+    /// Finds a room, or the reservation of a destroyed one's name; `None` if its name is free.
     async fn room_find(
         &self,
         service: &str,
@@ -129,8 +129,8 @@ pub trait Rooms {
         now: Timestamp,
     ) -> Result<Option<RoomFound>, Error>;
 
-    /// Makes a room with its first owner, also where the name is held for a destroyed one. `Conflict` if it exists, `Full`
-    /// where the owner has `rooms_max` rooms of the service already.
+    /// Creates a room with its first owner, even if the name is reserved. Returns `Conflict` if it exists, and `Full` if the
+    /// owner has `rooms_max` rooms of the service already.
     async fn room_create(
         &self,
         service: &str,

@@ -113,8 +113,8 @@ pub trait Roster {
         since: i64,
     ) -> Result<Option<Vec<RosterChange>>, Error>;
 
-    /// Writes an item; returns the new roster version, which is the item's. `Conflict` if `expect` does not hold, where
-    /// the roster would exceed `items_max`, or where the account is gone.
+    /// Writes an item; returns the new roster version, which is the item's. `Conflict` if `expect` does not hold, the roster
+    /// would exceed `items_max`, or the account is gone.
     async fn roster_put(
         &self,
         account: AccountId,

@@ -64,8 +64,8 @@ pub trait StoredHosts {
     /// Domains directly below a host that have rooms or pubsub nodes, at most `limit`. This reads both tables in full.
     async fn host_services(&self, host: &str, limit: u32) -> Result<Vec<String>, Error>;
 
-    /// Deletes a host's invitations, groups, strangers, reports and transfers, its counter if that is 0, the reserved names of its
-    /// removed accounts and destroyed rooms, and the pending notifications of its deleted nodes, at most `limit` of each.
+    /// Deletes a host's invitations, groups, strangers, reports and transfers, its counter if that is 0, the reserved names of
+    /// its removed accounts and destroyed rooms, and the pending notifications of its deleted nodes, at most `limit` of each.
     /// Returns the number of deleted rows.
     async fn host_erase_step(&self, host: &str, limit: u32) -> Result<u64, Error>;
 

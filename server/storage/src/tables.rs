@@ -44,7 +44,7 @@ pub(crate) const BATCH_BYTES: usize = 8 << 20;
 /// the same on both engines, so that each takes what the other has.
 pub(crate) const KEY_BYTES_MAX: usize = 2600;
 
-/// `TooLong` if no index entry holds these texts together.
+/// Returns `TooLong` if these texts together do not fit into an index entry.
 pub(crate) fn check_key(what: &'static str, texts: &[&str]) -> Result<(), Error> {
     match texts.iter().map(|text| text.len()).sum::<usize>() {
         0..=KEY_BYTES_MAX => Ok(()),

@@ -62,8 +62,8 @@ pub enum Reserved {
 /// Files of users.
 #[async_trait]
 pub trait Uploads {
-    /// Reserves an upload slot. Returns `Full` if evicting older files cannot free enough space, and `Conflict` if the account no
-    /// longer exists.
+    /// Reserves an upload slot. Returns `Full` if evicting older files cannot free enough space or the host's quota would be
+    /// exceeded, and `Conflict` if the account no longer exists.
     async fn upload_reserve(
         &self,
         upload: &Upload,
@@ -103,7 +103,7 @@ pub trait Uploads {
         now: Timestamp,
     ) -> Result<bool, Error>;
 
-    /// Ids of files that are to be removed, for their age at `now` or whatever time it is.
+    /// The ids of stored files that have expired by `now`. Evicted files count as expired at any time.
     async fn upload_ended(&self, now: Timestamp, limit: u32) -> Result<Vec<String>, Error>;
 
     /// Records that these files were deleted. Their rows still count towards the daily limit. Rows of deleted files and unused

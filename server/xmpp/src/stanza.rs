@@ -306,7 +306,8 @@ impl Stanza {
 
     /// Writes a tree whose root is `message`, `presence` or `iq` in `jabber:client`.
     ///
-    /// # Panics With any other root, or one that XML cannot represent.
+    /// # Panics
+    /// With any other root, or one that XML cannot represent.
     pub fn from_element(element: &Element) -> Stanza {
         Stanza::parse_stored(element.to_xml().into()).expect("the element is a stanza")
     }

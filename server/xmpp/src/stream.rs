@@ -10,7 +10,7 @@ use crate::ns;
 use crate::xml::text::{escape_text, normalise_attribute};
 use crate::xml::{NsRef, Scanner, Token};
 
-/// The context that stanzas inherit from the stream header.
+/// The context that stanzas inherit from their stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamContext {
     /// The default namespace (RFC 6120 §4.8.2).

@@ -157,7 +157,7 @@ impl Crowd {
         self.talks().await
     }
 
-    /// Waits until each sender with stream management has an answer to a message sent after this call.
+    /// Waits until each occupant, and each sender with stream management, has an answer to a message sent after this call.
     pub async fn talks(&self) -> Result<()> {
         let began = Instant::now();
         let senders = (0..SENDERS).filter(|sender| *sender != UNMANAGED);

@@ -211,7 +211,7 @@ pub fn fill(cluster: &Cluster, member: usize) -> Result<()> {
     network(cluster)?.fill(member, false)
 }
 
-/// Waits until a member stops accepting clients and, if it was the home, until another has taken over.
+/// Waits until another member has taken over if `member` is the home, and otherwise until it stops accepting clients.
 fn left(cluster: &Cluster, member: usize, home: usize) -> Result<()> {
     let began = Instant::now();
     let has_left = || match member == home {

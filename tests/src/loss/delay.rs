@@ -30,7 +30,8 @@ const START_TIMEOUT: Duration = Duration::from_secs(180);
 const CHUNKS_MAX: usize = 4_096;
 const CHUNK_BYTES: usize = 16 * 1024;
 
-/// At this delay a connection runs fewer than two statements a second, and the default pools cannot keep up with the test's logins.
+/// At this delay a connection runs fewer than two statements a second, and the default pools cannot keep up with the test's
+/// logins.
 pub const CONFIG: &str = "\n[storage]\nlogin_connections = 24\narchive_connections = 8\n";
 
 /// Which connections are delayed.

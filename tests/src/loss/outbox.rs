@@ -52,7 +52,7 @@ impl Outbox {
         again.collect()
     }
 
-    /// Marks all messages up to the server's `h` as acknowledged.
+    /// Marks all messages up to the server's `h` as acknowledged, unless they were returned with an error.
     pub fn answered(&mut self, connection: &Connection) {
         let Some(management) = &connection.management else {
             return;

@@ -107,7 +107,7 @@ impl Service {
 
     /// Reads the archives directly while the servers keep running.
     async fn judge(&self, seen: &Seen) -> Result<Verdict> {
-        // Opening the storage runs migrations, but this database belongs to the deployment.
+        // Connect read-only, because opening the storage would otherwise migrate the deployment's database.
         let mark = if self.database.contains('?') {
             '&'
         } else {

@@ -43,7 +43,7 @@ const LOOK: Duration = Duration::from_millis(5);
 /// cluster may not have loaded any room yet.
 const SERVES: Duration = Duration::from_secs(4);
 
-/// The most times that a point is passed before the kill. Some are reached for every message, others rarely.
+/// The most times that a point is reached, including the kill. Some are reached for every message, others rarely.
 fn times_max(point: &str) -> u64 {
     match point {
         "acknowledgement-read" | "debt-cleared" => 40,

@@ -24,7 +24,7 @@ use crate::load::postgres::Postgres;
 use crate::load::scram::KeyCache;
 use crate::load::server::{Archive, Engine, HOST, Kind, Plan, Rosters, Server, Site, eider_binary};
 
-/// The timeout for an expected kill.
+/// How long it may take until messages are stored again after a standby's promotion.
 const KILL_MAX: Duration = Duration::from_secs(60);
 /// The most failed resumptions that are reported individually.
 const ANEW_TOLD_MAX: usize = 20;
@@ -207,7 +207,7 @@ impl Options {
             .collect()
     }
 
-    /// The fault points, which are the same for a single server and a cluster.
+    /// The faults that a single server and a cluster share: fault points, and those of the remote server.
     fn points(&self) -> impl Iterator<Item = (Moment, u32)> {
         let of_rooms = points::OF_ROOMS.into_iter().filter(|_| self.rooms);
         let points: &[&str] = if self.remote {

@@ -168,7 +168,7 @@ async fn archives(
         let id = storage.account_id(host, localpart).await?;
         let id = id.with_context(|| format!("{jid} is gone"))?;
         let mut messages = archived(storage, id).await?;
-        // A message that the remote server bounced still counts as sent.
+        // A message that the remote server bounced rightly stays in its sender's archive, so it is ignored there.
         let is_returned =
             |one: &Message| one.sender == *account && seen.record.error(*one).is_some();
         messages.retain(|one| far.is_none() || !is_returned(one));

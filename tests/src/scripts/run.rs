@@ -231,8 +231,8 @@ impl<'a> Run<'a> {
         Ok(out)
     }
 
-    /// `{repeat N text}`, `{hex 00ff}`, `{base64 text}` (`[name]` in it is a value), `{sha256 name}` (of a value), `{plain account}`,
-    /// `{ht account token}`, `{open}` and `{close}` for the braces themselves.
+    /// `{repeat N text}`, `{hex 00ff}`, `{base64 text}` (`[name]` in it is a value), `{sha256 name}` (of a value),
+    /// `{plain account}`, `{ht account token}`, `{open}` and `{close}` for the braces themselves.
     fn computed(&self, name: &str) -> Result<Vec<u8>> {
         let (function, argument) = name.split_once(' ').unwrap_or((name, ""));
         match function {

@@ -1,7 +1,7 @@
 //! The `Idempotency-Key` header: a change runs at most once, and a repeated request gets the first response.
 //!
-//! Requests and responses can contain secrets. So the database gets a keyed hash of the request and an encrypted response, and the
-//! key for both is derived from the caller's token, which the server does not store.
+//! Requests and responses can contain secrets. So the database gets a keyed hash of the request and an encrypted response, and
+//! the key for both is derived from the caller's token, which the server does not store.
 
 use aws_lc_rs::hmac;
 use axum::http::header::{AUTHORIZATION, RETRY_AFTER};

@@ -1,5 +1,5 @@
-//! Prepares the JSON Schema of an operation's arguments, and checks arguments against it. Serde alone would ignore unknown fields,
-//! and would not say which field has the wrong type.
+//! Prepares the JSON Schema of an operation's arguments, and checks arguments against it. Serde alone would ignore unknown
+//! fields, and would not say which field has the wrong type.
 
 use serde_json::{Map, Value, json};
 

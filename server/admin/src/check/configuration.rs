@@ -162,7 +162,7 @@ pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
     findings
 }
 
-/// Reports a configuration file that contains a secret and is readable by other users.
+/// Reports a configuration file that contains a secret and is readable by all local users.
 fn readable(config: &Config, file: &Path) -> Option<Finding> {
     let text = text::decode(std::fs::read(file).ok()?).ok()?;
     let values = toml::Value::Table(text.parse().ok()?);

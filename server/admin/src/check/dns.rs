@@ -137,7 +137,7 @@ pub fn unreachable(config: &Config, reason: &str) -> Option<Finding> {
     Some(UNREACHABLE.found(&[("name", &host.name), ("reason", &reason)]))
 }
 
-/// Checks the records of every host with a public name.
+/// Checks the records of every host that the resolver can know.
 pub async fn check(dns: &Dns, config: &Config) -> Vec<Finding> {
     let mut findings = Vec::new();
     let hosts = config.hosts.iter().map(|host| &host.name);

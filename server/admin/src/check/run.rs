@@ -161,7 +161,7 @@ async fn call_findings(server: &dyn Server, config: &Config, check: &Options<'_>
     findings
 }
 
-/// Uploads a test file to each host that has uploads and a public name.
+/// Uploads a test file to each host that has uploads and whose download address resolves.
 async fn file_findings(server: &dyn Server, dns: &Dns, config: &Config, now: i64) -> Vec<Finding> {
     let mut findings = Vec::new();
     let hosts = config

@@ -253,7 +253,7 @@ fn is_refusal(status: StatusCode) -> bool {
     status.is_client_error() || status.is_server_error()
 }
 
-/// The reason for a refusal: the message of an S3 error, or else the body's first line.
+/// The reason for a refusal: the message or code of an S3 error, or else the body's first line.
 fn words(body: &str) -> &str {
     let inside = |name: &str| {
         let (_, behind) = body.split_once(&format!("<{name}>"))?;

@@ -98,7 +98,7 @@ static HEADERS: [(HeaderName, bool); 4] = [
     (header::ACCESS_CONTROL_EXPOSE_HEADERS, false),
 ];
 
-/// Connects to the running server as a browser would, for every host with a public name. `now` is Unix time.
+/// Connects to the running server as a browser would, for every host that the resolver can know. `now` is Unix time.
 pub async fn check(dns: &Dns, config: &Config, now: i64) -> Vec<Finding> {
     let mut findings = Vec::new();
     if config.listeners.web.is_empty() {

@@ -172,7 +172,8 @@ pub(crate) async fn remove(
     Ok(changed)
 }
 
-/// Takes the accounts of an erased host out of the `admins` of other stored hosts, or the domain's next owner would get those too.
+/// Takes the accounts of an erased host out of the `admins` of other stored hosts, or the domain's next owner would get those
+/// too.
 async fn dismiss_admins(context: &Context, erased: &str) -> Result<(), Failure> {
     let snapshot = Snapshot::read(context).await?;
     for row in &snapshot.rows {

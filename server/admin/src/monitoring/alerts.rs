@@ -1,5 +1,5 @@
-//! Evaluates the [conditions](eider_base::metrics::conditions), and announces in the log, to hooks and by XMPP when an alert begins
-//! or ends.
+//! Evaluates the [conditions](eider_base::metrics::conditions), and announces in the log, to hooks and by XMPP when an alert
+//! begins or ends.
 //!
 //! Each member measures its own values, and reports the alerts about itself. The keeper also collects the values of the other
 //! members, and reports the alerts about the cluster. A single server does both.

@@ -12,7 +12,8 @@ use super::Job;
 use super::send::{OWNERS_PER_PAGE, derive_keys};
 use crate::output;
 
-/// Rough costs on a small server with SQLite and no users online. A record's space beyond its own size goes to indexes and to search.
+/// Rough costs on a small server with SQLite and no users online. A record's space beyond its own size goes to indexes and to
+/// search.
 const SECONDS_PER_BATCH: f64 = 0.005;
 const SECONDS_PER_MESSAGE: f64 = 0.000_02;
 const SECONDS_PER_VALUE: f64 = 0.000_1;

@@ -42,8 +42,8 @@ fn read_names() -> Result<Vec<String>, Failure> {
 }
 
 impl Accounts {
-    /// Changes each account, and prints that it `done`. Among several, one that does not exist is skipped and reported at the end.
-    /// Any other failure stops the command.
+    /// Changes each account, and prints that it `done`. Among several, one that does not exist is skipped and reported at the
+    /// end. Any other failure stops the command.
     pub async fn each(
         self,
         global: &Global,

@@ -1,4 +1,5 @@
-//! Requests to the provider: its configuration (OpenID Connect Discovery), its signing keys, and its token and userinfo endpoints.
+//! Requests to the provider: its configuration (OpenID Connect Discovery), its signing keys, and its token and userinfo
+//! endpoints.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,7 +1,7 @@
 //! Makes the target of a copy fast to fill. Its mark keeps servers away until all of this is undone.
 //!
-//! Rows arrive in key order, so other indexes would be written all over. Building them at the end only takes a sort. Commits do not
-//! wait for the disk: a crash loses the last batches as a whole, and the copy continues before them.
+//! Rows arrive in key order, so other indexes would be written all over. Building them at the end only takes a sort. Commits do
+//! not wait for the disk: a crash loses the last batches as a whole, and the copy continues before them.
 
 use super::{Side, on};
 use crate::Error;

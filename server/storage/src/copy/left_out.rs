@@ -25,7 +25,7 @@ pub(super) struct LeftOut {
 }
 
 impl LeftOut {
-    /// Removes from `rows` those that the target may reject, and those whose node was skipped.
+    /// Drops the rows whose node was skipped, and takes out and returns those that the target may reject.
     pub(super) fn sift(&mut self, table: &Table, rows: &mut Vec<Vec<Cell>>) -> Vec<Vec<Cell>> {
         rows.retain(|row| {
             let lost = self.has_lost_its_node(table, row);

@@ -40,8 +40,8 @@ pub(super) async fn clock_steps(lease: &mut Lease) -> Result<ClockSteps, Error> 
     ClockSteps::decode(scalar::<Vec<u8>>(row)?.as_deref())
 }
 
-/// The first position whose row is not before `at`; one past the end if there is none. Not for times within a step of
-/// the clock.
+/// The first position whose row is not before `at`; one past the end if there is none. `at` must not be within a backward clock
+/// step.
 pub(super) async fn first_at_or_after(
     lease: &mut Lease,
     owner: AccountId,
@@ -80,8 +80,8 @@ async fn bounds(
     Ok((low, high))
 }
 
-/// The condition for the rows that a filter allows between two positions, apart from its text. The values begin with the owner and
-/// the bounds.
+/// The condition for the rows that a filter allows between two positions, apart from its text. The values begin with the owner
+/// and the bounds.
 pub(super) struct Condition {
     pub sql: String,
     pub arguments: PgArguments,

@@ -278,7 +278,8 @@ pub(crate) fn error(error: sqlx::Error) -> Error {
     }
 }
 
-/// Classifies a failed commit. It certainly had no effect only if the server rejected it and kept running.
+/// Classifies a failed commit. It certainly had no effect only if it could not be encoded, or if the server rejected it and kept
+/// running.
 pub(crate) fn commit_error(failure: sqlx::Error) -> Error {
     let answered = match &failure {
         sqlx::Error::Database(database) => {

@@ -29,7 +29,7 @@ impl Postgres {
         let config = &self.config;
         let archive = if self.replica.is_some() { 2 } else { 1 } * config.archive_connections;
         let members = config.run.map_or(0, |_| members::CONNECTIONS + 1);
-        // The writer's, and one for a backup; a member's own, and one for its maintenance lock.
+        // The writer and a backup need one each. A member also has the pool of `Members`, and its maintenance lock.
         config.login_connections + archive + config.console_connections + 2 + members
     }
 }
@@ -116,7 +116,7 @@ impl Maintenance for Postgres {
         if self.config.run.is_none() {
             return Ok(Some(UpkeepTurn { _lock: None }));
         }
-        // Use a separate connection: maintenance itself needs the pool, which may have only one.
+        // Use a separate connection: maintenance itself needs the pool, which may have only one connection.
         let mut connection = self.console.connect_apart().await?;
         let taken = lock::take(&mut connection, lock::UPKEEP).await?;
         Ok(taken.map(|_| UpkeepTurn {

@@ -19,7 +19,7 @@ pub(super) const CONNECTIONS: u32 = 2;
 const PAUSE: Duration = Duration::from_millis(50);
 /// How long an address is listed after its last announcement.
 const LATELY: &str = "2 minutes";
-/// Whoever announced itself is among so many of the last.
+/// The number of most recent announcements that are read.
 const NEWEST: i64 = 100;
 /// The schema of the oldest version that can run beside this one.
 const OLDEST_RUNNING_SCHEMA: i64 = 32;

@@ -27,7 +27,7 @@ pub(super) struct Builder {
 }
 
 impl Builder {
-    /// Encodes a value; returns its place, `$n`.
+    /// Binds a value, and returns its placeholder, `$n`.
     pub(super) fn add<'v, T>(&mut self, value: T) -> Result<String, Error>
     where
         T: sqlx::Encode<'v, sqlx::Postgres> + sqlx::Type<sqlx::Postgres> + 'v,

@@ -138,7 +138,7 @@ impl Probe {
     }
 }
 
-/// True if the row is there, and durable as any commit now is.
+/// Whether the row exists. If so, it is as durable as a normal commit when this returns.
 pub(super) async fn look_up(connection: &mut PgConnection, probe: Probe) -> Result<bool, Error> {
     let found = match probe {
         Probe::Archive(owner, pos) => {

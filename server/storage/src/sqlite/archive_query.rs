@@ -43,8 +43,8 @@ pub(super) fn clock_steps(connection: &Connection) -> Result<ClockSteps, Error> 
     ClockSteps::decode(stored.as_deref())
 }
 
-/// The first position whose row is not before `at`; one past the end if there is none. Not for times within a step of
-/// the clock: others never fall with the position, so the primary key is enough.
+/// The first position whose row is not before `at`; one past the end if there is none. `at` must not be within a backward clock
+/// step. Elsewhere, time increases with position, so the primary key is enough.
 pub(super) fn first_at_or_after(
     connection: &Connection,
     owner: AccountId,

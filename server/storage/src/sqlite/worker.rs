@@ -351,8 +351,8 @@ fn commit(connection: &Connection) -> Result<(), Error> {
     }
 }
 
-/// Exits after a failed commit. The transaction may be complete in the WAL, so it must not be reported as failed. A second flush
-/// would not rewrite lost data; only a restart reads what is really on disk.
+/// Exits after an I/O error in a commit. The transaction may be complete in the WAL, so it must not be reported as failed. A
+/// second flush would not rewrite lost data; only a restart reads what is really on disk.
 fn end_process(failure: &rusqlite::Error) -> ! {
     tracing::error!(
         %failure,

@@ -55,8 +55,8 @@ impl Discard {
         self.error.limit.unwrap_or_default()
     }
 
-    /// Removes the element's bytes from the front of `buffer`. At its end, returns the stanza without its children, and without its
-    /// attributes too if they exceed a limit. Returns `None` if more bytes are needed.
+    /// Removes the element's bytes from the front of `buffer`. At its end, returns the stanza without its children, and without
+    /// its attributes too if they exceed a limit. Returns `None` if more bytes are needed.
     ///
     /// # Errors
     /// The original error, if the element is not a stanza or does not end.

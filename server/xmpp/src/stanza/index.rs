@@ -31,7 +31,7 @@ pub(super) fn receive(
             prefixes: Vec::new(),
             ..context.clone()
         };
-        // The serialiser uses only default namespaces, so its output needs no second conversion.
+        // The serialiser declares each namespace on the element that uses it, so its output needs no second conversion.
         let bytes = Bytes::from(tree.to_xml());
         let again = self::read(&bytes, &plain, &Limits::TRUSTED)?;
         return finish(again, bytes, &plain);

@@ -27,8 +27,7 @@ pub fn iq_result(request: &Stanza, payload: Option<Element>) -> Stanza {
     result.build()
 }
 
-/// The error to answer a stanza with; `None` if none may be sent: to errors, to results
-/// (RFC 6120 §8.3.1), and to an iq that has no type to tell.
+/// The error to answer a stanza with; `None` if none may be sent: errors and IQ results are never answered (RFC 6120 §8.3.1).
 pub fn error_reply(stanza: &Stanza, error: &StanzaError) -> Option<Stanza> {
     let silent = match stanza.kind() {
         Kind::Iq => matches!(stanza.iq_type(), Ok(IqType::Result | IqType::Error)),
@@ -45,8 +44,8 @@ pub fn error_reply(stanza: &Stanza, error: &StanzaError) -> Option<Stanza> {
 
 /// The error for a stanza with a malformed address, between the nearest valid addresses.
 ///
-/// A room removes an occupant who answers with an error, and any other occupant can cause such a stanza by choosing a nickname. So
-/// presence and group chat messages are not answered, and a malformed sender is not told `jid-malformed`, on which rooms act.
+/// A room removes an occupant who answers with an error, and any other occupant can cause such a stanza by choosing a nickname.
+/// So presence and group chat messages are not answered, and a malformed sender is not told `jid-malformed`, on which rooms act.
 pub fn malformed_reply(stanza: &Stanza) -> Option<Stanza> {
     if stanza.kind() == Kind::Presence || stanza.message_type() == MessageType::Groupchat {
         return None;

@@ -10,7 +10,8 @@ use crate::harness::free_port;
 use crate::load::process::{self, Guard};
 use crate::load::server::Site;
 
-/// Debian's configuration, without a log. Its unprivileged workers may write to the directory.
+/// Debian's configuration, without a log. If this program runs as root, so do the workers, so that they can write to the
+/// directory.
 fn configuration(site: &Site, directory: &str, port: u16) -> String {
     let certificate = site.certificate.certificate.display();
     let key = site.certificate.key.display();

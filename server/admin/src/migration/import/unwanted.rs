@@ -1,4 +1,5 @@
-//! Finds the messages that an import must not store: those of erased accounts, and those that were exported from the same archive.
+//! Finds the messages that an import must not store: those of erased accounts, and those that were exported from the same
+//! archive.
 
 use eider_base::sealed_ids::{ID_LEN, STANZA_ID_KEY, SealedIds};
 use eider_core::messages::stanza_ids::StanzaIds;

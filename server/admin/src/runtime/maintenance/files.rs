@@ -133,7 +133,7 @@ pub(crate) async fn remove_ended(
     }
 }
 
-/// Among the ids with this prefix, deletes files that have no row, and marks rows whose file is missing.
+/// Among the ids with this prefix, deletes files that have no row and are over a day old, and marks rows whose file is missing.
 async fn compare(
     storage: &dyn Storage,
     store: &dyn BlobStore,

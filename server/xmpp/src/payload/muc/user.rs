@@ -137,7 +137,7 @@ pub struct Error;
 pub const INVITATIONS_MAX: usize = 32;
 
 impl Request {
-    /// Reads `<x/>` of a message to a room; `None` if it holds no such thing.
+    /// Reads `<x/>` of a message to a room; `None` if it has neither an invitation nor a decline.
     ///
     /// # Errors
     /// Returns an [`Error`] if an invitation or a decline has no valid `to` address.
