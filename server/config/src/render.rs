@@ -224,7 +224,7 @@ mod tests {
 
     /// The code that may obey options: none of the tests, nothing that treats all options alike.
     fn code(folder: &Path, text: &mut String) {
-        const SKIPPED: &[&str] = &["tests", "validate", "storage", "xmpp", "turn"];
+        const SKIPPED: &[&str] = &["tests", "validate", "import", "storage", "xmpp", "turn"];
         const NOT_OBEYING: &[&str] = &[
             "tests.rs",
             "validate.rs",
