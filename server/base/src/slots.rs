@@ -114,10 +114,8 @@ pub struct View {
     pub homes: Vec<Run>,
     /// The successor of each slot: the run that takes it over if its home fails.
     pub heirs: Vec<Run>,
-    /// The live runs whose version supports slots.
+    /// The live runs that have published their record.
     pub runs: BTreeSet<Run>,
-    /// The runs whose version has no slots for domains. As the keeper, such a run serves all remote domains in the keeper's slot.
-    pub before_domains: BTreeSet<Run>,
 }
 
 impl Default for View {
@@ -127,7 +125,6 @@ impl Default for View {
             homes: vec![NOBODY; ALL_SLOTS],
             heirs: vec![NOBODY; ALL_SLOTS],
             runs: BTreeSet::new(),
-            before_domains: BTreeSet::new(),
         }
     }
 }
@@ -141,20 +138,6 @@ impl View {
     /// The run that takes over a slot if its home fails.
     pub fn heir(&self, slot: Slot) -> Run {
         self.heirs[slot.index()]
-    }
-
-    /// Whether a run is known to support slots for domains.
-    pub fn knows_domains(&self, run: Run) -> bool {
-        self.runs.contains(&run) && !self.before_domains.contains(&run)
-    }
-
-    /// The slot to name in a message to `run`. An older run knows the slots for domains only as the keeper's slot.
-    pub fn slot_for(&self, run: Run, slot: Slot) -> Slot {
-        if slot.is_of_domains() && self.before_domains.contains(&run) {
-            Slot::KEEPER
-        } else {
-            slot
-        }
     }
 }
 

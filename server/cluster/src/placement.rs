@@ -30,8 +30,6 @@ pub struct Living {
     pub member: u64,
     pub standing: Standing,
     pub version: Version,
-    /// Whether it has announced support for domain slots.
-    pub knows_domains: bool,
 }
 
 /// A snapshot of the slot table, the keeper and the live runs, as one member sees them.
@@ -51,19 +49,6 @@ impl Sight {
     pub fn is_spread(&self) -> bool {
         let is_against = |one: &Living| one.standing == Standing::Together;
         !self.living.values().any(is_against)
-    }
-
-    /// Whether a run is alive but has not published its record.
-    pub fn is_silent(&self, run: Run) -> bool {
-        let living = self.living.get(&run);
-        living.is_some_and(|one| one.standing == Standing::Unknown)
-    }
-
-    /// Runs that have published their record and do not support domain slots.
-    fn before_domains(&self) -> impl Iterator<Item = Run> {
-        let is_before = |one: &Living| one.standing != Standing::Unknown && !one.knows_domains;
-        let before = self.living.iter().filter(move |(_, one)| is_before(one));
-        before.map(|(run, _)| *run)
     }
 
     /// The run that serves a slot.
@@ -89,8 +74,6 @@ impl Sight {
         Choice {
             sight: self,
             is_spread: self.is_spread(),
-            are_domains_known: self.living.values().all(|one| one.knows_domains),
-            is_any_before_domains: self.before_domains().next().is_some(),
             willing: willing.collect(),
         }
     }
@@ -109,7 +92,6 @@ impl Sight {
             homes: Slot::all().map(|slot| self.home(slot)).collect(),
             heirs: Slot::all().map(|slot| choice.heir(slot, next)).collect(),
             runs: runs.map(|(run, _)| *run).chain([own]).collect(),
-            before_domains: self.before_domains().collect(),
         }
     }
 }
@@ -118,8 +100,6 @@ impl Sight {
 pub struct Choice<'a> {
     sight: &'a Sight,
     is_spread: bool,
-    are_domains_known: bool,
-    is_any_before_domains: bool,
     /// The candidate runs, each with its member and its standing.
     willing: Vec<(Run, u64, Standing)>,
 }
@@ -137,14 +117,6 @@ struct Rank {
 }
 
 impl Choice<'_> {
-    /// Whether a slot gets its own home instead of following the keeper. Domain slots leave the keeper once all members announce
-    /// support for them, and return once a member announces that it has none.
-    pub fn spreads(&self, slot: Slot) -> bool {
-        let has_left = self.sight.table.entry(slot) != KEEPERS;
-        let may_domains = self.are_domains_known || (has_left && !self.is_any_before_domains);
-        self.is_spread && (may_domains || !slot.is_of_domains())
-    }
-
     fn ranks(&self, slot: Slot, but: Run) -> impl Iterator<Item = Rank> {
         let pinned = self.sight.table.pins.get(&slot).map(|(member, _)| *member);
         let of_slot = mixed(slot.index() as u64 + 1);
@@ -171,7 +143,7 @@ impl Choice<'_> {
 
     /// The desired table entry for a slot whose home is alive.
     pub fn wanted(&self, slot: Slot) -> Run {
-        if !self.spreads(slot) {
+        if !self.is_spread {
             return KEEPERS;
         }
         let table = &self.sight.table;
@@ -192,7 +164,7 @@ impl Choice<'_> {
     /// The run that takes over a slot if its home fails.
     fn heir(&self, slot: Slot, next_keeper: Run) -> Run {
         let home = self.sight.table.entry(slot);
-        match (home == KEEPERS, self.spreads(slot)) {
+        match (home == KEEPERS, self.is_spread) {
             (true, _) => next_keeper,
             (false, true) => self.ranks(slot, home).max().map_or(NOBODY, |one| one.run),
             (false, false) => self.sight.keeper,
@@ -213,7 +185,6 @@ mod tests {
                 member: mixed(run),
                 standing: *standing,
                 version: Version::default(),
-                knows_domains: true,
             };
             (run, living)
         });
@@ -256,30 +227,6 @@ mod tests {
                 .into_iter()
                 .all(|slot| view.heir(slot) == two.home(slot))
         );
-    }
-
-    #[test]
-    fn domains_are_the_keepers_beside_a_member_that_knows_no_slots_of_them() {
-        let mut sight = settled(&[Standing::Takes; 3]);
-        let are_kept = |sight: &Sight| {
-            assert!(Slot::of_names().all(|slot| sight.choice().wanted(slot) != KEEPERS));
-            Slot::of_domains().all(|slot| sight.choice().wanted(slot) == KEEPERS)
-        };
-        let says = |sight: &mut Sight, standing, knows_domains| {
-            let third = sight.living.get_mut(&3).expect("it lives");
-            (third.standing, third.knows_domains) = (standing, knows_domains);
-        };
-        says(&mut sight, Standing::Unknown, false);
-        assert!(!are_kept(&sight), "it may be as new as the others");
-        says(&mut sight, Standing::Takes, false);
-        assert!(are_kept(&sight));
-        let slot = Slot::of_domain(1, "far.example");
-        assert_eq!(sight.view(1).slot_for(3, slot), Slot::KEEPER);
-        Slot::of_domains().for_each(|slot| sight.table.homes[slot.index()] = KEEPERS);
-        says(&mut sight, Standing::Unknown, false);
-        assert!(are_kept(&sight), "it may be as old as before");
-        says(&mut sight, Standing::Waits, true);
-        assert!(!are_kept(&sight));
     }
 
     #[test]

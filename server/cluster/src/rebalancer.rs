@@ -35,9 +35,6 @@ pub trait Serving: Home {
     /// The standing that a member has published.
     fn standing(&self, member: MemberId) -> Standing;
 
-    /// Whether a member has announced support for domain slots.
-    fn knows_domains(&self, member: MemberId) -> bool;
-
     /// Prepares to serve these slots, whose previous homes can no longer write. `runs` are the live runs. Returns false if this
     /// member is shutting down instead.
     fn open(self: Arc<Self>, slots: Slots, runs: BTreeSet<Run>) -> BoxFuture<'static, bool>;
@@ -156,7 +153,6 @@ impl Rebalancer {
             member: member.0,
             standing: self.serving.standing(member),
             version: self.serving.version(member),
-            knows_domains: self.serving.knows_domains(member),
         };
         (run.0, living)
     }
@@ -252,8 +248,6 @@ impl Rebalancer {
         // A member's record can be missing for a moment. Only the death of its run may close its channel.
         let lives = |run: &&Run| sight.living.contains_key(run);
         view.runs.extend(own.view.runs.iter().filter(lives));
-        let is_silent = |run: &&Run| sight.is_silent(**run);
-        (view.before_domains).extend(own.view.before_domains.iter().filter(is_silent));
         self.note_heirs(&view);
         let is_new = |slot: &Slot| view.home(*slot) == self.run && !own.served.contains(slot);
         let mut opened: Slots = Slot::all().filter(is_new).collect();
@@ -366,16 +360,8 @@ impl Rebalancer {
         }
         while let Some((mut sight, revision)) = self.see() {
             let slots = self.due(&sight, run, turns);
-            let choice = sight.choice();
-            let entry = |slot: Slot| {
-                if choice.spreads(slot) {
-                    self.run
-                } else {
-                    KEEPERS
-                }
-            };
-            let entries: Vec<_> = slots.iter().map(|slot| (*slot, entry(*slot))).collect();
-            for (slot, entry) in entries {
+            let entry = if sight.is_spread() { self.run } else { KEEPERS };
+            for slot in &slots {
                 sight.table.homes[slot.index()] = entry;
             }
             sight.table.fenced.insert(run);
@@ -410,7 +396,7 @@ impl Rebalancer {
                     .position(*slot, self.run, run)
                     .is_some_and(|at| at < allowed)
             };
-            if choice.spreads(*slot) {
+            if sight.is_spread() {
                 heir == self.run || (allowed > 0 && is_next())
             } else {
                 sight.keeper == self.run

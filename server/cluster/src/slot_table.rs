@@ -1,7 +1,6 @@
 //! The slot table: the record in the Raft store that names the home of each slot.
 //!
-//! The entries for domain slots are encoded after everything else. Members of an older version stop reading before them, and omit
-//! them when they write the table.
+//! The entries for domain slots are encoded after everything else. A table that an older version stored may lack them.
 
 use std::collections::{BTreeMap, BTreeSet};
 

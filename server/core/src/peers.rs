@@ -508,21 +508,6 @@ impl Peers {
         runs.into_iter().zip(outcomes).collect()
     }
 
-    /// Like [`Peers::ask_all_by_run`], but only for the runs that support domain slots.
-    pub async fn ask_homes_of_domains<M: PeerMessage>(
-        &self,
-        message: &M,
-    ) -> Vec<(Run, Outcome<M>)> {
-        let mut runs = self.others();
-        runs.retain(|run| {
-            self.views()
-                .is_some_and(|view| view.borrow().knows_domains(*run))
-        });
-        let replies = self.ask_each(runs.clone(), message, ASK_ALL_TIMEOUT).await;
-        let outcomes = replies.into_iter().map(M::Reply::decode);
-        runs.into_iter().zip(outcomes).collect()
-    }
-
     /// A run that does not answer in time yields [`Reply::Failed`].
     async fn ask_each(
         &self,

@@ -321,8 +321,8 @@ impl ClusterCommands for MemberCommands {
                     );
                     return Err(Failure::new(FailureKind::Usage, what));
                 }
-                if !sight.choice().spreads(slot) {
-                    let what = "one member has all slots: cluster.spread is off, or a member's version does not support it";
+                if !sight.is_spread() {
+                    let what = "one member has all slots: cluster.spread is off";
                     return Err(failure(what));
                 }
                 if sight.living.values().all(|one| one.member != member.0) {

@@ -293,11 +293,6 @@ impl Serving for Member {
         }
     }
 
-    fn knows_domains(&self, member: MemberId) -> bool {
-        let part = record::of(&self.store, member).and_then(|about| about.part);
-        part.is_some_and(|part| part.domains)
-    }
-
     fn open(self: Arc<Self>, slots: Slots, runs: BTreeSet<Run>) -> BoxFuture<'static, bool> {
         Box::pin(async move {
             let this = self.clone();

@@ -124,7 +124,7 @@ impl Member {
     pub async fn meet(&self, connection: Admitted, stream_kind: StreamKind) -> Option<()> {
         let (place, views) = (self.election.get()?.found().await, self.peers.views()?);
         let is_keepers = |keeper: &Link| match stream_kind {
-            StreamKind::Server(_) => !views.borrow().knows_domains(keeper.peer.0),
+            StreamKind::Server(_) => !views.borrow().runs.contains(&keeper.peer.0),
             StreamKind::Component(_) => true,
         };
         match place {

@@ -232,13 +232,12 @@ impl Cluster {
             one["configuration"].is_object() && one["part"]["spreads"] != true
         };
         // The slots of remote domains move last, and are too few to be spread as evenly.
-        let knows_domains = up.iter().all(|one| one["part"]["domains"] == true);
         let domains = up.iter().map(|one| one["domain_slots"].as_u64());
         let has_domains = domains.clone().all(|share| share > Some(0))
             && domains.flatten().sum::<u64>() == DOMAIN_SLOTS;
         let even = SLOTS / running.len() as u64;
         let is_even = shares.len() == running.len()
-            && (has_domains || !knows_domains)
+            && has_domains
             && shares.iter().sum::<u64>() == SLOTS
             && shares
                 .iter()

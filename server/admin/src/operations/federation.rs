@@ -149,7 +149,7 @@ async fn on_all_members(
     let mut all = local(federation, &wanted);
     let message = messages::Federation { request: wanted };
     let peers = &context.live()?.accounts.sessions.peers;
-    let outcomes = peers.ask_homes_of_domains(&message).await;
+    let outcomes = peers.ask_all_by_run(&message).await;
     let asked = outcomes.len();
     let answers = context.answers(outcomes).await;
     if answers.len() < asked && message.request != FederationRequest::List {

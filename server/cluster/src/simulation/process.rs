@@ -278,10 +278,6 @@ impl Serving for Process {
         })
     }
 
-    fn knows_domains(&self, member: MemberId) -> bool {
-        self.standing(member) != Standing::Unknown
-    }
-
     fn open(self: Arc<Self>, slots: Slots, _: BTreeSet<u64>) -> BoxFuture<'static, bool> {
         Box::pin(async move {
             let _begins = self.begins.lock().await;

@@ -19,12 +19,11 @@ use tokio::time::Instant;
 
 use super::channel::{Channel, Incoming, Pipe};
 use super::frame::{Address, Frame};
-use super::messages::{self, AnyMessage, Message, Outward};
+use super::messages::{self, AnyMessage};
 use super::open_slots::Stay;
 use super::protocol::DecodeError;
 use super::reply::{Reply, ReplyKind, Verdict};
 use super::{Peer, Peers, Shared};
-use crate::destination::is_served;
 
 /// Messages that cannot be decoded are logged at most once in this interval.
 pub(super) const REJECTION_LOG_INTERVAL: Duration = Duration::from_secs(60);
@@ -302,10 +301,6 @@ impl Shared {
             return Some(ask);
         }
         let is_open = self.doors.of(address.slot).opened() <= address.revision;
-        let stay = stay.and_then(|stay| match self.meant(run, address.slot, encoded) {
-            Some(slot) => self.doors.enter(slot),
-            None => Some(stay),
-        });
         match stay.filter(|_| is_open && !ends) {
             Some(stay) => self.take(
                 run,
@@ -317,23 +312,6 @@ impl Shared {
             None => peer.channel.send(&Frame::NotHere(*number)),
         }
         None
-    }
-
-    /// The domain slot that a message is really for, if its run does not support domain slots and has addressed the keeper's
-    /// slot.
-    fn meant(&self, run: Run, named: Slot, encoded: &[u8]) -> Option<Slot> {
-        if named != Slot::KEEPER || self.view.borrow().knows_domains(run) {
-            return None;
-        }
-        let (AnyMessage::Message(Message { stanza, .. })
-        | AnyMessage::Outward(Outward { stanza, .. })) = AnyMessage::decode(encoded).ok()?
-        else {
-            return None;
-        };
-        let to = stanza
-            .to()
-            .filter(|to| !is_served(&self.config.borrow(), to))?;
-        Some(Slot::of_domain(self.key, to.domain()))
     }
 
     fn take(

@@ -154,7 +154,7 @@ impl Gates {
             && let Some(pending) = self.pending.get_mut(&number)
         {
             let address = Address {
-                slot: view.slot_for(home, slot),
+                slot,
                 // Use the revision of the earlier messages, so that a home that refused one of them refuses this one too.
                 revision: gate.revision,
                 is_repeated: pending.is_repeated,
