@@ -32,7 +32,7 @@ pub enum Frame {
     Back(Name),
 }
 
-/// A control frame that concerns the link itself. Older members neither send nor understand these.
+/// A control frame that concerns the link itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Word {
     /// The first frame on each connection. `own` is the sender's number for its end of the link, `peer` is the number of the

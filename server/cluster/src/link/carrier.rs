@@ -31,8 +31,6 @@ pub type Opened = Arc<dyn Fn(Bytes, WireEnd) + Send + Sync>;
 struct Passed {
     /// The peer's number for its end, once its hello has arrived.
     peer: Option<u64>,
-    /// The peer's version cannot resume links.
-    is_older: bool,
     /// Frames that were sent but not confirmed yet.
     kept: VecDeque<Frame>,
     confirmed: u64,
@@ -212,7 +210,7 @@ impl Connection<'_> {
     async fn queue(&self, frame: Frame, bytes: &mut BytesMut) -> Result<(), SendError> {
         frame.encode(bytes);
         let name = frame.name();
-        self.keep(frame);
+        self.passed.lock().kept.push_back(frame);
         match self.to.queue(bytes).await {
             // A problem caused by one client must break only that client's wire.
             Err(SendError::TooLarge { .. }) => {
@@ -222,13 +220,6 @@ impl Connection<'_> {
                 Ok(())
             }
             queued => queued,
-        }
-    }
-
-    fn keep(&self, frame: Frame) {
-        let mut passed = self.passed.lock();
-        if !passed.is_older {
-            passed.kept.push_back(frame);
         }
     }
 
@@ -265,9 +256,6 @@ impl Connection<'_> {
     /// Counts a received frame. Returns the total if the peer expects confirmations.
     fn count(&self) -> Option<u64> {
         let mut passed = self.passed.lock();
-        if passed.peer.is_none() {
-            (passed.is_older, passed.kept) = (true, VecDeque::new());
-        }
         passed.had += 1;
         passed.peer.map(|_| passed.had)
     }
