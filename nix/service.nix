@@ -147,6 +147,11 @@ let
     isPlainExplicit = given ? "listeners.plain.enabled";
   };
 
+  secretChecks = import ./secrets.nix {
+    inherit entries secrets;
+    namesIn = list: map (key: given."${key}.name" or "") (sections list);
+  };
+
   hosts = given.hosts or [ { name = domain; } ];
   administratorSettings =
     let
@@ -223,7 +228,7 @@ let
 in
 {
   inherit credentials;
-  inherit (webServers) warnings;
+  warnings = webServers.warnings ++ secretChecks.warnings;
   file =
     lines complete (filter (name: !isSection name) (present complete))
     + concatStringsSep "" (map section (filter isSection (present complete)));
@@ -307,9 +312,6 @@ in
       message = "services.eider.settings.${entry.key} must be a list of attribute sets.";
     }
   ]) entries
-  ++ import ./secrets.nix {
-    inherit entries secrets;
-    namesIn = list: map (key: given."${key}.name" or "") (sections list);
-  }
+  ++ secretChecks.assertions
   ++ webServers.assertions;
 }

@@ -224,12 +224,14 @@ in
     in
     refuses credential (directory { bind_password = "hunter2"; })
     && accepts (directory { } // { secrets.${credential} = "/run/keys/ldap"; });
-  "a hook's secret is a credential that is named after the hook, and cannot be in the store" =
+  "a hook's secret is a credential that is named after the hook, and one in the store gets a warning" =
     let
+      stored = hook { secret_file = "${builtins.storeDir}/crm"; };
       hook = attrs: { settings.hooks = [ ({ name = "crm"; } // attrs) ]; };
     in
     refuses "hooks.crm.secret" (hook { secret = "open"; })
-    && refuses "outside of" (hook { secret_file = "${builtins.storeDir}/crm"; })
+    && accepts stored
+    && builtins.any (has "outside of") (serving stored).warnings
     && accepts (hook { } // { secrets."hooks.crm.secret" = "/run/keys/crm"; });
   "the administrator is added to the settings, as a local account if the host has a source" =
     let
