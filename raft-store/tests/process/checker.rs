@@ -19,7 +19,8 @@ pub fn build() -> &'static Path {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
     BUILT.get_or_init(|| {
         let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/process/checker");
-        let program = std::env::temp_dir().join("raft-store-checker");
+        let program = std::env::current_exe().expect("the test's own path");
+        let program = program.with_file_name("raft-store-checker");
         let ours = program.with_extension(std::process::id().to_string());
         let mut build = Command::new("go");
         build.args(["build", "-o"]).arg(&ours).arg(".");
