@@ -14,8 +14,8 @@ section! {
         pub channel_binding: bool = true,
         /// Whether the PLAIN mechanism is offered. Like all mechanisms, it requires TLS.
         pub plain: bool = true,
-        /// Whether SASL2 is offered beside the classic login, with Bind 2, inline resumption and FAST tokens. A cluster offers it
-        /// only while all members support it. Monal refuses to connect if SASL2 disappears after it has been used.
+        /// Whether SASL2 is offered beside the classic login, with Bind 2, inline resumption and FAST tokens. Monal refuses
+        /// to connect if SASL2 disappears after it has been used.
         pub sasl2: bool = true,
         /// Whether SASL2 clients get FAST tokens, with which they reconnect in one round trip and without their password.
         pub tokens: bool = true,
