@@ -41,6 +41,11 @@ architecture_of() {
 # The version in Cargo.toml.
 version() { sed --quiet 's/^version = "\(.*\)"$/\1/p' "$ROOT/Cargo.toml"; }
 
+check_chart_version() {
+    grep --quiet --line-regexp --fixed-strings "version: $(version)" "$ROOT/helm/Chart.yaml" ||
+        fail "the version in helm/Chart.yaml is not $(version), the one in Cargo.toml"
+}
+
 # Exports the time that all files of a release carry: that of the last commit, unless the caller has set one.
 set_source_date() {
     SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$ROOT" log -1 --format=%ct 2>/dev/null)} ||
@@ -51,10 +56,10 @@ set_source_date() {
 
 require_cargo() { command -v cargo >/dev/null || fail "cargo is not installed; get Rust from https://rustup.rs"; }
 
-# Checks for the tools of docker/pack-image.
-require_image_tools() {
+# Checks for the tools of packaging/notices and docker/pack-image.
+require_packing_tools() {
     require_cargo
-    python3 -c 'import tomllib' 2>/dev/null || fail "packing the image needs Python 3.11 or newer as python3"
+    python3 -c 'import tomllib' 2>/dev/null || fail "packing needs Python 3.11 or newer as python3"
 }
 
 # require_static_libc COMPILER: linking is the last step of a long build, so it is tried first with an empty program.

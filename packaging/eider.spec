@@ -1,10 +1,10 @@
-# build-packages defines `tree`, `eider_version` and `eider_revision`. The files are finished, so rpmbuild must not change them.
+# build-packages defines `tree` and the `eider_` macros. The files are finished, so rpmbuild must not change them.
 %global debug_package %{nil}
 %global __os_install_post %{nil}
 %global _build_id_links none
 # A format and a compression that RHEL 9 can read, and nothing that depends on the build machine.
 %global _rpmfilever 4
-%global _binary_payload w9.zstdio
+%global _binary_payload w%{eider_compression}.zstdio
 %global _buildhost localhost
 %global use_source_date_epoch_as_buildtime 1
 %global source_date_epoch_from_changelog 0
@@ -16,6 +16,7 @@ Summary: XMPP server with built-in clustering
 License: Apache-2.0
 AutoReqProv: no
 Requires(pre): /usr/sbin/useradd
+Requires(post): /usr/bin/bash, util-linux
 Recommends: ca-certificates
 Provides: user(eider)
 Provides: group(eider)
@@ -37,7 +38,9 @@ getent passwd eider >/dev/null || useradd --system --gid eider --home-dir /var/l
 # The service is never enabled here: it has no domain yet, and would open ports.
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload || true
-    systemctl try-restart eider.service || true
+    if /usr/libexec/eider/may-restart; then
+        systemctl try-restart eider.service || true
+    fi
 fi
 
 %preun
@@ -56,7 +59,9 @@ fi
 %config(noreplace) %attr(640, root, eider) /etc/eider/eider.toml
 /usr/bin/eider
 /usr/lib/systemd/system/eider.service
+/usr/libexec/eider
 /usr/share/bash-completion/completions/eider
+/usr/share/eider
 /usr/share/fish/vendor_completions.d/eider.fish
 /usr/share/zsh/site-functions/_eider
 %license /usr/share/doc/eider

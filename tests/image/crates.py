@@ -13,7 +13,7 @@ def main(file: Path, debug: Path) -> None:
     text = file.read_text()
     error = JsonStrictValidator(SchemaVersion.V1_6).validate_str(text)
     assert error is None, error
-    listed = {f"{crate['name']}-{crate['version']}" for crate in json.loads(text)["components"]}
+    listed = {f"{crate['name']}-{crate.get('version')}" for crate in json.loads(text)["components"]}
     # The folders of their sources.
     linked = {name.decode() for name in re.findall(rb"/registry/src/[^/]+/([^/\0]+)/", debug.read_bytes())}
     assert len(linked) > 100, f"the debug information names {linked}"

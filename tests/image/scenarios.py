@@ -17,7 +17,7 @@ from commands import CHECKOUT, PASSWORD, WORK, blocks, commands, enter, follow, 
 
 IMAGE = "eider:" + tomllib.loads((CHECKOUT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
 NATIVE = {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()]
-FILES = ["etc/ssl/certs/ca-bundle.crt", "usr/bin/eider", "usr/share/eider/crates.cdx.json"]
+FILES = ["etc/ssl/certs/ca-bundle.crt", "usr/bin/eider", "usr/share/eider/LICENSES.txt", "usr/share/eider/crates.cdx.json"]
 
 pebble_root = cache(surroundings.start_pebble)
 

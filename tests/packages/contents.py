@@ -1,7 +1,9 @@
 """Checks the packages that were built around a binary: `contents.py DIRECTORY BINARY [ARCHITECTURE]`."""
 
 import hashlib
+import json
 import platform
+import re
 import sys
 import tempfile
 from pathlib import Path
@@ -12,6 +14,8 @@ MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
 CONFIG = "/etc/eider/eider.toml"
 UNIT = "/usr/lib/systemd/system/eider.service"
 MAN = "/usr/share/man/man1"
+LICENCES = "/usr/share/doc/eider/copyright"
+SBOM = "/usr/share/eider/sbom.cdx.json"
 # Every file but the man pages and the completions for zsh, with its mode.
 FILES = {
     CONFIG: "-rw-r-----",
@@ -19,9 +23,9 @@ FILES = {
     "/usr/bin/eider": "-rwxr-xr-x",
     "/usr/share/bash-completion/completions/eider": "-rw-r--r--",
     "/usr/share/fish/vendor_completions.d/eider.fish": "-rw-r--r--",
-    "/usr/share/doc/eider/copyright": "-rw-r--r--",
-    "/usr/share/doc/eider/converse/LICENSE": "-rw-r--r--",
-    "/usr/share/doc/eider/converse/NOTICES": "-rw-r--r--",
+    "/usr/libexec/eider/may-restart": "-rwxr-xr-x",
+    LICENCES: "-rw-r--r--",
+    SBOM: "-rw-r--r--",
 }
 
 
@@ -35,6 +39,19 @@ def check_files(modes: dict[str, str], zsh: str) -> None:
     assert files == expected, set(files.items()) ^ set(expected.items())
 
 
+def check_notices(licences: str, sbom: str) -> None:
+    components = json.loads(sbom)["components"]
+    versions = {component["name"]: component.get("version") for component in components}
+    for name in ("tokio", "sqlite", "aws-lc", "converse.js", "glibc", "rust-std"):
+        assert re.match(r"\d+\.\d+", versions[name]), name
+    assert "strophe.js" in versions
+    crates = {component["name"] for component in components if component["purl"].startswith("pkg:cargo/")}
+    missing = {*crates, "eider", "converse.js", "glibc", "libgcc", "rust-std"} - set(re.findall(r"Applies to: (\S+)", licences))
+    assert not missing, f"no licence text for {missing}"
+    for text in ("Tokio Contributors", "GNU LESSER GENERAL PUBLIC LICENSE", "Mozilla Public License", "JC Brand"):
+        assert text in licences, text
+
+
 def check_deb(deb: Path, binary: Path, architecture: str) -> None:
     assert run("dpkg-deb", "--field", deb, "Architecture") == f"{architecture}\n"
     assert run("dpkg-deb", "--info", deb, "conffiles") == f"{CONFIG}\n"
@@ -44,6 +61,7 @@ def check_deb(deb: Path, binary: Path, architecture: str) -> None:
     with tempfile.TemporaryDirectory() as root:
         run("dpkg-deb", "--extract", deb, root)
         run("cmp", binary, f"{root}/usr/bin/eider")
+        check_notices(Path(root + LICENCES).read_text(), Path(root + SBOM).read_text())
         assert f"ExecStart=/usr/bin/eider --config {CONFIG} serve" in Path(root + UNIT).read_text()
         if MACHINES[architecture] == platform.machine():
             run(binary, "--config", root + CONFIG, "config", "check", "--no-files")

@@ -19,6 +19,8 @@ from steps import ROOT, run, step, until
 SERVER_AT, SERVICES_AT = "192.0.2.1", "192.0.2.2"
 AUTHORITY = "acme.test"
 CONFIG = "/etc/eider/eider.toml"
+DROP_INS = "/etc/systemd/system/eider.service.d"
+HOOK_WITHOUT_SECRET = '[[hooks]]\nname = "audit"\nurl = "http://127.0.0.1:9/"\nevents = ["account"]'
 # The additions to the manual: Pebble takes the place of Let's Encrypt, and the server's address is not a public one.
 PEBBLE = f"--set acme.directory_url=https://{AUTHORITY}/dir --set acme.ca_file=/etc/pebble.pem"
 RELAY = f"--set calls.public_addresses={SERVER_AT}"
@@ -135,6 +137,14 @@ class Server:
         assert self.output(state) == before
         self.chat.receive(text)
 
+    def survives_invalid_file(self, upgrade: str) -> None:
+        invocation = self.unit("InvocationID")
+        self.output(f"echo '[misspelt]' >>{CONFIG}")
+        screen = self.type(upgrade)
+        assert "misspelt" in screen and "was not restarted" in screen, screen
+        assert (self.unit("ActiveState"), self.unit("InvocationID")) == ("active", invocation)
+        self.output(f"sed -i '$d' {CONFIG}")
+
     def assert_removed(self) -> None:
         assert self.unit("ActiveState") == "inactive" and self.unit("LoadState") == "not-found"
         self.output("test ! -e /usr/bin/eider && test ! -L /etc/systemd/system/multi-user.target.wants/eider.service")
@@ -177,6 +187,15 @@ def upgrade_and_remove(server: Server) -> None:
         server.upload("new")
         server.kept_through(block(page, "Debian and Ubuntu"))
         assert server.output("dpkg-query --show eider") == server.output("dpkg-deb --show /root/eider_*.deb")
+    with step("an upgrade does not restart into an invalid configuration"):
+        server.survives_invalid_file("dpkg --install eider_*.deb")
+    with step("an upgrade restarts a server whose file is valid only with the unit's environment"):
+        server.type(f"""cp {CONFIG} valid.toml; echo '{HOOK_WITHOUT_SECRET}' >>{CONFIG}
+            mkdir {DROP_INS}; printf '[Service]\\nEnvironment=EIDER_HOOKS=[]\\n' >{DROP_INS}/hooks.conf
+            systemctl daemon-reload; systemctl restart eider""")
+        invocation = server.unit("InvocationID")
+        server.type(f"dpkg --install eider_*.deb; cat valid.toml >{CONFIG}; rm -r {DROP_INS}")
+        assert server.unit("ActiveState") == "active" and server.unit("InvocationID") != invocation
     with step("a purge keeps the data directory"):
         server.output(f"cp {CONFIG} /root/saved.toml")
         server.type("apt purge eider")
@@ -187,6 +206,7 @@ def upgrade_and_remove(server: Server) -> None:
         server.type(f"rpm --install --nodeps eider-*.rpm; cat saved.toml >{CONFIG}; systemctl enable --now eider")
         server.upload("new")
         server.kept_through("rpm --upgrade --nodeps eider-*.rpm")
+        server.survives_invalid_file("rpm --upgrade --replacepkgs --nodeps eider-*.rpm")
         server.type("rpm --erase eider")
         server.assert_removed()
 

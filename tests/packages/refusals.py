@@ -31,8 +31,10 @@ with tempfile.TemporaryDirectory() as directory:
     checkout = Path(directory)
     for name in ("helm", "packaging"):
         shutil.copytree(ROOT / name, checkout / name)
-    shutil.copy(ROOT / "Cargo.toml", checkout)
-    for name, status in {"packaging/build-packages": 0, "docker/pack-image": 0, "broken/python3": 1}.items():
+    for name in ("Cargo.toml", "LICENSE"):
+        shutil.copy(ROOT / name, checkout)
+    statuses = {"packaging/build-packages": 0, "packaging/notices": 0, "docker/pack-image": 0, "broken/python3": 1}
+    for name, status in statuses.items():
         (checkout / name).parent.mkdir(exist_ok=True)
         (checkout / name).write_text(f"#!/bin/sh\nexit {status}\n")
         (checkout / name).chmod(0o755)
@@ -43,10 +45,24 @@ with tempfile.TemporaryDirectory() as directory:
     with step("the release command refuses an unusable Python before it builds anything"):
         error = run("env", f"PATH={checkout}/broken:{os.environ['PATH']}", *release, fails=True)
         assert "needs Python 3.11" in error and not output.parent.exists(), error
-    with step("hidden files stay out of the packaged chart"):
+    with step("the packaged chart has the licence, and no hidden files"):
         (checkout / "helm/templates/.DS_Store").write_bytes(b"\0")
         run("env", *release)
         [chart] = output.glob("eider-*.tgz")
         with tarfile.open(chart) as archive:
             names = archive.getnames()
         assert "eider/templates/server.yaml" in names and "eider/templates/.DS_Store" not in names, names
+        assert "eider/LICENSE" in names, names
+    with step("a tag needs its version and a finished changelog"):
+        version = chart.stem.removeprefix("eider-")
+        check, changelog = checkout / "packaging/check-tag", checkout / "CHANGELOG.md"
+        changelog.write_text(f"## {version} (unreleased)\nnew\n")
+        assert "unreleased" in run(check, f"v{version}", fails=True)
+        changelog.write_text(f"## {version}\nnew\n## 0.0.1\nold\n")
+        assert run(check, f"v{version}") == "new\n"
+        assert "needs the tag" in run(check, "v0.0.1", fails=True)
+    with step("an incomplete or changed release is not pushed"):
+        push = [checkout / "packaging/push", output, "registry.invalid/eider"]
+        assert "has no image" in run(*push, fails=True)
+        chart.write_text("changed")
+        assert "does not match its checksums" in run(*push, fails=True)

@@ -1,4 +1,4 @@
-"""Runs an arm64 binary under qemu-user until it has served a chat: `qemu_chat.py QEMU BINARY`. Needs a network of its own."""
+"""Runs a binary until it has served a chat: `binary_chat.py [EMULATOR] BINARY`. Needs a network of its own."""
 
 import subprocess
 import sys
@@ -8,16 +8,16 @@ from pathlib import Path
 from chat import PASSWORD, Chat
 from steps import answers, run, step, until
 
-with step("the arm64 binary serves a chat under qemu-user"), tempfile.TemporaryDirectory() as directory:
+with step(f"{Path(sys.argv[-1]).name} serves a chat"), tempfile.TemporaryDirectory() as directory:
     run("ip", "link", "set", "lo", "up")
     data = Path(directory) / "data"
-    eider = [*sys.argv[1:3], "--data-directory", str(data)]
+    eider = [*sys.argv[1:], "--data-directory", str(data)]
     server = subprocess.Popen([*eider, "--set", "logging.level=warn", "serve"], cwd=directory)
     until("the server listens", lambda: answers("127.0.0.1", 5222))
     chat = Chat(data / "ca.pem", "anna@localhost", "bert@localhost", "localhost:5222")
     for account in (chat.sender, chat.recipient):
         run(*eider, "user", "add", account, said=PASSWORD)
-    chat.send("hello from arm64")
-    chat.receive("hello from arm64")
+    chat.send("hello")
+    chat.receive("hello")
     server.terminate()
     assert server.wait(60) == 0
