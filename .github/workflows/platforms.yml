@@ -1,0 +1,48 @@
+# The checks that tests/run cannot make on one Debian machine: NixOS, and the static binaries on their own processors.
+name: Platforms
+
+on:
+  push:
+    branches: [main]
+  workflow_dispatch:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  nix:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: cachix/install-nix-action@v31
+        with:
+          enable_kvm: true
+      - run: nix flake check --print-build-logs
+      - run: nix build --no-link .#image
+
+  binary:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { architecture: amd64, runner: ubuntu-24.04 }
+          - { architecture: arm64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: .github/install-rust
+      - run: tests/install go-sendxmpp
+      - run: EIDER_COMMIT=${GITHUB_SHA::12} packaging/build-binary
+      - run: sudo tests/packages/binary target/static/*/eider
+      - uses: actions/upload-artifact@v5
+        with:
+          name: binary-${{ matrix.architecture }}
+          path: target/static
+          retention-days: 7

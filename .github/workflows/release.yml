@@ -1,0 +1,79 @@
+# Publishes a tag. See "Publishing" in docs/develop/building.md.
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+env:
+  REGISTRY: ${{ vars.REGISTRY }}
+
+jobs:
+  tag:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: packaging/check-tag "$GITHUB_REF_NAME"
+      - run: echo "${REGISTRY:?set this repository variable to the host of the GitHub container registry}"
+
+  test:
+    needs: tag
+    uses: ./.github/workflows/test.yml
+
+  platforms:
+    needs: tag
+    uses: ./.github/workflows/platforms.yml
+
+  publish:
+    needs: [test, platforms]
+    # The system that compiled the binaries, because the SBOM names its C library.
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    permissions:
+      attestations: write
+      contents: write
+      id-token: write
+      packages: write
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v6
+        with:
+          pattern: binary-*
+          merge-multiple: true
+          path: target/static
+      # Artifacts lose their file modes.
+      - run: chmod +x target/static/*/eider
+      - run: .github/install-rust
+      - run: tests/install rpm
+      - run: packaging/release target/upload amd64=target/static/amd64/eider arm64=target/static/arm64/eider
+      - run: PYTHONPATH=tests/common python3 tests/packages/contents.py target/upload target/static/amd64/eider
+      - uses: actions/attest-build-provenance@v3
+        with:
+          subject-checksums: target/upload/SHA256SUMS
+      # Skopeo, Helm and the attestations all read Docker's credentials.
+      - run: docker login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+        env:
+          GH_TOKEN: ${{ github.token }}
+      - id: push
+        run: packaging/push target/upload "$REGISTRY/$GITHUB_REPOSITORY" >>"$GITHUB_OUTPUT"
+      - uses: actions/attest-build-provenance@v3
+        with:
+          subject-name: ${{ steps.push.outputs.image }}
+          subject-digest: ${{ steps.push.outputs.image-digest }}
+          push-to-registry: true
+      - uses: actions/attest-build-provenance@v3
+        with:
+          subject-name: ${{ steps.push.outputs.chart }}
+          subject-digest: ${{ steps.push.outputs.chart-digest }}
+          push-to-registry: true
+      - run: packaging/check-tag "$GITHUB_REF_NAME" >target/notes.md
+      - run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file target/notes.md target/upload/*
+        env:
+          GH_TOKEN: ${{ github.token }}
