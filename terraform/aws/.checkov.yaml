@@ -4,6 +4,7 @@ skip-check:
   # Keys: AWS encrypts everything with its own. Keys of yours cost extra, and machines would need rights for them.
   - CKV_AWS_145 # buckets
   - CKV_AWS_149 # secrets
+  - CKV_AWS_158 # the log
   - CKV_AWS_189 # disks
   # Records of who did what cost extra, and those of a chat say who talks with whom. The server has logs and figures.
   - CKV_AWS_18 # buckets
@@ -11,6 +12,7 @@ skip-check:
   - CKV_AWS_118 # the database, measured each second
   - CKV_AWS_126 # machines, measured each minute
   - CKV_AWS_129 # the database's log
+  - CKV_AWS_338 # the server's log, kept for a year
   - CKV_AWS_353 # the database's queries
   - CKV2_AWS_11 # the network
   - CKV2_AWS_30 # the database's queries

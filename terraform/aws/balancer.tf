@@ -40,6 +40,7 @@ resource "aws_lb_target_group" "service" {
   connection_termination = false
   target_health_state {
     enable_unhealthy_connection_termination = false
+    unhealthy_draining_interval             = 360000 # The maximum. Connections are kept only for this many seconds.
   }
 
   health_check {

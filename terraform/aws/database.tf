@@ -12,7 +12,6 @@ locals {
 
   database_ca_file = coalesce(var.database_ca_file, "${path.module}/authority.pem")
   restores         = var.restore_snapshot != null || var.restore_point_in_time != null
-  max_storage      = 1000
 }
 
 data "aws_region" "here" {
@@ -45,7 +44,7 @@ resource "aws_db_subnet_group" "main" {
 resource "aws_db_instance" "main" {
   identifier_prefix      = "eider-"
   engine                 = "postgres"
-  engine_version         = "17"
+  engine_version         = var.postgres_version
   instance_class         = var.database_type
   db_name                = local.restores ? null : "eider" # A backup brings its own name, user and size.
   username               = local.restores ? null : "eider"
@@ -59,18 +58,19 @@ resource "aws_db_instance" "main" {
 
   # It grows by itself.
   storage_type          = "gp3"
-  allocated_storage     = local.restores ? null : 20
-  max_allocated_storage = local.max_storage
+  allocated_storage     = local.restores ? null : var.database_gib
+  max_allocated_storage = var.database_max_gib
   storage_encrypted     = true
 
   # A standby in another zone has each commit before it is acknowledged.
-  multi_az                   = true
-  auto_minor_version_upgrade = true
-  backup_retention_period    = 14
-  copy_tags_to_snapshot      = true
-  deletion_protection        = var.deletion_protection
-  final_snapshot_identifier  = replace("${local.name}-last-${substr(terraform_data.deployment.id, 0, 8)}", "/[.-]+/", "-")
-  tags                       = local.tags
+  multi_az                    = true
+  auto_minor_version_upgrade  = true
+  allow_major_version_upgrade = true
+  backup_retention_period     = 14
+  copy_tags_to_snapshot       = true
+  deletion_protection         = var.deletion_protection
+  final_snapshot_identifier   = replace("${local.name}-last-${substr(terraform_data.deployment.id, 0, 8)}", "/[.-]+/", "-")
+  tags                        = local.tags
 
   snapshot_identifier = var.restore_snapshot
   dynamic "restore_to_point_in_time" {
@@ -114,7 +114,7 @@ resource "aws_db_instance" "reader" {
   vpc_security_group_ids = [aws_security_group.all["database"].id]
   ca_cert_identifier     = aws_db_instance.main.ca_cert_identifier
   storage_encrypted      = true
-  max_allocated_storage  = local.max_storage
+  max_allocated_storage  = var.database_max_gib
   copy_tags_to_snapshot  = true
   skip_final_snapshot    = true # it has nothing of its own
   tags                   = { Name = "${local.name} reader" }

@@ -10,18 +10,19 @@ data "aws_route53_zone" "main" {
 
 locals {
   addresses = concat(values(local.names), var.whole_domain ? [var.domain] : [])
-}
-
-resource "aws_route53_record" "service" {
-  for_each = {
+  srv_records = {
     for service in local.services : service.record => "${service.priority} 0 ${service.port} ${local.names.chat}."...
     if service.record != null
   }
-  zone_id = var.zone_id
-  name    = "${each.key}.${var.domain}"
-  type    = "SRV"
-  ttl     = 300
-  records = each.value
+}
+
+resource "aws_route53_record" "service" {
+  for_each = local.srv_records
+  zone_id  = var.zone_id
+  name     = "${each.key}.${var.domain}"
+  type     = "SRV"
+  ttl      = 300
+  records  = each.value
 }
 
 resource "aws_route53_record" "address" {

@@ -3,6 +3,34 @@ module "binary" {
   path   = var.binary
 }
 
+module "options" {
+  source       = "./modules/options"
+  options      = var.options
+  user_data    = local.user_data
+  binary       = var.binary
+  local_binary = var.local_binary
+}
+
+module "operations" {
+  source             = "./modules/operations"
+  name               = local.name
+  domain             = var.domain
+  zone_id            = var.zone_id
+  architecture       = local.machine.image
+  admin_port         = local.admin_port
+  srv_records        = local.srv_records
+  session_manager    = var.session_manager
+  admin_networks     = var.admin_networks
+  log_retention_days = var.log_retention_days
+  additional_domains = var.additional_domains
+  files              = var.files
+}
+
+moved {
+  from = terraform_data.options
+  to   = module.options.terraform_data.options
+}
+
 locals {
   machine = {
     "x86-64" = { image = "amd64", type = "t3.small" }
@@ -17,14 +45,7 @@ locals {
   }
   leave_seconds = 600
 
-  # This module sets renamed options by their old names, which every release accepts. The server refuses both names together,
-  # so a new name in var.options is translated, and then overrides the module's value.
-  old_names = {
-    "cluster.cloud_provider"    = "cluster.machine"
-    "cluster.autoscaling_group" = "cluster.machine_group"
-    "hosts.additional_names"    = "hosts.further_names"
-  }
-  overrides = { for name, value in var.options : lookup(local.old_names, name, name) => value }
+  overrides = module.options.overrides
 
   options = merge({
     "data_directory"           = "/var/lib/eider"
@@ -38,8 +59,6 @@ locals {
     "cluster.machine_group"    = local.name
     "cluster.leave_seconds"    = local.leave_seconds
     "acme.agree_terms"         = var.agree_terms
-    "acme.dns"                 = "route53"
-    "acme.dns_zone"            = var.zone_id
     "uploads.bucket.name"      = aws_s3_bucket.main.bucket
     "uploads.bucket.region"    = data.aws_region.here.region
     "uploads.bucket.prefix"    = local.uploads
@@ -49,14 +68,17 @@ locals {
     "listeners.health.port"    = local.health_port
     "listeners.plain.enabled"  = true
     "listeners.plain.port"     = local.services.plain.port
+    "alerts.recipients"        = ["${var.administrator}@${var.domain}"]
     "hosts.name"               = var.domain
     "hosts.admins"             = ["${var.administrator}@${var.domain}"]
     "hosts.further_names"      = values(local.names)
     "hosts.upload_address"     = "https://${local.names.files}"
-  }, var.reader ? { "storage.reader_dsn" = local.reader_address } : {}, local.calls_options, local.file_proxy_options, local.overrides)
+    }, var.reader ? { "storage.reader_dsn" = local.reader_address } : {},
+    local.name_options, local.calls_options, local.file_proxy_options, local.overrides, local.source_options,
+  )
 
   user_data = templatefile("${path.module}/user-data.yaml.tftpl", {
-    options        = local.options
+    options        = merge(module.operations.options, local.options)
     services       = { for name, service in local.services : name => service if service.listener != "plain" }
     proxy_networks = local.balancer_ranges
     files          = local.files
@@ -102,7 +124,7 @@ resource "aws_launch_template" "machine" {
     device_name = "/dev/xvda" # the system's disk in Debian's images
     ebs {
       volume_type = "gp3"
-      volume_size = 20
+      volume_size = var.disk_gib
       encrypted   = true
     }
   }
@@ -124,9 +146,10 @@ resource "aws_launch_template" "machine" {
   lifecycle {
     precondition {
       condition     = length(replace(base64encode(local.user_data), "=", "")) * 3 / 4 < 16385
-      error_message = "The user data exceeds the 16 KiB that AWS allows. Shorten options or ssh_key."
+      error_message = "The user data exceeds the 16 KiB that AWS allows. Shorten options, files or ssh_key."
     }
   }
+  depends_on = [module.options]
 }
 
 resource "aws_autoscaling_group" "members" {
@@ -134,7 +157,7 @@ resource "aws_autoscaling_group" "members" {
   min_size            = 3
   max_size            = var.members_max
   vpc_zone_identifier = local.subnet_ids["machines"]
-  target_group_arns   = [for group in aws_lb_target_group.service : group.arn]
+  target_group_arns   = concat([for group in aws_lb_target_group.service : group.arn], aws_lb_target_group.admin[*].arn)
   # Never the balancer's: an outage that all members share would then destroy the disks of all.
   health_check_type       = "EC2"
   default_instance_warmup = 60

@@ -152,6 +152,7 @@ locals {
       members  = { from = "machines", to = "machines", port = 5285 }
       database = { from = "machines", to = "database", port = 5432 }
     },
+    local.has_admin ? { admin = { from = "balancer", to = "machines", port = local.admin_port } } : {},
   )
 }
 

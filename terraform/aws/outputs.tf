@@ -6,6 +6,16 @@ output "first_login" {
   }
 }
 
+output "commands" {
+  description = "Commands for the log and, with session_manager, for a shell, a login link and a tunnel to the console."
+  value       = module.operations.commands
+}
+
+output "console_url" {
+  description = "The address of the console for admin_networks. The API is at /api/v1 on the same port."
+  value       = local.has_admin ? "https://${lookup(local.options, "public_name", var.domain)}:${local.admin_port}/console" : null
+}
+
 output "replacement" {
   description = "The command that shows how far the replacement of machines is: `apply` ends before it does."
   value       = "aws autoscaling describe-instance-refreshes --auto-scaling-group-name ${local.name} --max-records 1"

@@ -7,7 +7,7 @@ resource "aws_iam_role_policy" "machine" {
   role = aws_iam_role.machine.id
   policy = jsonencode({
     Version = "2012-10-17"
-    Statement = [
+    Statement = concat(module.operations.statements, [
       {
         Sid      = "Secrets"
         Effect   = "Allow"
@@ -31,7 +31,7 @@ resource "aws_iam_role_policy" "machine" {
         Sid      = "Certificates"
         Effect   = "Allow"
         Action   = "route53:ChangeResourceRecordSets"
-        Resource = "arn:${data.aws_partition.here.partition}:route53:::hostedzone/${var.zone_id}"
+        Resource = module.operations.zone_arns
         Condition = {
           "ForAllValues:StringLike"   = { "route53:ChangeResourceRecordSetsNormalizedRecordNames" = "_acme-challenge.*" }
           "ForAllValues:StringEquals" = { "route53:ChangeResourceRecordSetsRecordTypes" = "TXT" }
@@ -53,7 +53,7 @@ resource "aws_iam_role_policy" "machine" {
           data.aws_caller_identity.here.account_id, "autoScalingGroup", "*", "autoScalingGroupName/${local.name}",
         ])
       },
-    ]
+    ])
   })
 }
 

@@ -3,13 +3,13 @@ locals {
 
   # What a machine fetches at its first start, before it has any program to prove who it is: from the network's endpoint.
   files = {
-    for name, file in {
+    for name, file in merge(module.operations.files, {
       program   = { source = var.binary, path = "/usr/bin/eider", mode = "755" }
       authority = { source = local.database_ca_file, path = "/etc/eider/authority.pem", mode = "644" }
-      } : name => merge(file, {
-        sha256  = filesha256(file.source)
-        key     = "machine/${name}-${filesha256(file.source)}"
-        address = "https://${aws_s3_bucket.main.bucket_regional_domain_name}/machine/${name}-${filesha256(file.source)}"
+      }) : name => merge(file, {
+      sha256  = filesha256(file.source)
+      key     = "machine/${name}-${filesha256(file.source)}"
+      address = "https://${aws_s3_bucket.main.bucket_regional_domain_name}/machine/${name}-${filesha256(file.source)}"
     })
   }
 }

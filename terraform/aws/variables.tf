@@ -49,31 +49,6 @@ variable "options" {
   EOT
   type        = any
   default     = {}
-  validation {
-    # The options are part of the user data, which AWS limits to 16 KiB. Base64 has four digits for three bytes, and the template
-    # escapes each opening brace.
-    condition     = length(trimsuffix(trimsuffix(base64encode(replace(jsonencode(var.options), "{", "\\u007b")), "="), "=")) <= 13334
-    error_message = "The options may take 10,000 bytes in all, written as JSON."
-  }
-  validation {
-    condition     = alltrue([for name in keys(var.options) : can(regex("^[\\w-]+(\\.([\\w-]+|\"[\\w:. -]+\"|'[\\w:. -]+'))*$", name))])
-    error_message = "Each name must be a dotted TOML key, for example archive.retention_days or logging.modules.\"eider::stream\"."
-  }
-  validation {
-    condition     = length(setintersection(keys(var.options), ["hosts", "listeners.c2s", "listeners.s2s", "listeners.web"])) == 0
-    error_message = "The module writes the lists hosts, listeners.c2s, listeners.s2s and listeners.web. They cannot be replaced."
-  }
-  validation {
-    # TOML has no null, and cloud-init's YAML parser rejects these characters.
-    condition = !can(regex("[\\x{7f}-\\x{9f}\\x{fffe}\\x{ffff}]", jsonencode(var.options))) && !strcontains(
-      replace(jsonencode(var.options), "/\"(?:[^\"\\\\]|\\\\.)*\"/", ""), "null"
-    )
-    error_message = "An option contains null or a control character. To use an option's default, leave it out."
-  }
-  validation {
-    condition     = alltrue([for value in values(var.options) : !can(keys(value))])
-    error_message = "Name each key of a table by itself, as { \"web.headers.X-Robots-Tag\" = \"none\" }."
-  }
 }
 
 variable "members_max" {
@@ -217,5 +192,81 @@ variable "restore_point_in_time" {
   validation {
     condition     = try(var.restore_point_in_time.time, null) == null || can(regex("Z$", timeadd(var.restore_point_in_time.time, "0s")))
     error_message = "The time must be in UTC, for example 2026-12-24T18:00:00Z."
+  }
+}
+
+variable "session_manager" {
+  description = "Whether AWS users with the permission ssm:StartSession can reach the console, the API and a root shell."
+  type        = bool
+  default     = false
+}
+
+variable "admin_networks" {
+  description = "CIDR blocks that may reach the console, the API and the metrics on port 5280."
+  type        = list(string)
+  default     = []
+}
+
+variable "log_retention_days" {
+  description = "Days for which CloudWatch keeps the log, for example 7, 30, 90 or 365. With null, no log is sent."
+  type        = number
+  default     = 30
+}
+
+variable "additional_domains" {
+  description = "Domains for `eider host add`, each with the ID of its Route 53 zone. They get DNS records and certificates."
+  type        = map(string)
+  default     = {}
+}
+
+variable "files" {
+  description = "Local files by name, which are installed as /etc/eider/files/NAME. Not for secrets: the whole VPC can read them."
+  type        = map(string)
+  default     = {}
+}
+
+variable "local_binary" {
+  description = "The same version of Eider for the machine that runs the apply, to check the configuration if `binary` cannot."
+  type        = string
+  default     = null
+}
+
+variable "disk_gib" {
+  description = "The size of each instance's disk in GiB. A change replaces the instances."
+  type        = number
+  default     = 20
+  validation {
+    condition     = var.disk_gib >= 8
+    error_message = "Debian's image needs at least 8 GiB."
+  }
+}
+
+variable "database_gib" {
+  description = "The database's initial storage in GiB. It can grow, but not shrink."
+  type        = number
+  default     = 20
+  validation {
+    condition     = var.database_gib >= 20
+    error_message = "RDS needs at least 20 GiB."
+  }
+}
+
+variable "database_max_gib" {
+  description = "The size in GiB up to which RDS grows the database's storage automatically."
+  type        = number
+  default     = 1000
+  validation {
+    condition     = var.database_max_gib * 10 >= var.database_gib * 11 && var.database_max_gib <= 65536
+    error_message = "The maximum must be at least 10% above database_gib, and at most 65536."
+  }
+}
+
+variable "postgres_version" {
+  description = "The major version of PostgreSQL. A higher one is installed in the database's maintenance window, with downtime."
+  type        = string
+  default     = "17"
+  validation {
+    condition     = can(regex("^(1[5-9]|[2-9][0-9])$", var.postgres_version))
+    error_message = "Name a major version, 15 or newer. RDS installs minor versions automatically."
   }
 }

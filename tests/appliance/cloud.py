@@ -61,6 +61,9 @@ class Cloud:
                     cloud.requests.add(of_hook(form))
                     refusal = group().hook(form)
                     return self.say(400, refusal) if refusal else self.say(200, "<Response/>")
+                if signed[1] == "logs":
+                    cloud.requests.add(of_logs(self.headers["x-amz-target"], json.loads(body)))
+                    return self.forward(emulator.URL, body, {})
                 cloud.requests.add(of_service(signed[1], self.path, body))
                 # A change reaches all name servers only after a while.
                 changes = self.command == "POST" and signed[1] == "route53"
@@ -135,6 +138,11 @@ class Answer(http.server.BaseHTTPRequestHandler):
 def of_hook(form: dict[str, str]) -> Request:
     group = f"arn:aws:autoscaling:{REGION}:{ACCOUNT}:autoScalingGroup:0123:autoScalingGroupName/{form['AutoScalingGroupName']}"
     return Request(f"autoscaling:{form['Action']}", group)
+
+
+def of_logs(target: str, fields: dict[str, Any]) -> Request:
+    stream = f"arn:aws:logs:{REGION}:{ACCOUNT}:log-group:{fields['logGroupName']}:log-stream:{fields['logStreamName']}"
+    return Request(f"logs:{target.partition('.')[2]}", stream)
 
 
 def of_service(service: str, path: str, body: bytes) -> Request:

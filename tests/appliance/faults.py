@@ -25,7 +25,7 @@ def meet(stage: Stage) -> None:
     stage.cloud.secrets.delete_secret(SecretId=secret)
     group.refusal = "AccessDenied"
     stage.store()
-    until("the server names the secret", lambda: f"cluster.join_secret = aws-secret:{secret}" in machine.log())
+    until("the server names the secret", lambda: f"cluster.join_secret = aws-secret:{secret}" in stage.sent_log(machine))
     stage.cloud.secrets.restore_secret(SecretId=secret)
     until("the server says that the group refuses it", lambda: "AccessDenied" in machine.log())
     group.refusal = None

@@ -5,10 +5,12 @@ import json
 import re
 import shlex
 import signal
+import socket
+import ssl
 import sys
 import time
 import traceback
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -18,17 +20,17 @@ from clients import talking
 from group import LAUNCHING, TERMINATING
 from machine import Machine
 from rights import Request, refused, unused
-from stage import DOMAIN, Stage
+from stage import DOMAIN, SECOND_DOMAIN, Stage
 from steps import run, step, until
 
 
 class Play:
-    def __init__(self, eider: Path, directory: Path) -> None:
+    def __init__(self, eider: Path, directory: Path, is_short: bool) -> None:
         self.directory = directory
         self.program = directory / "eider"
         run("strip", "-o", self.program, eider)
         with step("the module is applied, and what it stands on runs"):
-            self.stage = Stage(self.program, directory)
+            self.stage = Stage(self.program, directory, has_second_domain=not is_short)
         self.group = self.stage.group
         self.cluster: str | None = None
 
@@ -76,6 +78,24 @@ class Play:
             offered = set(re.findall("host=['\"](.*?)['\"]", client.ask(request, "</iq>")))
         assert len(offered) == 2 and offered <= {machine.public_address for machine in self.group.machines()}, offered
 
+    def check_logs(self) -> None:
+        machine = self.group.machines()[0]
+        assert f'alerts.recipients = ["{self.account}"]' in machine.shell("cat", "/etc/eider/eider.toml")
+        lines = [machine.log(lines=1).strip(), machine.first_words().splitlines()[-1]]
+        until(f"CloudWatch has {lines}", lambda: all(line in self.stage.sent_log(machine) for line in lines))
+
+    def add_domain(self) -> None:
+        self.group.machines()[0].eider("host", "add", SECOND_DOMAIN)
+        context = ssl.create_default_context(cafile=self.stage.trusted)
+
+        def is_certified() -> bool:
+            with suppress(ssl.SSLError), socket.create_connection((self.stage.balancer_at, 5223), 10) as connection:
+                context.wrap_socket(connection, server_hostname=SECOND_DOMAIN).close()
+                return True
+            return False
+
+        until("the second domain has a certificate", is_certified, 120)
+
     def client(self) -> Client | None:
         """One that is logged in, by the service's own address."""
         try:
@@ -113,9 +133,10 @@ def main() -> None:
     # The first process of a namespace ignores what it has no answer to.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     eider, directory = (Path(argument).resolve() for argument in sys.argv[1:3])
-    play = Play(eider, directory)
+    is_short = sys.argv[3:] == ["short"]
+    play = Play(eider, directory, is_short)
     try:
-        perform(play, is_short=sys.argv[3:] == ["short"])
+        perform(play, is_short)
     except BaseException:
         traceback.print_exc()
         for instance in play.group.instances:
@@ -132,6 +153,11 @@ def perform(play: Play, is_short: bool) -> None:
         play.log_in()
     with step("it is offered members for calls"):
         play.check_relays()
+    with step("alerts have a recipient, and the logs of the server and of cloud-init are in CloudWatch"):
+        play.check_logs()
+    if not is_short:
+        with step("a domain in another zone gets its certificate"):
+            play.add_domain()
     with play.clients():
         if is_short:
             lose_the_leader(play)

@@ -23,7 +23,7 @@ from steps import ROOT, run, until
 
 TOOLS = ROOT / "target/tools"
 BRIDGE = "cloud"
-DOMAIN = "example.org"
+DOMAIN, SECOND_DOMAIN = "example.org", "second.test"
 BUCKETS, AUTHORITY = "s3.test", "acme.test"
 # Where machines have the authority that vouches for both.
 TRUSTED = "/usr/local/share/ca-certificates/tests.crt"
@@ -36,7 +36,7 @@ def with_test_names(text: str) -> str:
 
 
 class Stage:
-    def __init__(self, eider: Path, directory: Path) -> None:
+    def __init__(self, eider: Path, directory: Path, has_second_domain: bool) -> None:
         self.directory = directory
         self.certificates = Certificates(directory)
         self.cloud = Cloud()
@@ -44,6 +44,9 @@ class Stage:
         self.service = Workspace("terraform/aws")
         self.service.configure({"provider": {"aws": PROVIDER}})
         self.variables = self.inputs()
+        self.second_zone = emulator.hosted_zone(SECOND_DOMAIN)
+        if has_second_domain:
+            self.variables["additional_domains"] = {SECOND_DOMAIN: self.second_zone}
         self.apply(eider)
         self.network = IPv4Network(self.planned("aws_vpc")["cidr_block"])
         self.machines = 0
@@ -89,6 +92,12 @@ class Stage:
         [found] = self.all_planned(kind).values()
         return found
 
+    def sent_log(self, machine: Machine) -> str:
+        """The machine's log in CloudWatch, in the group that the module's output names."""
+        group = self.service.output("commands")["logs"].split()[3]
+        found = emulator.client("logs").filter_log_events(logGroupName=group, logStreamNames=[machine.name])
+        return "\n".join(event["message"] for event in found["events"])
+
     def subnets(self, kind: str) -> dict[str, IPv4Address]:
         """Where addresses begin in the subnets of a kind, by zone."""
         found = self.all_planned("aws_subnet").items()
@@ -128,7 +137,7 @@ class Stage:
         if name in self.addresses:
             return [nameserver.address(self.addresses[name])] if kind == nameserver.A else []
         records = [record for record in self.records if record["name"] == name]
-        texts = self.cloud.texts(self.zone, name)
+        texts = self.cloud.texts(self.second_zone if name.endswith(SECOND_DOMAIN) else self.zone, name)
         if not records and texts is None:
             self.unknown.add(name)
             return None

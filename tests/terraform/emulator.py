@@ -67,9 +67,9 @@ def client(service: str) -> Any:
 
 
 @functools.cache
-def hosted_zone() -> str:
-    """The ID of the zone of example.org."""
-    created = client("route53").create_hosted_zone(Name="example.org", CallerReference="tests")
+def hosted_zone(name: str = "example.org") -> str:
+    """The ID of the zone with this name."""
+    created = client("route53").create_hosted_zone(Name=name, CallerReference=name)
     return created["HostedZone"]["Id"].removeprefix("/hostedzone/")
 
 

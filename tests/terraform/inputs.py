@@ -50,13 +50,18 @@ def check_configuration(text: str, *arguments: str, environment: dict[str, str] 
 
 
 class Inputs(unittest.TestCase):
+    maxDiff = None
+
     def setUp(self) -> None:
         self.workspace = self.enterContext(Workspace("terraform/inputs"))
-        for name in ("variables.tf", "options.tf", "user-data.yaml.tftpl"):
+        for name in ("variables.tf", "services.tf", "options.tf", "user-data.yaml.tftpl"):
             shutil.copy(ROOT / "terraform/aws" / name, self.workspace.root)
-        arguments = "options = var.options, ssh_key = var.ssh_key, services = {}, proxy_networks = [], files = {}"
-        value = f'${{templatefile("user-data.yaml.tftpl", {{ {arguments}, disk = null }})}}'
-        self.workspace.configure({"output": {"user_data": {"value": value}}})
+        options = "merge(local.name_options, var.options, local.source_options)"
+        arguments = f"options = {options}, ssh_key = var.ssh_key, services = {{}}, proxy_networks = [], files = {{}}"
+        value = f'${{templatefile("../inputs/user-data.yaml.tftpl", {{ {arguments}, disk = null }})}}'
+        module = {name: f"${{var.{name}}}" for name in ("options", "binary", "local_binary")}
+        module |= {"source": "../aws/modules/options", "user_data": value}
+        self.workspace.configure({"module": {"options": module}, "output": {"user_data": {"value": value}}})
 
     def user_data(self, **variables: Any) -> str:
         self.workspace.set_variables(REQUIRED | variables)
@@ -64,11 +69,16 @@ class Inputs(unittest.TestCase):
         return self.workspace.output("user_data")
 
     def test_bad_inputs_are_refused(self) -> None:
-        for variables, message in [
+        cases = [
             ({"domain": "https://example.org"}, "must be in lower case"),
             ({"agree_terms": False}, "read the terms"),
             ({"binary": "no-such-file"}, "no such file"),
             ({"database_ca_file": "no-such-file"}, "no such file"),
+            ({"postgres_version": "14"}, "15 or newer"),
+            ({"database_gib": 950}, "10% above"),
+            ({"options": {"archive.retention_days": "long"}}, 'cannot be "long"'),
+            ({"options": {"calls.port": 70000}}, "cannot be 70000"),
+            ({"options": {"calls.enabled": 1}}, "cannot be 1."),
             ({"members_max": 2}, "at least three instances"),
             ({"calls": True, "nat": True}, "in the options calls.external_server and calls.secret"),
             ({"calls": True, "options": {"calls.external_server": "turn.example.org"}}, "replaces the built-in relay"),
@@ -87,11 +97,33 @@ class Inputs(unittest.TestCase):
             ({"options": {"listeners.c2s": [{"port": 1}]}}, "cannot be replaced"),
             ({"options": {"registration.instructions": "ü" * 5000}}, "10,000 bytes"),
             ({"options": {"registration.instructions": "{" * 2000}}, "10,000 bytes"),
-        ]:
-            with self.subTest(message):
-                self.workspace.set_variables(REQUIRED | variables)
-                [error] = self.workspace.diagnostics("plan")
-                self.assertIn(message, error)
+        ]
+        # One plan for all. Its validation would stop at the first kind of error, so the inputs come from a variable.
+        modules = {
+            f"case{number}": {"source": "../inputs"} | REQUIRED | {name: f"${{var.cases[{number}].{name}}}" for name in inputs}
+            for number, (inputs, _) in enumerate(cases)
+        }
+        self.workspace.root = self.workspace.root.with_name("cases")
+        self.workspace.root.mkdir()
+        self.workspace.set_variables({"cases": [inputs for inputs, _ in cases]})
+        self.workspace.configure({"variable": {"cases": {}}, "module": modules})
+        expected = [message for _, message in cases]
+        errors = self.workspace.diagnostics("plan")
+        self.assertCountEqual([next((one for one in expected if one in error), error) for error in errors], expected)
+
+    def test_the_server_checks_the_configuration(self) -> None:
+        options = {"hosts.name": "example.org", "hosts.source.kind": "ldap", "hosts.source.local_accounts": ["bot"]}
+        options |= {"first_account.address": "anna@example.org", "first_account.password": f"aws-secret:{ARN}"}
+        self.workspace.set_variables(REQUIRED | {"options": options, "local_binary": str(EIDER)})
+        [error] = self.workspace.diagnostics("apply", "-auto-approve", "-target=module.options.terraform_data.check")
+        self.assertIn("source.ldap", error)
+
+        options |= {"hosts.source.ldap.urls": ["ldaps://127.0.0.1"], "hosts.source.ldap.base": "dc=example,dc=org"}
+        options["hosts.source.ldap.ca_file"] = "/etc/eider/files/ca.pem"
+        options["hooks"] = [{"name": "pager", "events": ["alert"], "command": ["/etc/eider/files/pager"]}]
+        read = tomllib.loads(server_options(self.user_data(options=options, binary=str(EIDER))))
+        self.assertEqual(read["hosts"][0]["source"]["local_accounts"], ["bot", "anna"])
+        self.assertEqual(read["public_name"], "xmpp.example.org")
 
     def test_secrets_in_options_cause_a_warning(self) -> None:
         options = {
@@ -179,7 +211,7 @@ class Inputs(unittest.TestCase):
         [script] = [file for file in cloud_config(self.user_data())["write_files"] if file["path"].endswith("fetch")]
         with tempfile.TemporaryDirectory() as folder, http.server.HTTPServer(("127.0.0.1", 0), Bucket) as bucket:
             threading.Thread(target=bucket.serve_forever, daemon=True).start()
-            path = Path(folder) / "eider"
+            path = Path(folder) / "new/eider"
             wanted = hashlib.sha256(content).hexdigest()
             address = f"http://127.0.0.1:{bucket.server_port}/program"
             log = io.StringIO()

@@ -10,11 +10,11 @@ from typing import Any
 
 import emulator
 from inputs import ARN, check_configuration, server_options
-from plans import EVERYTHING
-from rights import Request, refused, unused
+from plans import EVERYTHING, operations
+from rights import Request, listed, refused, unused
 from service import ARM64, CLUSTER, ONE_MACHINE, ROOT, Workspace, program
 
-RELEASE = "5b4d526"
+RELEASE = "deedcc91"
 
 
 def changes(plan: dict[str, Any]) -> dict[str, list[str]]:
@@ -53,13 +53,13 @@ def leaks(workspace: Workspace, plan: dict[str, Any], deployments: list[str]) ->
     return {place for place, text in places.items() if any(secret in text for secret in secrets)}
 
 
-def txt_record(name: str, other_zone: bool = False, kind: str = "TXT") -> Request:
+def txt_record(name: str, zone_id: str | None = None, kind: str = "TXT") -> Request:
     key = "route53:ChangeResourceRecordSets"
-    zone = f"arn:aws:route53:::hostedzone/{'Z0123456789' if other_zone else emulator.hosted_zone()}"
+    zone = f"arn:aws:route53:::hostedzone/{zone_id or emulator.hosted_zone()}"
     return Request(key, zone, {f"{key}NormalizedRecordNames": [name], f"{key}RecordTypes": [kind]})
 
 
-def requests(options: dict[str, Any]) -> tuple[list[Request], list[Request]]:
+def requests(options: dict[str, Any], inputs: dict[str, Any]) -> tuple[list[Request], list[Request]]:
     """The requests that a server with these options sends to AWS, and some that it must not be allowed."""
     secrets = [options["first_account"]["password"], *(one["secret"] for one in options.get("components", []))]
     needed = [txt_record("_acme-challenge.example.org"), txt_record("_acme-challenge.xmpp.example.org")]
@@ -67,10 +67,18 @@ def requests(options: dict[str, Any]) -> tuple[list[Request], list[Request]]:
     others = [
         txt_record("example.org"),
         txt_record("_acme-challenge.example.org", kind="A"),
-        txt_record("_acme-challenge.example.org", other_zone=True),
+        txt_record("_acme-challenge.example.org", zone_id="Z0123456789"),
         Request("secretsmanager:GetSecretValue", "arn:aws:secretsmanager:eu-central-1:123456789012:secret:another"),
         Request("iam:PassRole", "arn:aws:iam::123456789012:role/another"),
     ]
+    needed += [txt_record(f"_acme-challenge.{name}", zone) for name, zone in inputs.get("additional_domains", {}).items()]
+    logs = "arn:aws:logs:eu-central-1:123456789012:log-group:/eider/"
+    for action in ("logs:CreateLogStream", "logs:PutLogEvents"):
+        needed.append(Request(action, f"{logs}{options['hosts'][0]['name']}:log-stream:i-1"))
+        others.append(Request(action, f"{logs}another:log-stream:i-1"))
+    channels = [f"ssmmessages:{verb}{kind}Channel" for verb in ("Create", "Open") for kind in ("Control", "Data")]
+    sessions = [Request(action, "*") for action in ["ssm:UpdateInstanceInformation", *channels]]
+    (needed if inputs.get("session_manager") else others).extend(sessions)
     if "cluster" in options:
         secrets += [options["cluster"]["join_secret"], options["storage"]["password"]]
         place = options["uploads"]["bucket"]
@@ -109,8 +117,8 @@ class LifeCycles(unittest.TestCase):
         self.deployments: dict[str, dict[str, Any]] = {
             "default": {},
             "everything": EVERYTHING | {"options": options, "secret_arns": [gateway]},
-            "existing": {"vpc": emulator.create_vpc(), "calls": True},
-            "one": {"source": ONE_MACHINE, "calls": True},
+            "existing": {"vpc": emulator.create_vpc(), "calls": True} | operations() | {"additional_domains": {}},
+            "one": {"source": ONE_MACHINE, "calls": True} | operations(),
         }
         self.clusters = ["default", "everything", "existing"]
         for step in (self.create, self.upgrade, self.update_debian, self.restore, self.destroy):
@@ -158,7 +166,7 @@ class LifeCycles(unittest.TestCase):
     def check_rights(self) -> None:
         for name in self.deployments:
             policy = json.loads(self.workspace.resources("aws_iam_role_policy", name)["machine"]["policy"])
-            needed, others = requests(self.options(name))
+            needed, others = requests(self.options(name), self.deployments[name])
             self.assertEqual(refused(policy, needed), [])
             self.assertEqual(refused(policy, others), others)
             self.assertEqual(unused(policy, needed), [], "rights that nobody needs")
@@ -167,6 +175,8 @@ class LifeCycles(unittest.TestCase):
         access = {"AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b", "AWS_ENDPOINT_URL": emulator.URL}
         for name in self.deployments:
             check_configuration(server_options(self.workspace.user_data(name)), environment=access)
+            self.assertEqual(self.options(name)["alerts"]["recipients"], [f"admin@{name}.example.org"])
+        self.assertEqual(self.options("one")["public_name"], "xmpp.one.example.org")
         overridden = self.options("everything")
         self.assertEqual(overridden["cluster"]["leave_seconds"], 60)
         self.assertEqual(overridden["hosts"][0]["further_names"], ["a.example.org"])
@@ -181,6 +191,7 @@ class LifeCycles(unittest.TestCase):
         machines = ["aws_autoscaling_group.members", "aws_launch_template.machine", 'aws_s3_object.machine["program"]']
         machine = ["aws_instance.main", "aws_s3_object.program", "aws_volume_attachment.data", "aws_eip.main"]
         expected = [f"module.{name}.{address}" for name in self.clusters for address in machines]
+        expected += [f"module.{name}.module.options.terraform_data.check" for name in self.deployments]
         plan = self.workspace.plan()
         with self.subTest("an upgrade changes only machines"):
             self.assertCountEqual(changes(plan), expected + [f"module.one.{one}" for one in machine], explain(plan))
@@ -264,6 +275,12 @@ class OneMachine(unittest.TestCase):
         self.assertEqual(kept["State"], "available")
 
 
+def permissions(workspace: Workspace, deployment: str) -> set[tuple[str, str]]:
+    """Each action that the instances are allowed, with its resource."""
+    policy = json.loads(workspace.resources("aws_iam_role_policy", deployment)["machine"]["policy"])
+    return {(action, arn) for one in policy["Statement"] for action in listed(one["Action"]) for arn in listed(one["Resource"])}
+
+
 class Upgrade(unittest.TestCase):
     def test_a_deployment_of_the_last_release_is_kept(self) -> None:
         workspace = self.enterContext(Workspace())
@@ -278,11 +295,15 @@ class Upgrade(unittest.TestCase):
         workspace.copy_modules()
         workspace.deploy(deployments)
         plan = workspace.plan()
-        # The example's instance is replaced, because its certificate gets two more names. Its volume is kept.
+        # The example's instance is replaced, because its user data changes. Its volume is kept.
         deleted = [address for address, actions in changes(plan).items() if "delete" in actions]
         self.assertCountEqual(deleted, ["module.old-one.aws_instance.main", "module.old-one.aws_volume_attachment.data"])
-        self.assertNotRegex(" ".join(changes(plan)), "aws_iam|security_group|policy|aws_launch_template", explain(plan))
+        self.assertNotRegex(" ".join(changes(plan)), "security_group|aws_s3_bucket|aws_lb_listener|aws_route", explain(plan))
+        before = {name: permissions(workspace, name) for name in deployments}
         workspace.apply("plan")
+        for name, old in before.items():
+            changed = [action for action, _ in permissions(workspace, name) ^ old]
+            self.assertCountEqual(changed, ["logs:CreateLogStream", "logs:PutLogEvents"])
         for name, values in outputs.items():
             self.assertEqual({key: workspace.output(name)[key] for key in values}, values)
         plan = workspace.plan()

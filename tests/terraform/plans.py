@@ -12,6 +12,17 @@ TOPIC = "arn:aws:sns:eu-central-1:123456789012:operators"
 EVERYTHING = {"reader": True, "nat": True, "whole_domain": True, "ssh_key": "ssh-ed25519 AAAA you@example.org"}
 
 
+def operations() -> dict[str, Any]:
+    """The optional inputs that both layouts have."""
+    return {
+        "session_manager": True,
+        "admin_networks": ["203.0.113.0/24"],
+        "additional_domains": {"example.net": emulator.hosted_zone("example.net")},
+        "files": {"pager": "/usr/bin/true"},
+        "disk_gib": 50,
+    }
+
+
 class Plans(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
@@ -23,16 +34,19 @@ class Plans(unittest.TestCase):
         cls.workspace.deploy(
             {
                 "default": {"calls": True, "file_proxy": True, "options": {"calls.first_relay_port": 60000}},
-                "everything": EVERYTHING | {"alarm_actions": [TOPIC], "restore_snapshot": "before"},
+                "everything": EVERYTHING | operations() | {"alarm_actions": [TOPIC], "restore_snapshot": "before"},
                 "existing": {
                     "vpc": cls.vpc,
                     "nat": True,
+                    "log_retention_days": None,
+                    "postgres_version": "18",
+                    "database_max_gib": 2000,
                     "binary": program(cls.workspace.folder / "x86-64", X86_64),
                     "database_ca_file": str(bundle),
                     "deletion_protection": False,
                     "restore_point_in_time": {"source": "eider-1"},
                 },
-                "one": {"source": ONE_MACHINE, "calls": True, "file_proxy": True},
+                "one": {"source": ONE_MACHINE, "calls": True, "file_proxy": True} | operations(),
             }
         )
         # A plan begins with the checks of `tofu validate`, and reports their warnings.
@@ -82,6 +96,33 @@ class Plans(unittest.TestCase):
             self.assertEqual(group["preserve_client_ip"], "false")
             self.assertFalse(group["connection_termination"])
             self.assertFalse(group["target_health_state"][0]["enable_unhealthy_connection_termination"])
+            self.assertEqual(group["target_health_state"][0]["unhealthy_draining_interval"], 360000)
+
+    def test_administration_is_opened_only_on_request(self) -> None:
+        for deployment, is_open in [("default", False), ("everything", True), ("one", True)]:
+            rules = self.planned(deployment, "aws_vpc_security_group_ingress_rule").values()
+            networks = {one["cidr_ipv4"] or one["cidr_ipv6"] for one in rules if one["to_port"] == 5280} - {None}
+            self.assertEqual(networks, {"203.0.113.0/24"} if is_open else set())
+            commands = self.plan["output_changes"][deployment]["after"]["commands"]
+            self.assertCountEqual(commands, ["logs", "login", "shell", "tunnel"] if is_open else ["logs"])
+        self.assertEqual(self.planned("everything", "aws_lb_listener")["admin"]["port"], 5280)
+
+    def test_logs(self) -> None:
+        for deployment, days in [("default", [30]), ("one", [30]), ("existing", [])]:
+            groups = self.planned(f"{deployment}.module.operations", "aws_cloudwatch_log_group").values()
+            self.assertEqual([group["retention_in_days"] for group in groups], days)
+
+    def test_additional_domains_and_files(self) -> None:
+        for deployment in ("everything", "one"):
+            records = self.records(f"{deployment}.module.operations", "SRV")
+            self.assertEqual(records["_xmpp-client._tcp.example.net"], [f"5 0 5222 xmpp.{deployment}.example.org."])
+            self.assertIn("file-pager", self.planned(deployment, "aws_s3_object"))
+
+    def test_sizes_and_version(self) -> None:
+        database = self.planned("existing", "aws_db_instance")["main"]
+        self.assertEqual((database["engine_version"], database["max_allocated_storage"]), ("18", 2000))
+        [disk] = self.planned("everything", "aws_launch_template")["machine"]["block_device_mappings"]
+        self.assertEqual((disk["ebs"][0]["volume_size"], self.planned("one", "aws_ebs_volume")["data"]["size"]), (50, 50))
 
     def test_database(self) -> None:
         [database] = self.planned("default", "aws_db_instance").values()
@@ -182,6 +223,8 @@ class Refusals(unittest.TestCase):
             "which myexample.org does not belong to": {"domain": "myexample.org"},
             'lacks the certificate "Amazon RDS eu-central-1 Root CA RSA2048 G1"': {"database_ca_file": str(bundle)},
             "is built for x86-64": {"source": ONE_MACHINE, "binary": program(workspace.folder / "x86-64", X86_64)},
+            # The function hides the value from the validation, which would end the plan before the other cases.
+            "not the whole internet": {"source": ONE_MACHINE, "admin_networks": ["0.0.0.0/0${substr(plantimestamp(), 0, 0)}"]},
             "must cover three": {"vpc": vpc | {"instance_subnet_ids": vpc["instance_subnet_ids"][:2]}},
             "a subnet in each zone": {"vpc": vpc | {"load_balancer_subnet_ids": vpc["load_balancer_subnet_ids"][:2]}},
             f"belongs to {other['id']}": {"vpc": vpc | {"database_subnet_ids": other["database_subnet_ids"][:1]}},

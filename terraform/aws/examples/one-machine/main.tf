@@ -9,61 +9,32 @@ terraform {
   }
 }
 
-variable "domain" {
-  description = "The domain to serve: the part after the @ in addresses, for example example.org."
-  type        = string
-}
-
-variable "zone_id" {
-  description = "The ID of the domain's Route 53 hosted zone."
-  type        = string
-}
-
-variable "availability_zone" {
-  description = "The zone of the instance and its volume. If unset, it is the region's zone a. Decide before the first apply."
-  type        = string
-  default     = null
-}
-
-variable "restore_snapshot" {
-  description = "The ID of an EBS snapshot to create the data volume from. See docs/deploy/aws.md for the procedure."
-  type        = string
-  default     = null
-}
-
-variable "binary" {
-  description = "The path of the Eider binary for Linux on arm64."
-  type        = string
-  validation {
-    condition     = fileexists(var.binary)
-    error_message = "There is no such file."
-  }
-}
-
 module "binary" {
   source = "../../modules/binary"
   path   = var.binary
 }
 
-variable "agree_terms" {
-  description = "Whether you agree to the terms of Let's Encrypt, which issues the certificates: https://letsencrypt.org/repository"
-  type        = bool
-  validation {
-    condition     = var.agree_terms
-    error_message = "Clients cannot connect without a certificate. Set agree_terms to true once you have read the terms."
-  }
+module "options" {
+  source       = "../../modules/options"
+  options      = var.options
+  user_data    = local.user_data
+  binary       = var.binary
+  local_binary = var.local_binary
 }
 
-variable "calls" {
-  description = "Whether the instance relays audio and video calls. This opens its STUN and TURN ports to the internet."
-  type        = bool
-  default     = false
-}
-
-variable "file_proxy" {
-  description = "Whether the instance runs the SOCKS5 proxy for file transfers. This opens its port to the internet."
-  type        = bool
-  default     = false
+module "operations" {
+  source             = "../../modules/operations"
+  name               = local.name
+  domain             = var.domain
+  zone_id            = var.zone_id
+  architecture       = "arm64"
+  admin_port         = local.admin_port
+  srv_records        = local.records
+  session_manager    = var.session_manager
+  admin_networks     = var.admin_networks
+  log_retention_days = var.log_retention_days
+  additional_domains = var.additional_domains
+  files              = var.files
 }
 
 locals {
@@ -89,40 +60,56 @@ locals {
 
   # The instance gets its fixed address only after it has started, so the relay finds that address by this name.
   calls_options = { for name, value in { "calls.enabled" = true, "calls.name" = local.chat } : name => value if var.calls }
+  turn_port     = try(var.options["calls.port"], 3478)
+  turn_tls_port = try(var.options["calls.tls_port"], 5349)
   calls_ports = {
-    tcp   = { protocol = "tcp", first = 3478, last = 3478 }
-    tls   = { protocol = "tcp", first = 5349, last = 5349 }
-    udp   = { protocol = "udp", first = 3478, last = 3478 }
-    relay = { protocol = "udp", first = 49152, last = 65535 }
+    tcp = { protocol = "tcp", first = local.turn_port, last = local.turn_port }
+    tls = { protocol = "tcp", first = local.turn_tls_port, last = local.turn_tls_port }
+    udp = { protocol = "udp", first = local.turn_port, last = local.turn_port }
+    relay = {
+      protocol = "udp"
+      first    = try(var.options["calls.first_relay_port"], 49152)
+      last     = try(var.options["calls.last_relay_port"], 65535)
+    }
   }
+  admin_port      = try(var.options["listeners.http.port"], 5280)
+  file_proxy_port = try(var.options["file_proxy.port"], 7777)
 
   file_proxy_options = { for name, value in { "file_proxy.enabled" = true, "file_proxy.name" = local.chat } : name => value if var.file_proxy }
 
-  program = "machine/program-${filesha256(var.binary)}"
+  # With an account source, the server refuses a first account that is not local.
+  first_user     = split("@", try(var.options["first_account.address"], var.administrator))[0]
+  local_accounts = try(var.options["hosts.source.local_accounts"], [])
+  source_options = !can(var.options["hosts.source.kind"]) ? {} : {
+    "hosts.source.local_accounts" = try(distinct(concat(local.local_accounts, [local.first_user])), local.local_accounts)
+  }
+
+  program = { source = var.binary, path = "/usr/bin/eider", mode = "755" }
+  files = {
+    for name, file in merge(module.operations.files, { program = local.program }) :
+    name => merge(file, {
+      sha256  = filesha256(file.source)
+      key     = "machine/${name}-${filesha256(file.source)}"
+      address = "https://${aws_s3_bucket.program.bucket_regional_domain_name}/machine/${name}-${filesha256(file.source)}"
+    })
+  }
   user_data = templatefile("${path.module}/../../user-data.yaml.tftpl", {
-    options = merge(local.calls_options, local.file_proxy_options, {
+    options = merge(module.operations.options, local.calls_options, local.file_proxy_options, {
       "data_directory"         = "/var/lib/eider"
       "acme.agree_terms"       = var.agree_terms
-      "acme.dns"               = "route53"
-      "acme.dns_zone"          = var.zone_id
-      "first_account.address"  = "admin@${var.domain}"
+      "public_name"            = local.chat
+      "alerts.recipients"      = ["${var.administrator}@${var.domain}"]
+      "first_account.address"  = "${var.administrator}@${var.domain}"
       "first_account.password" = "aws-secret:${aws_secretsmanager_secret.password.arn}"
       "hosts.name"             = var.domain
-      "hosts.admins"           = ["admin@${var.domain}"]
+      "hosts.admins"           = ["${var.administrator}@${var.domain}"]
       "hosts.further_names"    = concat([local.chat], local.subdomains)
       "hosts.upload_address"   = "https://${local.chat}"
-    })
+    }, module.options.overrides, local.source_options)
     services       = local.services
     proxy_networks = []
-    files = {
-      program = {
-        address = "https://${aws_s3_bucket.program.bucket_regional_domain_name}/${local.program}"
-        sha256  = filesha256(var.binary)
-        path    = "/usr/bin/eider"
-        mode    = "755"
-      }
-    }
-    ssh_key = null
+    files          = local.files
+    ssh_key        = var.ssh_key
     # As Debian names it by the id of the volume.
     disk = "/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${replace(aws_ebs_volume.data.id, "-", "")}"
   })
@@ -186,7 +173,7 @@ resource "aws_vpc_security_group_ingress_rule" "clients" {
 }
 
 resource "aws_vpc_security_group_ingress_rule" "calls" {
-  for_each          = { for name, ports in local.calls_ports : name => ports if var.calls }
+  for_each          = { for name, ports in local.calls_ports : name => ports if var.calls && ports.first != 0 }
   security_group_id = aws_security_group.machine.id
   description       = "calls"
   ip_protocol       = each.value.protocol
@@ -200,9 +187,19 @@ resource "aws_vpc_security_group_ingress_rule" "file_proxy" {
   security_group_id = aws_security_group.machine.id
   description       = "file transfer proxy"
   ip_protocol       = "tcp"
-  from_port         = 7777
-  to_port           = 7777
+  from_port         = local.file_proxy_port
+  to_port           = local.file_proxy_port
   cidr_ipv4         = "0.0.0.0/0"
+}
+
+resource "aws_vpc_security_group_ingress_rule" "admin" {
+  for_each          = toset(var.admin_networks)
+  security_group_id = aws_security_group.machine.id
+  description       = "console and API"
+  ip_protocol       = "tcp"
+  from_port         = local.admin_port
+  to_port           = local.admin_port
+  cidr_ipv4         = each.key
 }
 
 resource "aws_vpc_security_group_egress_rule" "all" {
@@ -239,9 +236,16 @@ resource "aws_s3_bucket_policy" "program" {
   })
 }
 
+resource "aws_s3_object" "machine" {
+  for_each = module.operations.files
+  bucket   = aws_s3_bucket.program.id
+  key      = local.files[each.key].key
+  source   = each.value.source
+}
+
 resource "aws_s3_object" "program" {
   bucket = aws_s3_bucket.program.id
-  key    = local.program
+  key    = local.files.program.key
   source = var.binary
 }
 
@@ -253,7 +257,7 @@ ephemeral "aws_secretsmanager_random_password" "first" {
 
 resource "aws_secretsmanager_secret" "password" {
   name_prefix = "${local.name}-password-"
-  description = "the first password of admin@${var.domain}"
+  description = "the first password of ${var.administrator}@${var.domain}"
 }
 
 resource "aws_secretsmanager_secret_version" "password" {
@@ -275,16 +279,16 @@ resource "aws_iam_role_policy" "machine" {
   role = aws_iam_role.machine.id
   policy = jsonencode({
     Version = "2012-10-17"
-    Statement = [
+    Statement = concat(module.operations.statements, [
       {
         Effect   = "Allow"
         Action   = "secretsmanager:GetSecretValue"
-        Resource = aws_secretsmanager_secret.password.arn
+        Resource = concat([aws_secretsmanager_secret.password.arn], var.secret_arns)
       },
       {
         Effect   = "Allow"
         Action   = "route53:ChangeResourceRecordSets"
-        Resource = "arn:aws:route53:::hostedzone/${var.zone_id}"
+        Resource = module.operations.zone_arns
         Condition = {
           "ForAllValues:StringLike"   = { "route53:ChangeResourceRecordSetsNormalizedRecordNames" = "_acme-challenge.*" }
           "ForAllValues:StringEquals" = { "route53:ChangeResourceRecordSetsRecordTypes" = "TXT" }
@@ -295,7 +299,7 @@ resource "aws_iam_role_policy" "machine" {
         Action   = "route53:GetChange"
         Resource = "arn:aws:route53:::change/*"
       },
-    ]
+    ])
   })
 }
 
@@ -340,15 +344,15 @@ resource "aws_instance" "main" {
     }
   }
   depends_on = [
-    aws_iam_role_policy.machine, aws_s3_bucket_policy.program, aws_s3_object.program, aws_secretsmanager_secret_version.password,
-    aws_vpc_endpoint.bucket, aws_vpc_security_group_egress_rule.all,
+    aws_iam_role_policy.machine, aws_s3_bucket_policy.program, aws_s3_object.machine, aws_secretsmanager_secret_version.password,
+    aws_vpc_endpoint.bucket, aws_vpc_security_group_egress_rule.all, aws_s3_object.program, module.options,
   ]
 }
 
 resource "aws_ebs_volume" "data" {
   availability_zone = aws_subnet.main.availability_zone
   type              = "gp3"
-  size              = 20
+  size              = var.disk_gib
   snapshot_id       = var.restore_snapshot
   encrypted         = true
   tags              = local.tags
@@ -405,12 +409,22 @@ resource "aws_route53_record" "service" {
   records  = each.value
 }
 
+output "commands" {
+  description = "Commands for the log and, with session_manager, for a shell, a login link and a tunnel to the console."
+  value       = module.operations.commands
+}
+
+output "console_url" {
+  description = "The address of the console for admin_networks. The API is at /api/v1 on the same port."
+  value       = length(var.admin_networks) > 0 ? "https://${local.chat}:${local.admin_port}/console" : null
+}
+
 output "data_volume" {
   description = "The ID of the volume with the database and the uploads. A snapshot of it is a backup."
   value       = aws_ebs_volume.data.id
 }
 
 output "first_password" {
-  description = "The command that shows the password of the first account, admin."
+  description = "The command that shows the password of the first account."
   value       = "aws secretsmanager get-secret-value --secret-id ${aws_secretsmanager_secret.password.arn} --query SecretString --output text"
 }
