@@ -28,11 +28,11 @@ const LAYERS: [(&str, &[&str]); 2] = [
     (
         "server/core/src/",
         &[
-            "ban_lists destination gateway_permissions spec",
+            "ban_lists destination spec",
             "peers",
             "hooks",
             "sessions",
-            "account messages presence push roster spam",
+            "account gateway_permissions messages presence push roster spam",
         ],
     ),
 ];
