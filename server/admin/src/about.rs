@@ -7,8 +7,8 @@ use bytes::Bytes;
 use eider_net::calls::Endpoint;
 use serde::{Deserialize, Serialize};
 
-/// The format of the record, in its first byte. JSON follows, in which members of another version pass over fields that they
-/// do not know: only what these would take for something else needs a new number.
+/// The format version, stored in the record's first byte. JSON follows. Members ignore fields that they do not know, so the
+/// version changes only if an older member would misread the record.
 const FORMAT: u8 = 1;
 
 /// A member's version, configuration digests, certificates, clock offset and health, as it reports them.
@@ -88,14 +88,14 @@ pub struct Clock {
 }
 
 impl About {
-    /// As it is kept for the others.
+    /// Serialises the record for the other members.
     pub fn encode(&self) -> Bytes {
         let mut bytes = vec![FORMAT];
         bytes.extend(serde_json::to_vec(self).expect("texts and numbers"));
         bytes.into()
     }
 
-    /// Reads it; `None` where a newer version has written it for its own kind.
+    /// Parses a record. Returns `None` if it is malformed or has an unknown format version.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (format, about) = bytes.split_first()?;
         let about = (*format == FORMAT).then_some(about)?;
@@ -109,7 +109,7 @@ mod tests {
 
     #[test]
     fn neighbouring_versions_read_each_other() {
-        // As the first version wrote it that says anything: what is read of it must never change.
+        // A record from the first release that published one. It must always decode to the same values.
         let first = br#"{"version":"0.1.0","configuration":{"limits":"a1b2"},"certificates":{"example.org":{"digest":"c3d4","until":"2026-03-01T12:00:00Z"}},"clock":{"ahead_ms":-7,"within_ms":101},"unheard":["00000000000000ab"]}"#;
         let first = [b"\x01", &first[..]].concat();
         let about = About::decode(&first).unwrap();

@@ -29,7 +29,7 @@ pub enum TrustLevel {
 }
 
 impl TrustLevel {
-    /// The value to store. An account that is made new stays so for the full time.
+    /// The value to store. For `New`, the account's period as a new account starts again at `now`.
     pub(crate) fn stored(self, now: Timestamp) -> Trust {
         match self {
             TrustLevel::Trusted => Trust::Trusted,
@@ -79,7 +79,7 @@ pub(crate) fn policy_text(policy: &ContactPolicy) -> String {
     }
 }
 
-/// A name without a dot must be a host, so that a mistyped keyword is not taken for a domain.
+/// Parses a contact policy. A name without a dot must be a host, so that a mistyped keyword is not taken for a domain.
 pub(crate) fn parse_policy(text: &str, config: &Config) -> Result<ContactPolicy, Failure> {
     let domain = |name: &str| {
         let parsed = BareJid::new(None, name.trim()).ok();

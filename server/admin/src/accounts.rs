@@ -12,10 +12,10 @@ use crate::operations::host_of;
 use crate::paging::Page;
 use crate::protocol::{AccountInfo, Failure, FailureKind};
 
-/// Parses a bare JID of a host that is served.
+/// Parses the bare JID of an account on one of this server's hosts. The account need not exist.
 ///
 /// # Errors
-/// Usage where it is none, not found where the host is not served.
+/// `Usage` if the text is not an account address, and `NotFound` if the host is not served.
 pub fn named(text: &str, config: &Config) -> Result<Account, Failure> {
     let account = parse_any(text).ok_or_else(|| {
         let example = hosts_for_hint(text, config).next();
@@ -37,7 +37,8 @@ pub fn named(text: &str, config: &Config) -> Result<Account, Failure> {
     Ok(account)
 }
 
-/// The hosts that an error about an address may name. If the address belongs to a host, the caller may administer only that one.
+/// The hosts that an error message about `address` may mention. If the address belongs to a host, only that host is returned,
+/// because the caller may have no right to know the others.
 pub(crate) fn hosts_for_hint<'a>(
     address: &str,
     config: &'a Config,
@@ -60,7 +61,7 @@ fn parse_any(text: &str) -> Option<Account> {
 /// Reads an account that must exist.
 ///
 /// # Errors
-/// `NotFound`; what the database says.
+/// If the account does not exist, or the query fails.
 pub async fn show(storage: &dyn Storage, account: &Account) -> Result<AccountSummary, Failure> {
     let found = storage
         .account_show(&account.host, &account.localpart)
@@ -68,7 +69,7 @@ pub async fn show(storage: &dyn Storage, account: &Account) -> Result<AccountSum
     found.ok_or_else(|| changes::Error::Missing(account.jid()).into())
 }
 
-/// The same for output, without its sessions.
+/// Reads an account in the form that commands print, without its sessions.
 ///
 /// # Errors
 /// As for [`show`].
@@ -83,7 +84,7 @@ pub async fn describe(
 /// Lists accounts of one host or of all, one page of each, without their sessions.
 ///
 /// # Errors
-/// What the database says.
+/// If a query fails.
 pub async fn list(
     storage: &dyn Storage,
     config: &Config,

@@ -1,4 +1,5 @@
-//! Sends stanzas for operations that do what a client could do itself. Such an operation runs on the account's home.
+//! Sends stanzas on behalf of an account, for operations that do what a client could do itself, such as editing a roster. Such an
+//! operation runs on the account's home, the cluster member that serves it.
 
 use eider_base::errors::{UNKNOWN, unconfirmed};
 use eider_xmpp::element::Element;

@@ -161,10 +161,12 @@ fn stop_fields() -> Vec<Field> {
 }
 
 impl AdminCommand {
-    /// Only users with a session on this server can be administrators. Only one who administers every host can stop it.
+    /// The sender and its rights, or `None` if it may not use this command. Administrators need a session on this server, and
+    /// stopping the server requires administering every host.
     fn caller(&self, request: &Request) -> Option<Caller> {
         let session = request.session.as_ref()?;
-        // A device password must not lead to other credentials. A removed account's name could be registered again.
+        // A session that logged in with a device password must not obtain other credentials. That includes deleting an account,
+        // because its name could be registered again.
         let grants_access = [
             Kind::AddUser,
             Kind::DeleteUser,
@@ -228,7 +230,8 @@ impl Command for AdminCommand {
         self.name
     }
 
-    /// An account has all scopes for a host or none, so one operation stands for all here. Each is authorized again when it runs.
+    /// An account has either all scopes for a host or none, so checking any one operation is enough here. The command's real
+    /// operations are authorized when they run.
     fn is_allowed(&self, request: &Request) -> bool {
         if !self.kind.is_basic() && !request.host().extended_admin_commands {
             return false;

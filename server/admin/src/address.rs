@@ -28,7 +28,7 @@ pub fn parse(text: &str) -> Option<Jid> {
     match text.split_once(':') {
         Some((scheme, rest)) if scheme.eq_ignore_ascii_case("xmpp") => {
             let path = rest.trim_end().split(['?', '#']).next()?;
-            // The decoder is for forms, in which these characters have a meaning.
+            // The percent decoder is meant for HTML forms, in which `+` and `&` are special, so they are escaped first.
             let form = format!("={}", path.replace('+', "%2B").replace('&', "%26"));
             let (_, decoded) = form_urlencoded::parse(form.as_bytes()).next()?;
             Jid::parse(&decoded).ok()
@@ -89,7 +89,8 @@ fn normalise_value(value: &mut Value) {
     }
 }
 
-/// The hosts to which a query is limited. A later page has none, because it can be empty for any host.
+/// The hosts that a read-only request names, whose existence is checked if the result is empty. Returns none after the first
+/// page, because a later page can be empty for any host.
 pub(crate) fn queried_hosts(request: &Request) -> Vec<String> {
     if request.declaration().changes {
         return Vec::new();

@@ -28,7 +28,6 @@ pub use self::pages::position;
 pub use self::problem::{Problem, problem};
 pub use self::stream::Line;
 
-/// The path of the API.
 pub const PREFIX: &str = "/api/v1";
 
 const JSON: &str = "application/json";

@@ -1,8 +1,9 @@
 //! Writes the audit log. An entry is stored before its operation runs and gets its outcome afterwards, so a crash in between
 //! leaves an entry whose outcome is unknown.
 //!
-//! Changes do not depend on the database for this, because draining a member or closing a session must work during an outage.
-//! Their entries go to the server's log at once, and to the database when it is back. An audited read is refused instead.
+//! An operation that changes something runs even if its entry cannot be stored, because draining a member or closing a session
+//! must work during a database outage. The entry then goes to the server's log at once, and to the database when it is back. An
+//! audited read is refused instead.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -125,7 +126,7 @@ fn log(entry: &AuditEntry, is_stored: bool) {
     }
 }
 
-/// The ids of all entries from before this time are smaller than this.
+/// The id prefix for entries created at `time`. The ids of all earlier entries sort before it.
 fn id_at(time: Timestamp) -> String {
     format!("{:014x}", time.0.max(0))
 }
@@ -138,7 +139,7 @@ pub fn entry(
     operation: &str,
     mut arguments: Value,
 ) -> AuditEntry {
-    // Each on its own, so that a long argument cannot push another one out.
+    // Arguments are shortened one by one, so that a long one cannot hide the others.
     for argument in arguments
         .as_object_mut()
         .into_iter()
@@ -213,7 +214,7 @@ fn entry_for(caller: &Caller, request: &Request, config: &Config) -> AuditEntry 
     }
 }
 
-/// The refusal of a request, if its caller has been refused too often for it to be recorded.
+/// Returns the refusal if the request is forbidden and its caller has exceeded `REFUSALS_MAX`. It then gets no audit entry.
 fn unrecorded_refusal(caller: &Caller, request: &Request, config: &Config) -> Option<Failure> {
     let failure = authorize(
         caller,
@@ -262,7 +263,7 @@ pub(crate) async fn run(
     let (running, replies) = (&commands, &replies);
     // The sender is dropped with this future, which ends the loop below.
     let work = async move { running.dispatch(caller, request, &sender).await };
-    let pass_on = async move {
+    let forward_replies = async move {
         while let Some(reply) = own.recv().await {
             if matches!(reply, Reply::Done { .. } | Reply::Failed { .. }) {
                 return Some(reply);
@@ -274,7 +275,7 @@ pub(crate) async fn run(
         }
         None
     };
-    let ((), Some(last)) = tokio::join!(work, pass_on) else {
+    let ((), Some(last)) = tokio::join!(work, forward_replies) else {
         return;
     };
     match &last {
@@ -284,14 +285,14 @@ pub(crate) async fn run(
     match &commands.live {
         Some(live) if is_stored => live.audit.record(storage, entry).await,
         Some(live) => live.audit.retry(storage, entry),
-        // A command beside a stopped server cannot retry later.
+        // Without a running server, the process exits after the command and cannot retry.
         None => drop(storage.audit_put(&entry).await),
     }
     // The caller may be gone.
     let _ = replies.send(last).await;
 }
 
-/// The id below which entries are too old. Age counts only if the time can be trusted.
+/// The id below which entries have expired. `now` is `None` if the clock is not trusted, and nothing expires then.
 pub(crate) fn oldest_to_keep(config: &Config, now: Option<Timestamp>) -> String {
     let seconds = u64::from(config.admin.audit_days) * 86_400;
     now.map(|now| id_at(now.minus_seconds(seconds)))
@@ -311,10 +312,10 @@ pub(crate) async fn trim(
 ) -> Result<u64, Error> {
     let mut counts = storage.audit_counts().await?;
     counts.sort_by_key(|(_, count)| *count);
-    let (mut room, mut dropped) = (i64::from(config.admin.audit_entries), 0);
+    let (mut capacity_left, mut dropped) = (i64::from(config.admin.audit_entries), 0);
     for (at, (host, count)) in counts.iter().enumerate() {
-        let kept = (room / (counts.len() - at) as i64).min(*count);
-        room -= kept;
+        let kept = (capacity_left / (counts.len() - at) as i64).min(*count);
+        capacity_left -= kept;
         let mut excess = count - kept;
         while excess > 0 {
             let rows = excess.min(i64::from(step));

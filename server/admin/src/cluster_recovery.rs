@@ -25,22 +25,21 @@ use serde::Serialize;
 
 use crate::protocol::{Failure, FailureKind};
 
-/// The new member, until it takes the old one's place.
-const MADE: &str = "member-made";
-/// The old one, from then on.
-const BEFORE: &str = "member-before";
-/// The saved file, while it is read.
-const COPY: &str = "restoring";
-/// How long the database may take to notice that a server has ended, this machine's among them.
+/// The directory in which the new member is created, before it replaces the old member's directory.
+const NEW_DIRECTORY: &str = "member-made";
+/// The directory to which the old member's files are moved.
+const OLD_DIRECTORY: &str = "member-before";
+/// The temporary copy of the snapshot that is being restored.
+const SNAPSHOT_COPY: &str = "restoring";
+/// How long the database may take to notice that a server has disconnected, including this machine's.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-const PAUSE: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// A cluster that has one member, this machine.
+/// The result of a recovery: a new cluster whose only member is this machine.
 #[derive(Debug, Serialize)]
 pub struct Recovered {
-    /// Its UUID.
     pub cluster: String,
-    /// Changes at the end of the survivor's log that may never have been acknowledged. They hold now.
+    /// The number of changes at the end of the survivor's Raft log that may never have been acknowledged. They are now in effect.
     pub uncertain: u64,
     /// Where the old member's files are.
     pub before: Option<PathBuf>,
@@ -55,29 +54,28 @@ pub async fn alone(config: &Config) -> Result<(), Failure> {
         return Ok(());
     }
     let members = members(config).await?;
-    let alone = nobody_serves(config, &members).await;
+    let alone = require_no_members(config, &members).await;
     members.close().await;
     alone
 }
 
-/// Makes a cluster of this machine's member. `replaces`: the cluster to which the database belongs, where that is not the
-/// member's own.
+/// Creates a cluster from this machine's member. If the database belongs to another cluster, `replaces` must name that one.
 ///
 /// # Errors
-/// Why it was not done.
+/// If a member is still running, `replaces` is missing or wrong, or the disk or the database fails.
 pub async fn recover(config: &Config, replaces: Option<ClusterId>) -> Result<Recovered, Failure> {
     let offline = Offline::begin(config).await?;
-    let made = offline.free(MADE);
+    let created = offline.unused_name(NEW_DIRECTORY);
     let (settings, parts) = (Settings::new(MEMBER), &offline.parts);
-    // On an empty disk it is missing.
+    // The member's directory does not exist on an empty disk.
     let place = parts.disk.create_dir(Path::new(MEMBER));
     place.map_err(|error| failed(format!("{}: {error}", offline.directory.display())))?;
-    let recovered = offline::recover(&settings, (parts, &SystemClock), &made, replaces).await;
+    let recovered = offline::recover(&settings, (parts, &SystemClock), &created, replaces).await;
     let recovered = match (recovered, replaces) {
-        (Ok(anew), _) => offline
-            .put_in_place(&made)
-            .map(|before| (anew.cluster, anew.uncertain_entries, before)),
-        // Of all members no disk is left, and whoever says which cluster that was knows it.
+        (Ok(founded), _) => offline
+            .put_in_place(&created)
+            .map(|before| (founded.cluster, founded.uncertain_entries, before)),
+        // All members' disks are lost. The operator has confirmed that by naming the old cluster.
         (Err(OfflineError::NoMember(_)), Some(old)) => {
             let founding = offline::refound(&settings, parts, old).await;
             let founding = founding.map_err(|error| refused(error, "recover"));
@@ -86,37 +84,40 @@ pub async fn recover(config: &Config, replaces: Option<ClusterId>) -> Result<Rec
         (Err(OfflineError::NoMember(_)), None) => Err(offline.no_member().await),
         (Err(error), _) => Err(refused(error, "recover")),
     };
-    offline.end(recovered).await
+    offline.finish(recovered).await
 }
 
-/// Makes a cluster of what `eider cluster save` wrote. `replaces`: the cluster to which the database belongs.
+/// Creates a cluster from a snapshot that `eider cluster save` wrote. `replaces` names the cluster that owns the database.
 ///
 /// # Errors
-/// Why it was not done.
+/// As for [`recover`], or if the snapshot cannot be read.
 pub async fn restore(
     config: &Config,
     file: &Path,
     replaces: Option<ClusterId>,
 ) -> Result<Recovered, Failure> {
     let offline = Offline::begin(config).await?;
-    let (made, copy) = (offline.free(MADE), offline.free(COPY));
+    let (created, copy) = (
+        offline.unused_name(NEW_DIRECTORY),
+        offline.unused_name(SNAPSHOT_COPY),
+    );
     let restored = async {
-        // The store reads nothing outside its directory.
+        // The Raft store can only read files inside its own directory.
         let copied = std::fs::copy(file, offline.directory.join(&copy));
         copied.map_err(|error| failed(format!("{}: {error}", file.display())))?;
-        let (settings, parts) = (Settings::new(&made), &offline.parts);
+        let (settings, parts) = (Settings::new(&created), &offline.parts);
         let restored = offline::restore(&settings, (parts, &SystemClock), &copy, replaces).await;
-        let anew =
+        let founded =
             restored.map_err(|error| refused(error, &format!("restore {}", file.display())))?;
-        Ok((anew.cluster, 0, offline.put_in_place(&made)?))
+        Ok((founded.cluster, 0, offline.put_in_place(&created)?))
     };
     let restored = restored.await;
-    // Where it was not copied, it is not there.
+    // The file does not exist if copying failed.
     let _ = std::fs::remove_file(offline.directory.join(&copy));
-    offline.end(restored).await
+    offline.finish(restored).await
 }
 
-/// A member's files, held so that no server starts on them, and the record in the database.
+/// A recovery in progress: the member's directory, locked so that no server starts on it, and the database's member records.
 struct Offline {
     directory: PathBuf,
     members: Arc<Members>,
@@ -134,13 +135,13 @@ impl Offline {
             _ => failed(format!("{}: {error}", directory.display())),
         })?;
         let members = Arc::new(members(config).await?);
-        nobody_serves(config, &members).await?;
+        require_no_members(config, &members).await?;
         let offline = Offline::of(directory, disk, members);
         offline.fence().await?;
         Ok(offline)
     }
 
-    /// Runs of the old cluster can never write again, whatever comes back.
+    /// Makes the database refuse writes from every run (server process) of the old cluster, in case one comes back.
     async fn fence(&self) -> Result<(), Failure> {
         for run in self.members.runs().await? {
             self.members.kill(run).await?;
@@ -166,20 +167,21 @@ impl Offline {
         }
     }
 
-    /// The first of `name`, `name-2`, `name-3` … that is not there.
-    fn free(&self, name: &str) -> PathBuf {
+    /// The first of `name`, `name-2`, `name-3` … that does not exist in the directory.
+    fn unused_name(&self, name: &str) -> PathBuf {
         let names = (2..).map(|number| format!("{name}-{number}"));
         let mut names = std::iter::once(name.to_owned()).chain(names);
-        let free = names.find(|name| !self.directory.join(name).exists());
-        free.expect("numbers do not end").into()
+        let unused_name = names.find(|name| !self.directory.join(name).exists());
+        unused_name.expect("numbers do not end").into()
     }
 
-    /// In one step: a start that finds no member here would begin as an empty one. Gives where the old one is.
-    fn put_in_place(&self, made: &Path) -> Result<Option<PathBuf>, Failure> {
-        let (new, place) = (self.directory.join(made), self.directory.join(MEMBER));
-        let before = self.directory.join(self.free(BEFORE));
-        let had = place.exists();
-        let moved = if had {
+    /// Replaces the member's directory with `created`, and returns the path to which the old one was moved. The swap is atomic,
+    /// because a server that found no directory would start as an empty member.
+    fn put_in_place(&self, created: &Path) -> Result<Option<PathBuf>, Failure> {
+        let (new, place) = (self.directory.join(created), self.directory.join(MEMBER));
+        let before = self.directory.join(self.unused_name(OLD_DIRECTORY));
+        let had_member = place.exists();
+        let moved = if had_member {
             renameat_with(CWD, &new, CWD, &place, RenameFlags::EXCHANGE)
                 .map_err(std::io::Error::from)
                 .and_then(|()| std::fs::rename(&new, &before))
@@ -194,7 +196,7 @@ impl Offline {
             ))
             .hint(format!("mv {place} {}; mv {new} {place}", before.display()))
         })?;
-        Ok(had.then_some(before))
+        Ok(had_member.then_some(before))
     }
 
     async fn no_member(&self) -> Failure {
@@ -209,12 +211,12 @@ impl Offline {
         }
     }
 
-    async fn end(
+    async fn finish(
         self,
         done: Result<(ClusterId, u64, Option<PathBuf>), Failure>,
     ) -> Result<Recovered, Failure> {
         let fenced = match done {
-            // Also what has begun since, before the database belonged to another cluster.
+            // Fence again: a process of the old cluster may have started during the recovery.
             Ok(_) => self.fence().await,
             Err(_) => Ok(()),
         };
@@ -238,24 +240,24 @@ async fn members(config: &Config) -> Result<Members, Failure> {
     }
 }
 
-/// Refuses where a run has not ended.
-async fn nobody_serves(config: &Config, members: &Members) -> Result<(), Failure> {
+/// Fails if a member is still connected to the database after `DISCONNECT_TIMEOUT`.
+async fn require_no_members(config: &Config, members: &Members) -> Result<(), Failure> {
     let began = Instant::now();
     while !members.connected().await?.is_empty() {
         if began.elapsed() > DISCONNECT_TIMEOUT {
-            return Err(others(config, members).await);
+            return Err(members_running(config, members).await);
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }
 
-/// Says where the members are that run.
-async fn others(config: &Config, members: &Members) -> Failure {
+/// The error that lists the other members' addresses.
+async fn members_running(config: &Config, members: &Members) -> Failure {
     let own = eider_cluster::address(config)
         .ok()
         .map(|own| own.to_string());
-    // Without an answer it is said without them.
+    // If the query fails, the message omits the addresses.
     let mut others = members.addresses().await.unwrap_or_default();
     others.retain(|address| Some(address) != own.as_ref());
     let what = "other members of the cluster are running";
@@ -271,7 +273,7 @@ fn failed(what: impl Into<String>) -> Failure {
     Failure::new(FailureKind::Failed, what)
 }
 
-/// With what to type, where a person has to decide.
+/// Converts a recovery error. If the operator has to confirm the replacement, the hint has the command for that.
 fn refused(error: OfflineError, command: &str) -> Failure {
     match error {
         OfflineError::Replaces(cluster) => failed(format!(

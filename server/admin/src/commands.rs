@@ -41,7 +41,7 @@ use crate::runtime::log::LogControl;
 use crate::runtime::reload::Reloader;
 use crate::{address, audit};
 
-/// The parts of a running server that requests are about.
+/// The parts of a running server that operations use.
 pub struct Live {
     /// Its accounts and their sessions.
     pub accounts: AccountChanges,
@@ -51,63 +51,51 @@ pub struct Live {
     pub alerts: Arc<Board>,
     /// Its cache of avatar hashes.
     pub avatars: Arc<Avatars>,
-    /// Its shared groups.
     pub groups: Arc<SharedGroups>,
-    /// Its hooks.
     pub hooks: Hooks,
     /// Sends stanzas in the name of its accounts and hosts.
     pub actor: Arc<dyn Actor>,
-    /// Its group chats.
     pub rooms: Rooms,
-    /// Its pubsub services.
     pub pubsub: PubsubServices,
     /// Decodes its stanza-ids.
     pub stanza_ids: Arc<StanzaIds>,
     /// Sends its requests to other servers.
     pub remote_domains: Arc<RemoteDomains>,
-    /// Tries to log in to it.
+    /// Tracks login attempts.
     pub attempts: Arc<Attempts>,
     /// Its audit entries that wait for the database.
     pub audit: Arc<Backlog>,
     /// Its unused login links for the console.
     pub console_links: Arc<ConsoleLinks>,
-    /// Its configuration.
     pub reloader: Arc<Reloader>,
-    /// Its certificates.
     pub tls: Arc<TlsContext>,
-    /// What its users upload.
+    /// The store for uploaded files, if one is configured.
     pub files: Option<Arc<Files>>,
-    /// Its STUN and TURN service.
     pub calls: Arc<Calls>,
-    /// Its metrics.
     pub metrics: Arc<Metrics>,
-    /// Its log.
     pub log: LogControl,
-    /// Its traces.
     pub tracer: Tracer,
-    /// Its state.
     pub lifecycle: Lifecycle,
-    /// When it started.
     pub started: Instant,
-    /// Its listeners as people read them: `c2s *:5222 starttls`.
+    /// Descriptions of its listeners, for example `c2s *:5222 starttls`.
     pub listeners: Vec<String>,
-    /// Streams with other servers, where they are served here.
+    /// The streams with remote servers, if this process handles any.
     pub federation: Option<Arc<Federation>>,
-    /// External components, where they are served here.
+    /// The external components. In a cluster, only one member (the keeper) has them.
     pub components: Option<Arc<Components>>,
-    /// The cluster that it is a member of.
+    /// `None` on a single server.
     pub cluster: Option<Arc<dyn ClusterCommands>>,
 }
 
-/// What administrators want of a cluster, asked of one member.
+/// The cluster's administrative functions, as one member provides them.
 pub trait ClusterCommands: Send + Sync {
-    /// How it is. `seen_here`: without asking the leader for what that alone knows.
+    /// The cluster's status. With `seen_here`, the leader is not queried, and the details that only it knows are missing.
     fn status(&self, seen_here: bool) -> BoxFuture<'_, Result<ClusterStatus, Failure>>;
 
-    /// Takes a member out for ever; `None`: this one.
+    /// Removes a member permanently; by default, this one.
     fn remove<'a>(&'a self, member: Option<&'a str>) -> BoxFuture<'a, Result<(), Failure>>;
 
-    /// Has this member be the home of a name; `None`: whichever should be.
+    /// Makes `member` the home of `name`, that is, the member that serves it. `None` restores automatic placement.
     fn pin<'a>(
         &'a self,
         name: &'a str,
@@ -123,15 +111,14 @@ pub trait ClusterCommands: Send + Sync {
     /// The names that cause the most traffic between homes, the busiest first. `others` are the rates on the other members.
     fn busiest(&self, others: Vec<(String, f64)>) -> Result<Vec<Talker>, Failure>;
 
-    /// Saves what the members agree on; the file.
+    /// Saves a snapshot of the Raft store, and returns the file's path.
     fn save(&self) -> BoxFuture<'_, Result<PathBuf, Failure>>;
 }
 
 /// Where a configuration is read from: fixed in a command, reloaded in a server.
 pub enum ConfigSource {
-    /// Read once.
     Fixed(Arc<Config>),
-    /// The valid one.
+    /// The server's current configuration, which changes on reload.
     Watched(ConfigWatch),
 }
 
@@ -144,20 +131,20 @@ impl ConfigSource {
     }
 }
 
-/// What answers requests, as far as the server has come.
+/// The handler for requests, which depends on how far the server has started.
 #[derive(Clone)]
 pub enum Answers {
-    /// It starts, or stops.
+    /// No request is handled, because the server is starting or stopping.
     Nothing,
-    /// A member without a cluster, which begins one when told to.
+    /// The member has lost its cluster, and handles only the request to create a new one.
     Recovery(Arc<dyn Recovery>),
-    /// It serves.
+    /// The server is running, and handles all requests.
     Everything(Arc<Commands>),
 }
 
 impl Answers {
-    /// Whether this request is answered by now.
-    pub fn know(&self, request: &Request) -> bool {
+    /// Whether this request can be handled in the current state.
+    pub fn can_handle(&self, request: &Request) -> bool {
         match self {
             Self::Nothing => false,
             Self::Recovery(_) => request.is::<ClusterRecover>(),
@@ -165,7 +152,7 @@ impl Answers {
         }
     }
 
-    /// Does what is asked and sends every reply, the last included.
+    /// Runs the request and sends every reply, including the last.
     pub async fn run(&self, caller: Caller, request: Request, replies: &Replies) {
         match self {
             Self::Everything(commands) => commands.run(caller, request, replies).await,
@@ -179,7 +166,7 @@ impl Answers {
                     Ok(()) => recovery.recover(replaces.as_deref(), replies).await,
                     Err(failure) => Err(failure),
                 };
-                // The asker may be gone.
+                // The caller may be gone.
                 let _ = replies.send(Reply::end(recovered.and_then(json))).await;
             }
             Self::Nothing => {}
@@ -187,9 +174,9 @@ impl Answers {
     }
 }
 
-/// Begins a cluster in the place of a lost one.
+/// Creates a cluster to replace a lost one.
 pub trait Recovery: Send + Sync {
-    /// Its UUID. `replaces`: only where the lost one is this.
+    /// Returns the new cluster's UUID. If `replaces` is set, it must be the UUID of the lost cluster.
     fn recover<'a>(
         &'a self,
         replaces: Option<&'a str>,
@@ -197,13 +184,11 @@ pub trait Recovery: Send + Sync {
     ) -> BoxFuture<'a, Result<String, Failure>>;
 }
 
-/// Answers requests.
+/// Runs operations for all front ends.
 pub struct Commands {
-    /// The database.
     pub storage: Arc<dyn Storage>,
-    /// The configuration.
     pub config: ConfigSource,
-    /// The running server; `None` in a command beside a server that does not run.
+    /// The running server, or `None` if it is stopped and the command line runs the operation itself.
     pub live: Option<Live>,
     /// In a cluster, forwards the requests that another member must handle.
     pub home: Option<Arc<dyn CommandForwarder>>,
@@ -215,7 +200,7 @@ pub trait CommandForwarder: Send + Sync {
     fn ask<'a>(&'a self, request: &'a Request, replies: &'a Replies) -> BoxFuture<'a, bool>;
 }
 
-/// Where replies go. A send fails where the asker has gone away.
+/// The channel for a request's replies. Sending fails if the caller has disconnected.
 pub type Replies = mpsc::Sender<Reply>;
 
 impl Commands {
@@ -239,7 +224,7 @@ impl Commands {
         }
     }
 
-    /// Does the same without the audit log.
+    /// Like [`Commands::run`], but without the audit log.
     pub(crate) async fn dispatch(
         self: &Arc<Self>,
         caller: Caller,
@@ -271,7 +256,7 @@ impl Commands {
         };
         let hosts = address::queried_hosts(&request);
         let result = request.0.invoke(&context).await.and_then(|value| {
-            // Only an empty list is refused, because records such as the audit log outlive their host.
+            // An unknown host is an error only if the list is empty, because records such as the audit log outlive their host.
             if value.as_array().is_some_and(Vec::is_empty) {
                 for host in &hosts {
                     context.require_host(host)?;
@@ -292,10 +277,10 @@ impl Commands {
     }
 }
 
-/// The path of a file that is to be made, absolute.
+/// Returns the absolute path of a file that is about to be created.
 ///
 /// # Errors
-/// `Exists` where it exists.
+/// `Exists` if the file already exists.
 pub fn new_file(path: &Path) -> Result<PathBuf, Failure> {
     let path = std::path::absolute(path)
         .map_err(|e| Failure::new(FailureKind::Usage, format!("{}: {e}", path.display())))?;
@@ -306,14 +291,12 @@ pub fn new_file(path: &Path) -> Result<PathBuf, Failure> {
     Ok(path)
 }
 
-/// The failure of a request that needs a running server.
 pub fn not_running() -> Failure {
     Failure::new(FailureKind::NotRunning, "the server is not running").hint(
         "start it with `eider serve`; if it is running, pass its configuration with --config FILE",
     )
 }
 
-/// The failure of a request that needs a cluster.
 pub(crate) fn not_a_member() -> Failure {
     Failure::new(FailureKind::Failed, "this server is not a cluster member")
         .hint("to form a cluster, set cluster.join_secret on every machine")

@@ -17,7 +17,7 @@ pub(crate) const VALID_SECONDS: u32 = 10 * 60;
 /// Beyond this number of unused links for one host, or for the whole server, the oldest of them becomes invalid.
 const LINKS_MAX: usize = 1_000;
 
-/// What a link logs in to.
+/// A login link, with the rights of the session that it opens.
 #[derive(Debug, Clone)]
 pub struct Link {
     /// The rights of the session.
@@ -26,12 +26,10 @@ pub struct Link {
     pub created_by: String,
     /// The id of the token that created it. The session ends with that token.
     pub token: Option<String>,
-    /// When the link expires.
     pub expires: Timestamp,
 }
 
 impl Link {
-    /// When it was created.
     pub fn created(&self) -> Timestamp {
         self.expires.minus_seconds(VALID_SECONDS.into())
     }

@@ -1,4 +1,5 @@
-//! Erases accounts, and erases them again if a restore brings them back.
+//! Erases accounts, and erases them again if restoring a backup brings them back. Each erasure is an entry in the [`list`]. An
+//! entry is *due* if the restored database lacked it, so that it has to be applied again.
 
 pub mod list;
 pub(crate) mod lookup;
@@ -38,7 +39,6 @@ pub enum RoomScope {
 
 /// The parts of the server that an erasure uses.
 pub struct Eraser {
-    /// The database.
     pub storage: Arc<dyn Storage>,
     /// Removes accounts.
     pub changes: AccountChanges,
@@ -55,7 +55,7 @@ impl Eraser {
         scope: Option<RoomScope>,
     ) -> Result<(bool, Retracted), Failure> {
         let done = self.delete(config, account, scope).await?;
-        // Not earlier: a backup that has the entry must not have the account.
+        // The entry is added after the deletion, so that no backup contains both the entry and the account.
         let jid = account.jid();
         let added = list::add(&*self.storage, &config.data_directory, &jid, scope).await;
         added.map_err(|failure| {
@@ -80,7 +80,8 @@ impl Eraser {
                 .ok_or_else(crate::commands::not_running)?;
             let sender = BareJid::parse(&account.jid())
                 .map_err(|error| Failure::usage(error.to_string()))?;
-            // It sends nothing more, but still exists, so the search after a restore finds it again if this is interrupted.
+            // Disable the account first, so that it sends nothing more. It still exists, so an interrupted erasure can find it
+            // again.
             self.change(config, account, Change::Enable(false)).await?;
             let retraction = Retraction {
                 rooms,
@@ -91,14 +92,15 @@ impl Eraser {
             };
             messages = retraction.run(None, true).await?;
         }
-        // Also before the removal, which merges deleted words out of SQLite's search index.
+        // Leftovers are also deleted before the account, because its removal purges deleted words from SQLite's search index.
         self.delete_leftovers(account).await?;
         let existed = self.change(config, account, Change::Remove).await?;
         self.delete_leftovers(account).await?;
         Ok((existed, messages))
     }
 
-    /// The sweep runs to its end, because the archive of any destroyed room may have messages of the account.
+    /// Deletes the rows that still refer to the account. The sweep runs to its end, because the archive of any destroyed room may
+    /// contain the account's messages.
     async fn delete_leftovers(&self, account: &Account) -> Result<(), Failure> {
         self.storage.erasure_forget(&account.jid()).await?;
         while self.storage.sweep(Timestamp::default()).await? > 0 {}
@@ -124,7 +126,7 @@ impl Eraser {
 
     /// Applies the entries that are due, whenever the list changes. In a cluster, the keeper runs this.
     pub async fn run(self, config: ConfigWatch) {
-        let mut changes = Changes::default();
+        let mut changes = ListWatcher::default();
         loop {
             changes.next(&*self.storage).await;
             let current = config.borrow().clone();
@@ -139,7 +141,7 @@ impl Eraser {
 
     async fn apply_due(&self, config: &Arc<Config>) -> Result<(), Failure> {
         let due = list::read(&*self.storage, true).await?;
-        for (account, _, scope) in returned(&*self.storage, config, &due).await? {
+        for (account, _, scope) in restored_accounts(&*self.storage, config, &due).await? {
             self.delete(config, &account, scope).await?;
             tracing::warn!(
                 account = account.jid(),
@@ -154,7 +156,7 @@ impl Eraser {
 }
 
 /// The accounts that the `due` entries have erased and that exist again, each with the widest scope of its erasures.
-async fn returned(
+async fn restored_accounts(
     storage: &dyn Storage,
     config: &Config,
     due: &[String],
@@ -205,7 +207,7 @@ async fn returned(
 /// Whether a restore has brought back accounts that have not been erased again yet.
 pub(crate) async fn has_returned(storage: &dyn Storage, config: &Config) -> Result<bool, Failure> {
     let due = list::read(storage, true).await?;
-    Ok(!returned(storage, config, &due).await?.is_empty())
+    Ok(!restored_accounts(storage, config, &due).await?.is_empty())
 }
 
 /// Disables the accounts that a restore has brought back. A server calls this before it accepts connections, because erasing them
@@ -220,15 +222,15 @@ pub async fn disable_returned(storage: &dyn Storage, config: &Config) {
 
 async fn disable_due(storage: &dyn Storage, config: &Config) -> Result<(), Failure> {
     let due = list::read(storage, true).await?;
-    for (_, id, _) in returned(storage, config, &due).await? {
+    for (_, id, _) in restored_accounts(storage, config, &due).await? {
         storage.account_set_disabled(id, true, &[]).await?;
     }
     Ok(())
 }
 
-/// Keeps this server's copy of the list and the database's complete, until it is dropped.
+/// Keeps the list in the data directory and the list in the database in sync, until this future is dropped.
 pub async fn keep_copy(storage: Arc<dyn Storage>, directory: PathBuf) {
-    let (mut changes, mut has_failed) = (Changes::default(), false);
+    let (mut changes, mut has_failed) = (ListWatcher::default(), false);
     loop {
         changes.next(&*storage).await;
         match list::merge(&*storage, &directory).await {
@@ -243,11 +245,11 @@ pub async fn keep_copy(storage: Arc<dyn Storage>, directory: PathBuf) {
     }
 }
 
-/// The version of the list that was handled last.
+/// Polls the list for changes. It holds the version that was handled last.
 #[derive(Default)]
-struct Changes(Option<Vec<u8>>);
+struct ListWatcher(Option<Vec<u8>>);
 
-impl Changes {
+impl ListWatcher {
     /// Waits until the list has another version. The first call returns as soon as the database answers.
     async fn next(&mut self, storage: &dyn Storage) {
         loop {
@@ -262,7 +264,7 @@ impl Changes {
         }
     }
 
-    /// Pauses, and has the current version handled again.
+    /// Pauses, and makes the next call of `next` report the current version again.
     async fn retry(&mut self) {
         self.0 = None;
         tokio::time::sleep(POLL_INTERVAL).await;

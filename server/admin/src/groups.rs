@@ -1,7 +1,8 @@
-//! Shared groups: applies their changes to the rosters, rooms and bookmarks of their members.
+//! Shared groups: applies their changes to the rosters, rooms and bookmarks of the accounts in them.
 //!
-//! A change of a group makes its old and new members *due* in the same transaction. The keeper then asks the home of each due
-//! account to bring it in line with its present groups. An account stays due until that has succeeded, so a crash only delays it.
+//! Changing a group marks its old and new accounts as *due* for an update, in the same transaction. The keeper (the one server in
+//! a cluster that runs maintenance) then asks each due account's home (the server that has the account) to apply its current
+//! groups. An account stays due until that has succeeded, so a crash only delays the update.
 
 pub(crate) mod directory;
 pub(crate) mod rooms;
@@ -30,9 +31,7 @@ pub(crate) const MEMBERS_MAX: usize = 500;
 pub(crate) const GROUPS_MAX: usize = 1_000;
 /// The maximum length of a group's name.
 const NAME_BYTES: usize = 200;
-/// Groups per query.
 const GROUPS_PER_QUERY: u32 = 50;
-/// Due accounts per query.
 const ACCOUNTS_PER_QUERY: u32 = 100;
 /// The time between two checks for removed accounts and failed attempts.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
@@ -50,9 +49,9 @@ pub struct SharedGroups {
     bookmarks: Arc<Bookmarks>,
     /// Creates the accounts of members who have never logged in.
     pub sourced: Arc<SourcedAccounts>,
-    /// One account at a time, so that an attempt of a former keeper cannot undo a newer one.
-    turn: Mutex<()>,
-    /// The number of requests for a round, and the number that a finished round has covered.
+    /// Held while an account is updated, so that an update requested by a former keeper cannot undo a newer one.
+    applying: Mutex<()>,
+    /// A round updates all due accounts. `requested` counts the requests for one, and `finished` those that have been served.
     requested: watch::Sender<u64>,
     finished: watch::Sender<u64>,
 }
@@ -64,7 +63,7 @@ pub fn is_name(name: &str) -> bool {
         && name.chars().all(|c| is_printable(c) && c != '@')
 }
 
-/// One group.
+/// Reads one group.
 ///
 /// # Errors
 /// If the query fails.
@@ -116,7 +115,7 @@ impl SharedGroups {
             changes,
             bookmarks,
             sourced,
-            turn: Mutex::default(),
+            applying: Mutex::default(),
             requested: watch::Sender::new(0),
             finished: watch::Sender::new(0),
         }
@@ -127,7 +126,7 @@ impl SharedGroups {
         tokio::join!(self.apply_changes(), self.follow_directories());
     }
 
-    /// Starts a round, and waits for its end, but not for as long as a large group takes.
+    /// Starts updating the due accounts, and waits for that for at most `COMMAND_TIMEOUT`. A large group takes longer.
     pub async fn settle(&self) {
         self.requested.send_modify(|number| *number += 1);
         let (number, mut finished) = (*self.requested.borrow(), self.finished.subscribe());
@@ -138,7 +137,7 @@ impl SharedGroups {
         let mut requested = self.requested.subscribe();
         loop {
             let number = *requested.borrow_and_update();
-            if let Err(error) = self.round().await {
+            if let Err(error) = self.update_due_accounts().await {
                 tracing::debug!(%error, "cannot read the changes of shared groups");
             }
             self.finished.send_replace(number);
@@ -146,7 +145,7 @@ impl SharedGroups {
         }
     }
 
-    async fn round(&self) -> Result<(), Failure> {
+    async fn update_due_accounts(&self) -> Result<(), Failure> {
         let storage = &*self.storage;
         for (host, name) in storage.groups_with_removed(GROUPS_PER_QUERY).await? {
             let _editing = EDITING.lock().await;
@@ -183,9 +182,9 @@ impl SharedGroups {
         }
     }
 
-    /// Brings an account whose home is this member in line with its groups. If that fails, it stays due.
+    /// Applies an account's current groups to it, on the account's home. If that fails, the account stays due.
     pub async fn apply(&self, account: &BareJid) {
-        let _turn = self.turn.lock().await;
+        let _guard = self.applying.lock().await;
         if let Err(error) = self.try_apply(account).await {
             tracing::warn!(%account, %error, "cannot apply shared groups to an account yet; will retry");
         }

@@ -23,7 +23,7 @@ use crate::runtime::reload::Reloader;
 
 /// The maximum number of stored hosts, including removed ones. Routing searches the list of hosts for each stanza.
 const HOSTS_MAX: u32 = 1_000;
-/// How often the version of the list is read. A member that missed the peer message about a change applies it this late.
+/// How often the list's version is read. This is the longest delay for a member that missed the notification of a change.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 const SHADOWED: &str = "the configuration file defines this host too, so its stored options are ignored, except keep_together";
@@ -182,7 +182,7 @@ pub(crate) async fn show(
         host.unwrap_or_default().options(),
         Host::default().options(),
     );
-    // The row decides, even for a host of the file.
+    // This option comes from the database row, even for a host that the configuration file defines.
     let is_together = snapshot.config.keeps_together(&name);
     options.insert(KEEP_TOGETHER.to_owned(), is_together.into());
     let mut changed = Vec::from_iter(options.keys().cloned());

@@ -1,4 +1,4 @@
-//! The names of tokens and hooks. Each host has its own, and so has the whole server.
+//! The names of API tokens and hooks. Each host has its own namespace, and so has the server as a whole.
 //!
 //! Stored names are unique on the server. If another owner has the name already, `@` and the host are appended to it.
 

@@ -157,7 +157,6 @@ pub fn table() -> impl Iterator<Item = &'static Entry> {
 
 /// The arguments of an operation. The `inputs!` macro implements this from the doc comments.
 pub trait Input: Serialize + DeserializeOwned + ToSchema + Send + Sync + 'static {
-    /// What the operation does.
     const SUMMARY: &'static str;
     /// The name and description of each field.
     const FIELDS: &'static [(&'static str, &'static str)];
@@ -168,7 +167,6 @@ pub trait Input: Serialize + DeserializeOwned + ToSchema + Send + Sync + 'static
 
 /// An administrative operation, implemented on the type of its input.
 pub trait Operation: Input {
-    /// Its result.
     type Output: Serialize + DeserializeOwned + ToSchema + Send;
 
     /// Its name, scope, placement and front ends.
@@ -194,7 +192,7 @@ pub trait Operation: Input {
     /// Runs it on this member. The caller has been authorized.
     ///
     /// # Errors
-    /// Why it was not done.
+    /// If the operation fails.
     // Not `#[async_trait]`: with it, the compiler proves the whole server `Sync` again for each operation, which takes minutes.
     fn run(self, context: &Context) -> impl Future<Output = Result<Self::Output, Failure>> + Send;
 }

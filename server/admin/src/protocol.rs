@@ -33,17 +33,13 @@ pub enum Reply {
     },
     /// A stanza of a traced account.
     Event {
-        /// Its header.
         event: TraceEvent,
     },
-    /// The request succeeded.
     Done {
         /// The result, whose type depends on the request.
         result: serde_json::Value,
     },
-    /// The request failed.
     Failed {
-        /// The cause.
         failure: Failure,
     },
 }
@@ -113,7 +109,6 @@ impl FailureKind {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{what}")]
 pub struct Failure {
-    /// Its kind.
     pub kind: FailureKind,
     /// What is wrong.
     pub what: String,
@@ -125,7 +120,6 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// A failure without a hint.
     pub fn new(kind: FailureKind, what: impl Into<String>) -> Self {
         Self {
             kind,
@@ -140,14 +134,14 @@ impl Failure {
         Self::new(FailureKind::Usage, what)
     }
 
-    /// Whether the request may have taken effect nevertheless. A lost commit keeps the kind that older members know.
+    /// Whether the request may have taken effect despite the failure. An unconfirmed commit is recognised by its text, because it
+    /// keeps the kind `Database` for older members.
     pub fn is_outcome_unknown(&self) -> bool {
         let lost_commit = eider_storage::Error::Unknown(String::new()).to_string();
         self.kind == FailureKind::OutcomeUnknown
             || (self.kind == FailureKind::Database && self.what.starts_with(&lost_commit))
     }
 
-    /// Adds a suggested fix.
     pub fn hint(self, hint: impl Into<String>) -> Self {
         Self {
             hint: Some(hint.into()),
@@ -484,10 +478,10 @@ mod tests {
             about: Some(about),
             ..older
         };
-        let told = serde_json::to_value(&newer).unwrap();
-        assert_eq!(told["version"], "0.1.0");
+        let json = serde_json::to_value(&newer).unwrap();
+        assert_eq!(json["version"], "0.1.0");
         assert_eq!(
-            serde_json::from_value::<ClusterMember>(told).unwrap(),
+            serde_json::from_value::<ClusterMember>(json).unwrap(),
             newer
         );
     }

@@ -19,25 +19,25 @@ use crate::protocol::{Failure, FailureKind, LINE_BYTES, Reply};
 /// Commands that run at once; further ones wait.
 const COMMANDS_AT_ONCE: usize = 32;
 
-/// Replies made and not written yet.
+/// The most replies that are queued for one connection.
 const REPLIES_WAITING: usize = 64;
 
-/// How long a request waits for the end of a start, before its asker is told what the start is at.
+/// How long a request waits for the server to start. It then fails with an error that names the current startup phase.
 const STARTUP_WAIT: Duration = Duration::from_secs(3);
 
-/// What answers, now and later.
+/// Watches the request handler, which changes as the server starts and stops.
 pub type Starting = watch::Receiver<Answers>;
 
-/// Opens the socket. One that is there was left by a killed server, for the data directory is this process's own.
+/// Opens the socket. An existing socket file is deleted: this process owns the data directory, so a killed server left it.
 ///
 /// # Errors
-/// What the system says.
+/// If the socket file cannot be replaced, or its permissions cannot be set.
 pub fn bind(path: &Path) -> io::Result<ControlSocket> {
     match std::fs::remove_file(path) {
         Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
         _ => {}
     }
-    // Nobody else gets in between bind and chmod: the data directory is the server's own (0700).
+    // No other user can connect between bind and chmod, because the data directory has mode 0700.
     let listener = UnixListener::bind(path)?;
     std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o600))?;
     Ok(ControlSocket {
@@ -46,7 +46,7 @@ pub fn bind(path: &Path) -> io::Result<ControlSocket> {
     })
 }
 
-/// The open socket; its file goes with it.
+/// The listening socket. Dropping it deletes its file.
 pub struct ControlSocket {
     listener: UnixListener,
     path: PathBuf,
@@ -54,7 +54,7 @@ pub struct ControlSocket {
 
 impl Drop for ControlSocket {
     fn drop(&mut self) {
-        // Gone already is as good.
+        // The file may have been deleted already.
         let _ = std::fs::remove_file(&self.path);
     }
 }
@@ -92,16 +92,16 @@ impl ControlSocket {
     }
 }
 
-/// What answers this request, or why nothing can yet.
-async fn started(
+/// Waits up to `STARTUP_WAIT` until the server can handle this request, and returns the handler.
+async fn wait_for_handler(
     mut answers: Starting,
     request: &Request,
     lifecycle: &Lifecycle,
 ) -> Result<Answers, Failure> {
-    let started = answers.wait_for(|answers| answers.know(request));
+    let started = answers.wait_for(|answers| answers.can_handle(request));
     let started = tokio::time::timeout(STARTUP_WAIT, started).await;
     let answers = started.ok().and_then(Result::ok);
-    answers.map(|there| there.clone()).ok_or_else(|| {
+    answers.map(|handler| handler.clone()).ok_or_else(|| {
         let what = format!(
             "the server has not started yet: it is {}",
             lifecycle.phase()
@@ -127,27 +127,27 @@ pub async fn connection<S: AsyncRead + AsyncWrite>(
     let (sender, mut replies) = mpsc::channel(REPLIES_WAITING);
     let work = async move {
         match serde_json::from_str::<Request>(&line) {
-            Ok(request) => match started(answers, &request, lifecycle).await {
+            Ok(request) => match wait_for_handler(answers, &request, lifecycle).await {
                 Ok(answers) => answers.run(caller, request, &sender).await,
-                // The asker may be gone.
+                // The caller may be gone.
                 Err(failure) => drop(sender.send(Reply::Failed { failure }).await),
             },
             Err(e) => {
                 let what = format!("the server cannot parse the request: {e}");
                 let failure = Failure::new(FailureKind::Usage, what)
                     .hint("check that this binary has the same version as the running server");
-                // The asker may be gone.
+                // The caller may be gone.
                 let _ = sender.send(Reply::Failed { failure }).await;
             }
         }
     };
     let answer = async move {
-        let mut gone = [0; 1];
+        let mut buffer = [0; 1];
         loop {
             let reply = tokio::select! {
                 reply = replies.recv() => reply,
-                // The asker says nothing more: whatever can be read is its end.
-                _ = reader.read(&mut gone) => None,
+                // The caller sends nothing after its request, so a completed read means that it has disconnected.
+                _ = reader.read(&mut buffer) => None,
             };
             let Some(reply) = reply else { return };
             let Ok(mut line) = serde_json::to_vec(&reply) else {
@@ -159,21 +159,21 @@ pub async fn connection<S: AsyncRead + AsyncWrite>(
             }
         }
     };
-    // Work of an asker who is gone goes on to its end, traces aside: those see their channel closed.
+    // An operation runs to completion even if its caller disconnects, unless it watches the reply channel, as a trace does.
     tokio::join!(work, answer);
 }
 
-/// The command's end of a request that is in progress.
+/// The command line's connection to the control socket, for one request.
 pub struct ControlClient {
     lines: tokio::io::Lines<BufReader<tokio::net::unix::OwnedReadHalf>>,
     _write: tokio::net::unix::OwnedWriteHalf,
 }
 
 impl ControlClient {
-    /// Sends a request to the server that listens there; `None` where none does.
+    /// Sends a request to the server at `path`. Returns `None` if no server is listening.
     ///
     /// # Errors
-    /// What the system says, as missing permission.
+    /// If connecting or writing fails, for example for lack of permission.
     pub async fn start(path: &Path, request: &Request) -> io::Result<Option<Self>> {
         let stream = match UnixStream::connect(path).await {
             Ok(stream) => stream,
@@ -197,10 +197,10 @@ impl ControlClient {
         }))
     }
 
-    /// The next reply; `None` where the server is gone.
+    /// The next reply, or `None` if the server has closed the connection.
     ///
     /// # Errors
-    /// What the system says, or a line that is no reply.
+    /// If reading fails, or a line is not a valid reply.
     pub async fn next(&mut self) -> io::Result<Option<Reply>> {
         match self.lines.next_line().await? {
             Some(line) => Ok(Some(serde_json::from_str(&line)?)),

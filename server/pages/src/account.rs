@@ -34,7 +34,7 @@ struct Session<'a> {
     ticket: String,
 }
 
-/// Shows the login page, begins a sign-in at a provider, or completes one.
+/// Shows the login page, or begins or completes a sign-in at an OpenID Connect provider.
 pub async fn show(
     State(pages): State<Arc<Pages>>,
     visitor: Visitor,
@@ -115,7 +115,7 @@ pub async fn submit(
     session.overview(done).await
 }
 
-/// On a host with a provider, only local accounts and those of other hosts have a use for the form.
+/// The login page. The password form is left out if all of the server's accounts sign in through a provider.
 fn login_page(
     texts: &Texts,
     config: &Config,
@@ -123,11 +123,11 @@ fn login_page(
     address: &str,
     problem: Option<Problem>,
 ) -> Response {
-    let provided = host.filter(|host| sign_in::has_provider(host));
-    let is_all = provided
+    let provider_host = host.filter(|host| sign_in::has_provider(host));
+    let is_provider_only = provider_host
         .is_some_and(|host| host.source.local_accounts.is_empty() && config.hosts.len() == 1);
-    let button = provided.map(|host| sign_in::button(texts, config, &host.name));
-    let form = (!is_all).then(|| login_form(texts, address));
+    let button = provider_host.map(|host| sign_in::button(texts, config, &host.name));
+    let form = (!is_provider_only).then(|| login_form(texts, address));
     page(
         texts,
         &texts.account,
@@ -245,7 +245,7 @@ impl<'a> Session<'a> {
         let ticket = ticket.ok_or_else(expired)?;
         let found = login(pages, visitor, &ticket.account).recheck().await;
         match found {
-            Ok(record) if ticket.fits(&record) => Ok(Session {
+            Ok(record) if ticket.is_valid_for(&record) => Ok(Session {
                 pages,
                 visitor,
                 config: pages.config(),
@@ -258,7 +258,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// The same switch lets clients change passwords (XEP-0077 §3.3).
+    /// This depends on the `registration` feature, which also lets clients change passwords (XEP-0077 §3.3).
     fn may_change_password(&self) -> bool {
         let host = self.config.host(self.account.domain());
         host.is_some_and(|host| host.has(Feature::Registration)) && !self.is_from_source()
@@ -334,7 +334,7 @@ impl<'a> Session<'a> {
         ))
     }
 
-    /// Whether the host's source has the account's password.
+    /// Whether an external account source, such as LDAP, checks the account's password.
     fn is_from_source(&self) -> bool {
         let (host, name) = (
             self.config.host(self.account.domain()),
@@ -343,7 +343,8 @@ impl<'a> Session<'a> {
         host.is_some_and(|host| host.is_from_source(name.unwrap_or_default()))
     }
 
-    /// A source with SCRAM keys chooses the salts, so there can be no device passwords beside them.
+    /// Whether device passwords can be added. They cannot if the account source supplies SCRAM keys, as it then chooses the
+    /// salts.
     fn may_add_password(&self) -> bool {
         let source = self
             .pages
@@ -391,13 +392,15 @@ impl<'a> Session<'a> {
         let form = |fields: Html| self.form("revoke", fields, &texts.revoke_device);
         let mut sections = vec![devices::list(texts, &others, hint, form)];
         if self.may_add_password() || !passwords.is_empty() {
-            // From its first device password on, an account of a directory is offered SCRAM.
+            // Once an account from an external source has a device password, it is offered SCRAM, which affects its other
+            // clients.
             let host = self.config.host(self.account.domain());
-            let is_switch = |host: &Host| {
+            let switches_to_scram = |host: &Host| {
                 !sign_in::has_provider(host) && host.source.offer_scram == OfferScram::Auto
             };
-            let warns =
-                passwords.is_empty() && self.is_from_source() && host.is_some_and(is_switch);
+            let warns = passwords.is_empty()
+                && self.is_from_source()
+                && host.is_some_and(switches_to_scram);
             let fields = device_passwords::fields(texts, warns);
             let create = self.form("add_password", fields, &texts.create_device_password);
             let form = |fields: Html| self.form("revoke", fields, &texts.revoke_password);

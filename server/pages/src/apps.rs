@@ -84,7 +84,6 @@ impl Platform {
         found.map_or(Platform::Unknown, |(_, platform)| *platform)
     }
 
-    /// Whether it is a phone or a tablet.
     pub fn is_mobile(self) -> bool {
         matches!(self, Platform::Android | Platform::Ios)
     }

@@ -8,7 +8,6 @@ pub struct Html(pub(crate) String);
 
 /// A value that can be inserted into a template, as element content or inside a quoted attribute.
 pub trait Content {
-    /// The value as HTML.
     fn markup(&self) -> Cow<'_, str>;
 }
 

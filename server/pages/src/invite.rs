@@ -57,7 +57,6 @@ pub async fn submit(
     }
 }
 
-/// Translates an error.
 pub fn explain(texts: &Texts, error: Error) -> Problem {
     match error {
         Error::Invalid => Problem::new(StatusCode::NOT_FOUND, &texts.invalid_link_hint),

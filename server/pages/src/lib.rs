@@ -1,7 +1,7 @@
 //! The HTML pages for invitations (`/invite/TOKEN`) and for managing an account (`/account`).
 //!
-//! They use no JavaScript, and a cookie only during a sign-in at a provider. A member keeps no state for them, so any member can
-//! answer any request.
+//! They use no JavaScript, and a cookie only during an OpenID Connect sign-in. The server keeps no session state for them, so any
+//! member of a cluster can answer any request.
 
 mod account;
 mod apps;
@@ -30,17 +30,14 @@ use eider_net::stream::StreamParts;
 use self::download::Downloads;
 use self::ticket::Tickets;
 
-/// The parts of the server that the pages use.
 pub struct PageParts {
     /// The configuration, the database, and the limits on logins.
     pub streams: Arc<StreamParts>,
     /// Changes passwords and revokes clients.
     pub changes: AccountChanges,
-    /// Creates and redeems invitations.
     pub invitations: Arc<Invitations>,
 }
 
-/// The state of the handlers.
 struct Pages {
     parts: PageParts,
     tickets: Tickets,
@@ -53,8 +50,8 @@ impl Pages {
     }
 }
 
-/// The routes of both pages. Messengers fetch links to show a preview, so only POST requests change anything, and a provider's
-/// redirect, which needs the cookie.
+/// The routes of both pages. Messengers fetch links to show a preview, so GET requests change nothing. The exception is the
+/// redirect from an OpenID Connect provider, which needs the sign-in cookie.
 pub fn routes(parts: PageParts) -> Router {
     let tickets = Tickets::new(&parts.streams.config.borrow(), &*parts.streams.random);
     Router::new()

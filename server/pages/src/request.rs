@@ -51,7 +51,6 @@ impl<S: Sync> FromRequestParts<S> for Visitor {
     }
 }
 
-/// The fields of a submitted form.
 pub struct Form(HashMap<String, String>);
 
 impl Form {

@@ -1,6 +1,6 @@
 //! The sign-in to the account page through a host's OpenID Connect provider.
 //!
-//! A sealed cookie ties the provider's response to the browser that began the sign-in. No member keeps any state.
+//! An encrypted cookie ties the provider's response to the browser that began the sign-in. The server keeps no state.
 
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};

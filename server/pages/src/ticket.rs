@@ -20,14 +20,13 @@ const PURPOSE: &str = "eider account page";
 #[derive(Serialize, Deserialize)]
 pub struct Ticket {
     pub account: BareJid,
-    /// Tells the account from a later one of the same name.
+    /// The account's database id, which distinguishes it from a later account of the same name.
     id: i64,
     /// The fingerprint of the password at the login.
     fingerprint: i64,
 }
 
 impl Ticket {
-    /// The ticket for a login.
     pub fn new(account: &BareJid, login: &LoginRecord) -> Ticket {
         Ticket {
             account: account.clone(),
@@ -37,20 +36,21 @@ impl Ticket {
     }
 
     /// Whether the account and its password are still those of the login.
-    pub fn fits(&self, login: &LoginRecord) -> bool {
+    pub fn is_valid_for(&self, login: &LoginRecord) -> bool {
         login.id.0 == self.id && is_same_password(&login.credentials, self.fingerprint)
     }
 }
 
-/// Encrypts and decrypts tickets. The key is not in the database, so a backup logs nobody in.
+/// Encrypts and decrypts tickets. The key is not in the database, so a stolen backup cannot be used to forge one.
 pub struct Tickets(Seal);
 
 impl Tickets {
     /// Members derive the key from the join secret. A single server generates one at each start.
     pub fn new(config: &Config, source: &dyn SecureRandom) -> Tickets {
-        Tickets(match config.cluster.is_on() {
-            true => Seal::new(config.cluster.secret(), PURPOSE),
-            false => Seal::new(random::token::<32>(source).as_bytes(), PURPOSE),
+        Tickets(if config.cluster.is_on() {
+            Seal::new(config.cluster.secret(), PURPOSE)
+        } else {
+            Seal::new(random::token::<32>(source).as_bytes(), PURPOSE)
         })
     }
 
@@ -60,7 +60,7 @@ impl Tickets {
         BASE64_URL_SAFE_NO_PAD.encode(self.0.seal(&json))
     }
 
-    /// Reads it, unless it has expired or was not sealed with this key.
+    /// Decrypts the result of [`Tickets::seal`]. Returns `None` if it has expired or was encrypted with another key.
     pub fn unseal<T: DeserializeOwned>(&self, text: &str, now: Timestamp) -> Option<T> {
         let json = self.0.open(&BASE64_URL_SAFE_NO_PAD.decode(text).ok()?)?;
         let (issued, content): (i64, T) = serde_json::from_str(&json).ok()?;

@@ -34,9 +34,9 @@ impl Submission<'_> {
 
     fn password(&self) -> Result<Password, Outcome> {
         let password = self.form.value(PASSWORD).unwrap_or_default();
-        let least = self.request.config.registration.password_min_characters as usize;
-        if password.chars().count() < least {
-            let text = format!("the password needs at least {least} characters");
+        let minimum = self.request.config.registration.password_min_characters as usize;
+        if password.chars().count() < minimum {
+            let text = format!("the password needs at least {minimum} characters");
             return Err(Outcome::Failed(text));
         }
         if self
@@ -118,22 +118,22 @@ impl Submission<'_> {
         for jid in &users {
             self.require_user(jid).await?;
         }
-        let mut later = Vec::new();
+        let mut deferred_kicks = Vec::new();
         for jid in users {
             let jid = jid.as_str().to_owned();
             let own = self.request.session.as_ref();
             if own.is_some_and(|own| jid == own.full.as_str() || jid == own.bare.as_str()) {
-                later.push(SessionKick { jid });
+                deferred_kicks.push(SessionKick { jid });
             } else if let Err(failure) = self.client.ask(SessionKick { jid }).await
                 && failure.kind != FailureKind::NotFound
             {
                 return Err(failure.into());
             }
         }
-        if !later.is_empty() {
+        if !deferred_kicks.is_empty() {
             let client = self.client.clone();
             self.request.afterwards.set(async move {
-                for kick in later {
+                for kick in deferred_kicks {
                     // The session may have ended already.
                     let _ = client.ask(kick).await;
                 }

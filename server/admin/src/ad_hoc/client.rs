@@ -25,7 +25,7 @@ const STARTUP_WAIT: Duration = Duration::from_secs(3);
 pub(super) struct Client {
     pub(super) commands: Arc<Commands>,
     caller: Caller,
-    /// The members that were missing from a result.
+    /// The cluster members that did not answer one of the operations.
     silent: Arc<Mutex<Vec<String>>>,
 }
 
@@ -34,7 +34,7 @@ fn try_later(text: &str) -> Outcome {
     Outcome::Refused(error.text(text.to_owned()))
 }
 
-/// XEP-0133 §5.
+/// Maps a failure to the errors of XEP-0133 §5.
 impl From<Failure> for Outcome {
     fn from(failure: Failure) -> Self {
         if let Some(error) = failure.stanza_error {
@@ -62,7 +62,7 @@ impl From<Failure> for Outcome {
 
 impl Client {
     pub(super) async fn connect(mut answers: Starting, caller: Caller) -> Result<Self, Outcome> {
-        // The first change is the end of the start. After it, waiting could only hold up a drain.
+        // The value first changes when startup completes. Waiting for later changes could only delay a shutdown.
         let _ = tokio::time::timeout(STARTUP_WAIT, answers.changed()).await;
         let current = answers.borrow().clone();
         let Answers::Everything(commands) = current else {
@@ -96,7 +96,7 @@ impl Client {
     }
 }
 
-/// A submitted form, with the means to carry it out.
+/// A submitted form, and the client that runs its operations.
 pub(super) struct Submission<'a> {
     pub(super) client: Client,
     pub(super) request: &'a Request,

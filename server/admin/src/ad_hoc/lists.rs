@@ -8,10 +8,10 @@ use super::client::{Client, Submission};
 use crate::hosts::HostSource;
 use crate::operations::hosts::{HostSet, HostShow};
 
-/// A list of a host.
+/// One of a host's address lists, and the form field that edits it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct List {
-    /// The host's option.
+    /// The name of the host option that stores the list.
     option: &'static str,
     var: &'static str,
     label: &'static str,

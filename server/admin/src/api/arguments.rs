@@ -65,7 +65,8 @@ fn has_nul(value: &Value) -> bool {
     }
 }
 
-/// An array is a repeated parameter. A text that does not fit its type is kept, so that the check names it.
+/// Parses a query string, in which an array is a repeated parameter. A value that does not parse as its type stays a string, so
+/// that the schema check reports it.
 fn from_query(query: &str, schema: &Value) -> Result<Arguments, Problem> {
     let typed = |text: &str, schema: &Value| {
         let parsed = match type_of(schema) {

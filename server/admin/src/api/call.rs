@@ -45,13 +45,13 @@ impl Default for Slots {
 
 impl Slots {
     fn take(&self, streams: bool) -> Result<OwnedSemaphorePermit, Failure> {
-        let (slots, most, what) = if streams {
+        let (slots, limit, what) = if streams {
             (&self.streams, STREAMS_AT_ONCE, "streams")
         } else {
             (&self.operations, OPERATIONS_AT_ONCE, "API requests")
         };
         slots.clone().try_acquire_owned().map_err(|_| {
-            let what = format!("the limit of {most} concurrent {what} has been reached");
+            let what = format!("the limit of {limit} concurrent {what} has been reached");
             Failure::new(FailureKind::Throttled, what)
         })
     }
@@ -96,7 +96,8 @@ pub(super) async fn handle(
     response
 }
 
-/// A request without its scope takes the same way, so that `Commands::run` refuses and audits it. Only its key is not stored.
+/// Runs the request. One that lacks the required scope is passed on too, so that `Commands::run` refuses and audits it, but its
+/// idempotency key is not stored.
 async fn respond(
     call: Call,
     slots: &Slots,

@@ -17,7 +17,7 @@ const STREAM_SECONDS: (u64, u64) = (60, 600);
 
 /// An operation that the API offers.
 pub struct Endpoint {
-    /// Its row in the table.
+    /// The operation's entry in the table of operations.
     pub entry: &'static Entry,
     /// `GET` if it only reads and its arguments fit into a query, otherwise `POST`.
     pub method: Method,
@@ -26,7 +26,6 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    /// All endpoints.
     pub fn all() -> &'static [Self] {
         static ALL: LazyLock<Vec<Endpoint>> = LazyLock::new(|| {
             let is_offered =
@@ -36,7 +35,6 @@ impl Endpoint {
         &ALL
     }
 
-    /// The endpoint of an operation.
     pub fn find(name: &str) -> Option<&'static Self> {
         Self::all().iter().find(|endpoint| endpoint.name() == name)
     }
@@ -52,17 +50,18 @@ impl Endpoint {
         let mut input = schema::strict(&input, &by_name(named));
         input["additionalProperties"] = false.into();
         if let Some(limit) = input["properties"].get("limit") {
-            let most = limit["maximum"].as_u64().unwrap_or(PAGE_MAX).min(PAGE_MAX);
+            let maximum = limit["maximum"].as_u64().unwrap_or(PAGE_MAX).min(PAGE_MAX);
             let description = "The maximum number of items in the response.";
-            let limit = count(description, PAGE_DEFAULT.min(most), most);
+            let limit = count_schema(description, PAGE_DEFAULT.min(maximum), maximum);
             input["properties"]["limit"] = limit;
         }
         if let Some(required) = input.get_mut("required").and_then(Value::as_array_mut) {
             required.retain(|name| name != "limit");
         }
         if entry.declaration.streams {
-            let (default, most) = STREAM_SECONDS;
-            input["properties"]["seconds"] = count("How long the stream lasts.", default, most);
+            let (default, maximum) = STREAM_SECONDS;
+            input["properties"]["seconds"] =
+                count_schema("How long the stream lasts.", default, maximum);
         }
         let is_scalar =
             |schema: &Value| ["string", "integer", "boolean"].contains(&type_of(schema));
@@ -81,8 +80,8 @@ impl Endpoint {
     }
 }
 
-fn count(description: &str, default: u64, most: u64) -> Value {
-    json!({ "type": "integer", "description": description, "minimum": 1, "maximum": most, "default": default })
+fn count_schema(description: &str, default: u64, maximum: u64) -> Value {
+    json!({ "type": "integer", "description": description, "minimum": 1, "maximum": maximum, "default": default })
 }
 
 /// Named schemas as JSON.

@@ -40,7 +40,6 @@ pub(super) const ERRORS: &[(&str, &str)] = &[
     ("504", "The change may or may not have taken effect."),
 ];
 
-/// The whole document.
 pub(super) fn document() -> Value {
     let (paths, named) = paths();
     let error = |(status, description): &(&str, &str)| {

@@ -59,7 +59,7 @@ async fn across_hosts(
     let mut hosts: Vec<&str> = config.hosts.iter().map(|host| host.name.as_str()).collect();
     hosts.retain(|host| call.caller.hosts.allows(host));
     if hosts.is_empty() {
-        // This is refused with the reason.
+        // The caller has no hosts. Running the operation produces the proper refusal.
         return call.run(arguments.clone()).await;
     }
     let mut after = None;

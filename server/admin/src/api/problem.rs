@@ -91,7 +91,6 @@ impl IntoResponse for Problem {
     }
 }
 
-/// The response for a failure.
 pub fn problem(failure: &Failure) -> Response {
     Problem::from(failure.clone()).into_response()
 }

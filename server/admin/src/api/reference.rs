@@ -77,7 +77,7 @@ fn reference() -> Reference {
             is_paged: declaration.paging.is_some(),
             is_stream: declaration.streams,
             arguments,
-            result_type: kind(&output, &named),
+            result_type: describe_type(&output, &named),
             result: rows(&output, &named, ""),
         });
     }
@@ -109,7 +109,7 @@ fn rows(schema: &Value, named: &Map<String, Value>, prefix: &str) -> Vec<Row> {
         }
         all.push(Row {
             name: format!("{prefix}{name}"),
-            kind: kind(field, named),
+            kind: describe_type(field, named),
             is_required,
             description,
         });
@@ -119,20 +119,23 @@ fn rows(schema: &Value, named: &Map<String, Value>, prefix: &str) -> Vec<Row> {
 }
 
 /// A type in words.
-fn kind(schema: &Value, named: &Map<String, Value>) -> String {
+fn describe_type(schema: &Value, named: &Map<String, Value>) -> String {
     if let Some(inner) = referenced(schema, named).or(optional(schema)) {
-        return kind(inner, named);
+        return describe_type(inner, named);
     }
     if let Some(values) = schema["enum"].as_array() {
         let values: Vec<_> = values.iter().map(Value::to_string).collect();
         return values.join(" or ");
     }
     if let Some(items) = schema["prefixItems"].as_array() {
-        let items: Vec<_> = items.iter().map(|item| kind(item, named)).collect();
+        let items: Vec<_> = items
+            .iter()
+            .map(|item| describe_type(item, named))
+            .collect();
         return format!("[{}]", items.join(", "));
     }
     match type_of(schema) {
-        "array" => format!("array of {}", kind(&schema["items"], named)),
+        "array" => format!("array of {}", describe_type(&schema["items"], named)),
         "" if schema.get("allOf").or(schema.get("oneOf")).is_some() => "object".to_owned(),
         "" if schema.get("default") == Some(&Value::Null) => "null".to_owned(),
         "" => "any".to_owned(),

@@ -19,7 +19,6 @@ use super::finding::{Finding, Kind, Severity, Symptom};
 use super::handshake::{XMPP, handshake};
 use crate::operations::certificates::CertificateInfo;
 
-/// The timeout for probing a port.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Redirects that Let's Encrypt follows.
@@ -83,7 +82,6 @@ const FORBIDDEN: Kind = Kind {
     remedy: "add this DNS record: {domain}. 3600 IN CAA 0 issue \"{authority}\"",
 };
 
-/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[
     &FAILED,
     &CA_UNREACHABLE,
@@ -103,11 +101,11 @@ pub fn check_orders(all: &[CertificateInfo]) -> Vec<Finding> {
     failed.collect()
 }
 
-/// Reports obstacles to validation, for each public name that has no public certificate yet. `shown` lists the certificates that
-/// the running server presents.
-pub async fn check(dns: &Dns, config: &Config, shown: &[CertificateInfo]) -> Vec<Finding> {
+/// Reports obstacles to validation, for each public name that has no public certificate yet. `presented` lists the certificates
+/// that the running server presents.
+pub async fn check(dns: &Dns, config: &Config, presented: &[CertificateInfo]) -> Vec<Finding> {
     let is_wanted = |one: &&CertificateInfo| one.from.as_deref() == Some("local");
-    let names = shown.iter().filter(is_wanted);
+    let names = presented.iter().filter(is_wanted);
     let names: Vec<_> = names.filter(|one| dns.can_know(&one.name)).collect();
     if names.is_empty() || !config.acme.agree_terms {
         return Vec::new();
@@ -120,17 +118,17 @@ pub async fn check(dns: &Dns, config: &Config, shown: &[CertificateInfo]) -> Vec
         findings.push(CA_UNREACHABLE.found(&values));
     }
     for one in names {
-        let found = find(dns, config, one).await;
+        let found = check_reachable(dns, config, one).await;
         findings.extend(found);
         let records = caa(dns, &one.name).await;
         let allowed = authority.as_deref().unwrap_or_default();
-        findings.extend(judge_caa(&one.name, &records, allowed));
+        findings.extend(check_caa(&one.name, &records, allowed));
     }
     findings
 }
 
 /// Tries to reach a name as the CA would.
-async fn find(dns: &Dns, config: &Config, one: &CertificateInfo) -> Option<Finding> {
+async fn check_reachable(dns: &Dns, config: &Config, one: &CertificateInfo) -> Option<Finding> {
     let port = match config.acme.proof() {
         Proof::Dns01 => return None,
         Proof::Http01 => 80,
@@ -160,8 +158,8 @@ async fn probe(
     };
     let is_ours = async {
         if port != 80 {
-            let (_, shown) = handshake(socket, name, Some(XMPP)).await.ok()?;
-            return Some(one.ends_at(shown.not_after));
+            let (_, presented) = handshake(socket, name, Some(XMPP)).await.ok()?;
+            return Some(one.ends_at(presented.not_after));
         }
         let url = format!("http://{name}{}", acme::NO_PROOF_PATH);
         let answer = follow(dns, socket, url.parse().ok()?).await?;
@@ -175,7 +173,7 @@ async fn probe(
 
 /// Connects as Let's Encrypt does: by IPv6, and by IPv4 only if that fails. Returns the last attempt.
 async fn connect(addresses: &[IpAddr], port: u16) -> Option<(IpAddr, Result<TcpStream, String>)> {
-    let first = |is_six| addresses.iter().find(|one| one.is_ipv6() == is_six);
+    let first = |is_ipv6| addresses.iter().find(|one| one.is_ipv6() == is_ipv6);
     let mut last = None;
     for &address in [first(true), first(false)].into_iter().flatten() {
         let reason = match timeout(PROBE_TIMEOUT, TcpStream::connect((address, port))).await {
@@ -279,8 +277,8 @@ async fn caa(dns: &Dns, name: &str) -> BTreeMap<String, Vec<String>> {
     }
 }
 
-/// `authority` lists the domains that identify the CA in CAA records.
-fn judge_caa(
+/// Reports CAA records that forbid the CA to issue for `name`. `authority` lists the domains that identify the CA.
+fn check_caa(
     name: &str,
     records: &BTreeMap<String, Vec<String>>,
     authority: &[String],
@@ -306,7 +304,7 @@ mod tests {
     #[test]
     fn a_caa_record_forbids_all_that_it_does_not_name() {
         let own = ["letsencrypt.org".to_owned()];
-        let judge = |records| judge_caa("a.example.org", &records, &own);
+        let judge = |records| check_caa("a.example.org", &records, &own);
         assert_eq!(judge(BTreeMap::new()), None);
         // There are only records with other tags, such as `iodef`.
         assert_eq!(judge(records("example.org", &[])), None);
@@ -322,13 +320,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_port_that_is_closed_or_another_server_is_found() {
+    async fn reports_a_closed_port_and_a_foreign_server() {
         let one = CertificateInfo {
             name: "a.example.org".to_owned(),
             ..CertificateInfo::default()
         };
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let place = listener.local_addr().unwrap();
+        let address = listener.local_addr().unwrap();
         let answers = async {
             let (mut socket, _) = listener.accept().await.unwrap();
             socket
@@ -337,12 +335,12 @@ mod tests {
                 .unwrap();
         };
         // It is never queried: nothing redirects.
-        let dns = Dns::new(Some(place)).unwrap();
-        let addresses = [place.ip()];
-        let (found, ()) = tokio::join!(probe(&dns, &one, &addresses, place.port()), answers);
+        let dns = Dns::new(Some(address)).unwrap();
+        let addresses = [address.ip()];
+        let (found, ()) = tokio::join!(probe(&dns, &one, &addresses, address.port()), answers);
         assert_eq!(found.unwrap().id, "proof-name-elsewhere");
         drop(listener);
-        let found = probe(&dns, &one, &addresses, place.port()).await;
+        let found = probe(&dns, &one, &addresses, address.port()).await;
         assert_eq!(found.unwrap().id, "proof-port-closed");
     }
 

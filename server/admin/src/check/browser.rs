@@ -29,7 +29,6 @@ pub struct Browser<'a> {
     pub now: i64,
 }
 
-/// An HTTP response.
 #[derive(Debug)]
 pub struct Answer {
     pub status: StatusCode,
@@ -67,15 +66,16 @@ impl Browser<'_> {
     ///
     /// # Errors
     /// As [`Browser::get`].
-    pub async fn may_post(&self, address: &str) -> Result<Answer, String> {
+    pub async fn preflight_post(&self, address: &str) -> Result<Answer, String> {
         let address: Uri = address
             .parse()
             .map_err(|_| "the URL is invalid".to_owned())?;
-        let wish = [
+        let preflight_headers = [
             (header::ACCESS_CONTROL_REQUEST_METHOD, "POST"),
             (header::ACCESS_CONTROL_REQUEST_HEADERS, "content-type"),
         ];
-        self.ask(Method::OPTIONS, &address, &wish, "").await
+        self.ask(Method::OPTIONS, &address, &preflight_headers, "")
+            .await
     }
 
     /// Sends one request, without following redirects.
@@ -132,15 +132,15 @@ impl Browser<'_> {
         if addresses.is_empty() {
             return Err(format!("{host} has no A or AAAA record"));
         }
-        let places = addresses.into_iter().map(|one| SocketAddr::new(one, port));
-        let places: Vec<_> = places.collect();
+        let socket_addresses = addresses.into_iter().map(|one| SocketAddr::new(one, port));
+        let socket_addresses: Vec<_> = socket_addresses.collect();
         let text = |error: &dyn std::error::Error| error.to_string();
-        let socket = TcpStream::connect(&places[..]);
+        let socket = TcpStream::connect(&socket_addresses[..]);
         let socket = socket.await.map_err(|error| text(&error))?;
-        let (socket, shown) = handshake(socket, host, Some("http/1.1"))
+        let (socket, presented) = handshake(socket, host, Some("http/1.1"))
             .await
             .map_err(|error| text(&error))?;
-        if let Some(fault) = shown.fault(host, self.now) {
+        if let Some(fault) = presented.fault(host, self.now) {
             return Err(format!("its certificate {fault}"));
         }
         let (mut sender, connection) = http1::handshake(TokioIo::new(socket))
@@ -163,7 +163,6 @@ impl Browser<'_> {
     }
 }
 
-/// Replaces the path of a URL.
 fn with_path(address: &Uri, path: &str) -> Option<Uri> {
     let mut parts = address.clone().into_parts();
     parts.path_and_query = path.parse().ok();

@@ -48,7 +48,6 @@ const REFUSED: Kind = Kind {
              `static-auth-secret`, and that both clocks are right",
 };
 
-/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[&NO_ADDRESS, &BEHIND_NAT, &UNREACHABLE, &REFUSED];
 
 fn ports(config: &Config) -> String {

@@ -17,7 +17,7 @@ use super::permissions;
 
 /// Renewal is overdue when less than a certificate's lifetime divided by this is left. Automatic renewal starts when a third is
 /// left, whether that is a month or two days.
-const RENEWED_PART: i64 = 6;
+const OVERDUE_DIVISOR: i64 = 6;
 
 const MISSING: Kind = Kind {
     id: "certificate-missing",
@@ -57,7 +57,7 @@ const DIRECTORY: Kind = Kind {
     remedy: "make the directory readable for the server's user; `ls -ld {directory}` shows its permissions",
 };
 
-const PASSED_OVER: Kind = Kind {
+const UNUSED_FILE: Kind = Kind {
     id: "certificate-file-unused",
     severity: Severity::Note,
     symptom: Symptom::Certificates,
@@ -85,7 +85,7 @@ const EXPIRED: Kind = Kind {
              reload`",
 };
 
-const ENDS_SOON: Kind = Kind {
+const EXPIRES_SOON: Kind = Kind {
     id: "certificate-ends-soon",
     severity: Severity::Warning,
     symptom: Symptom::Certificates,
@@ -133,16 +133,15 @@ const KEY_SLOW: Kind = Kind {
              `--key-type ecdsa`)",
 };
 
-/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[
     &MISSING,
     &LOCAL,
     &UNREADABLE,
     &DIRECTORY,
-    &PASSED_OVER,
+    &UNUSED_FILE,
     &KEY_READABLE,
     &EXPIRED,
-    &ENDS_SOON,
+    &EXPIRES_SOON,
     &NOT_YET,
     &CHAIN,
     &KEY_WEAK,
@@ -178,33 +177,33 @@ pub fn check(config: &Config, now: i64, ordered: &[String]) -> Vec<Finding> {
         let kind = if file.is_fault {
             &UNREADABLE
         } else {
-            &PASSED_OVER
+            &UNUSED_FILE
         };
         let path = file.path.display();
         kind.found(&[("file", &path), ("reason", &file.reason), ("user", &user)])
     });
     let mut findings: Vec<_> = passed_over.collect();
     let keys = found.usable.iter().flat_map(|one| &one.key_files);
-    let open: BTreeSet<_> = keys
+    let world_readable: BTreeSet<_> = keys
         .filter(|file| permissions::is_open_to_all(file))
         .collect();
     let readable =
         |file: &PathBuf| KEY_READABLE.found(&[("file", &file.display()), ("user", &user)]);
-    findings.extend(open.into_iter().map(readable));
-    findings.extend(judge_hosts(config, &found, now, ordered));
+    findings.extend(world_readable.into_iter().map(readable));
+    findings.extend(host_findings(config, &found, now, ordered));
     findings
 }
 
-/// The same without the findings about files that no host uses.
+/// Like [`check`], but without the findings about files that no host uses.
 pub(super) fn check_hosts(config: &Config, now: i64, ordered: &[String]) -> Vec<Finding> {
     let time = SystemTime::UNIX_EPOCH + Duration::from_secs(now.unsigned_abs());
     match Directory::read(config, time) {
-        Ok(found) => judge_hosts(config, &found, now, ordered),
+        Ok(found) => host_findings(config, &found, now, ordered),
         Err(_) => check(config, now, ordered),
     }
 }
 
-fn judge_hosts(config: &Config, found: &Directory, now: i64, ordered: &[String]) -> Vec<Finding> {
+fn host_findings(config: &Config, found: &Directory, now: i64, ordered: &[String]) -> Vec<Finding> {
     let (directory, mut findings) = (config.certificate_directory(), Vec::new());
     for host in &config.hosts {
         let values: [(&str, &dyn std::fmt::Display); 2] =
@@ -212,7 +211,9 @@ fn judge_hosts(config: &Config, found: &Directory, now: i64, ordered: &[String])
         let name = eider_tls::ascii(&host.name);
         match found.shown(&name) {
             _ if ordered.contains(&name) => {}
-            Some(shown) => findings.extend(judge(config, shown, &host.name, now)),
+            Some(presented) => {
+                findings.extend(check_certificate(config, presented, &host.name, now))
+            }
             None if !config.tls.local_authority => findings.push(MISSING.found(&values)),
             None if is_public(&host.name) => findings.push(LOCAL.found(&values)),
             None => {}
@@ -221,11 +222,11 @@ fn judge_hosts(config: &Config, found: &Directory, now: i64, ordered: &[String])
     findings
 }
 
-fn judge(config: &Config, shown: &Usable, host: &str, now: i64) -> Vec<Finding> {
-    let Some(info) = info(shown) else {
+fn check_certificate(config: &Config, presented: &Usable, host: &str, now: i64) -> Vec<Finding> {
+    let Some(info) = inspect(presented) else {
         return Vec::new();
     };
-    let file = shown.source.display();
+    let file = presented.source.display();
     let days = (info.not_after - now).abs() / 86_400;
     let issuer = info.missing_issuer.as_deref().unwrap_or_default();
     let directory = config.certificate_directory();
@@ -240,8 +241,8 @@ fn judge(config: &Config, shown: &Usable, host: &str, now: i64) -> Vec<Finding> 
     let mut kinds = Vec::new();
     if info.not_after < now {
         kinds.push(&EXPIRED);
-    } else if (info.not_after - now) * RENEWED_PART < info.not_after - info.not_before {
-        kinds.push(&ENDS_SOON);
+    } else if (info.not_after - now) * OVERDUE_DIVISOR < info.not_after - info.not_before {
+        kinds.push(&EXPIRES_SOON);
     }
     if info.not_before > now {
         kinds.push(&NOT_YET);
@@ -257,8 +258,11 @@ fn judge(config: &Config, shown: &Usable, host: &str, now: i64) -> Vec<Finding> 
     kinds.into_iter().map(|kind| kind.found(&values)).collect()
 }
 
-fn info(shown: &Usable) -> Option<Inspected> {
-    let parsed = shown.chain.iter().map(|der| X509Certificate::from_der(der));
+fn inspect(presented: &Usable) -> Option<Inspected> {
+    let parsed = presented
+        .chain
+        .iter()
+        .map(|der| X509Certificate::from_der(der));
     let parsed = parsed.map(|read| read.map(|(_, certificate)| certificate));
     let chain: Vec<X509Certificate<'_>> = parsed.collect::<Result<_, _>>().ok()?;
     let leaf = chain.first()?;

@@ -26,7 +26,7 @@ const LOOPBACK: Kind = Kind {
              the server",
 };
 
-const WAITS: Kind = Kind {
+const STILL_STARTING: Kind = Kind {
     id: "member-waits",
     severity: Severity::Error,
     symptom: Symptom::Members,
@@ -56,7 +56,7 @@ const UNREACHABLE: Kind = Kind {
              `eider check` again",
 };
 
-const UNHEARD: Kind = Kind {
+const PARTITIONED: Kind = Kind {
     id: "member-unheard",
     severity: Severity::Error,
     symptom: Symptom::Members,
@@ -93,7 +93,7 @@ const NO_FAILURE_TOLERATED: Kind = Kind {
              status` shows",
 };
 
-const NO_FILES: Kind = Kind {
+const NO_UPLOAD_STORE: Kind = Kind {
     id: "members-take-no-files",
     severity: Severity::Note,
     symptom: Symptom::Members,
@@ -103,23 +103,22 @@ const NO_FILES: Kind = Kind {
              members",
 };
 
-/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[
     &LOOPBACK,
-    &WAITS,
+    &STILL_STARTING,
     &NOBODY_SERVES,
     &UNREACHABLE,
-    &UNHEARD,
+    &PARTITIONED,
     &DOWN,
     &NOT_JOINED,
     &NO_FAILURE_TOLERATED,
-    &NO_FILES,
+    &NO_UPLOAD_STORE,
 ];
 
 /// Checks the configuration of a member.
 pub fn check_configuration(config: &Config) -> Vec<Finding> {
     let no_files = config.upload_place().is_none();
-    let no_files = no_files.then(|| NO_FILES.found(&[]));
+    let no_files = no_files.then(|| NO_UPLOAD_STORE.found(&[]));
     loopback_address(config)
         .into_iter()
         .chain(no_files)
@@ -140,19 +139,19 @@ fn loopback_address(config: &Config) -> Option<Finding> {
     is_unreachable.then(|| LOOPBACK.found(&[("address", address), ("database", database)]))
 }
 
-/// A member that has not started.
-pub fn waits(failure: &Failure) -> Finding {
-    WAITS.found(&[("reason", failure)])
+/// The finding for a member that is still waiting to start.
+pub fn still_starting(failure: &Failure) -> Finding {
+    STILL_STARTING.found(&[("reason", failure)])
 }
 
-/// The cluster has no keeper, or the home of some accounts does not respond.
+/// The finding for a cluster in which no member currently serves some accounts or services.
 pub fn nobody_serves() -> Finding {
     NOBODY_SERVES.found(&[])
 }
 
 /// Checks the cluster status that the running server reports, and connects to the other members.
 pub async fn check(status: &ClusterStatus) -> Vec<Finding> {
-    let mut findings = judge(status);
+    let mut findings = check_status(status);
     let others = status.members.iter();
     let others = others.filter(|one| one.role != "removed" && one.member != status.member);
     findings.extend(join_all(others.map(probe)).await.into_iter().flatten());
@@ -160,20 +159,20 @@ pub async fn check(status: &ClusterStatus) -> Vec<Finding> {
     findings
 }
 
-fn judge(status: &ClusterStatus) -> Vec<Finding> {
+fn check_status(status: &ClusterStatus) -> Vec<Finding> {
     let mut findings = Vec::new();
     if status.home.is_none() {
         findings.push(nobody_serves());
     }
-    let stay = status.members.iter().filter(|one| one.role != "removed");
-    let (up, down): (Vec<_>, Vec<_>) = stay.partition(|member| member.up);
+    let remaining = status.members.iter().filter(|one| one.role != "removed");
+    let (up, down): (Vec<_>, Vec<_>) = remaining.partition(|member| member.up);
     if status.deaths_borne == 0 {
         let members = up.len() + down.len();
         findings.push(NO_FAILURE_TOLERATED.found(&[("up", &up.len()), ("members", &members)]));
     }
     let name = |one: &ClusterMember| format!("{} ({})", one.member, one.address);
     for (one, other) in status.gaps() {
-        findings.push(UNHEARD.found(&[("member", &name(one)), ("other", &name(other))]));
+        findings.push(PARTITIONED.found(&[("member", &name(one)), ("other", &name(other))]));
     }
     findings
 }
@@ -249,7 +248,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn members_that_are_gone_are_told_from_those_that_are_cut_off() {
+    async fn distinguishes_stopped_members_from_unreachable_ones() {
         let here = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let open = here.local_addr().unwrap().to_string();
         let shut = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -284,20 +283,24 @@ mod tests {
     }
 
     #[test]
-    fn members_that_do_not_hear_each_other_are_found_from_a_third() {
-        let mut deaf = member("b", "b:1", true);
-        deaf.about = Some(About {
+    fn reports_a_partition_between_two_other_members() {
+        let mut partitioned = member("b", "b:1", true);
+        partitioned.about = Some(About {
             unheard: ["c", "gone"].map(str::to_owned).into(),
             ..About::default()
         });
-        let all = vec![member("a", "a:1", true), deaf, member("c", "c:1", true)];
-        let found = judge(&status(all, 1));
+        let all = vec![
+            member("a", "a:1", true),
+            partitioned,
+            member("c", "c:1", true),
+        ];
+        let found = check_status(&status(all, 1));
         assert_eq!(ids(&found), ["member-unheard"]);
         assert!(found[0].what.contains("b (b:1) and c (c:1)"), "{found:?}");
     }
 
     #[test]
-    fn a_member_on_loopback_is_found_where_the_database_is_elsewhere() {
+    fn reports_a_loopback_address_if_the_database_is_remote() {
         let found = |address: Option<&str>, dsn: &str| {
             let mut config = Config::default();
             config.storage.engine = Engine::Postgres;

@@ -101,7 +101,6 @@ const PROXY_HEADER_UNSET: Kind = Kind {
              header), then run `eider reload`",
 };
 
-/// The kinds of finding that this module reports.
 pub(crate) const KINDS: &[&Kind] = &[
     &INVALID,
     &IGNORED,
@@ -115,7 +114,7 @@ pub(crate) const KINDS: &[&Kind] = &[
     &PROXY_HEADER_UNSET,
 ];
 
-/// A configuration that cannot be used.
+/// The findings for an invalid configuration.
 pub fn invalid(problems: &[Problem]) -> Vec<Finding> {
     problems
         .iter()
@@ -126,8 +125,8 @@ pub fn invalid(problems: &[Problem]) -> Vec<Finding> {
 /// Checks a configuration that can be used, and the file it came from.
 pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
     let mut findings = Vec::new();
-    findings.extend(file.and_then(|file| readable(config, file)));
-    findings.extend(directory(&config.data_directory));
+    findings.extend(file.and_then(|file| check_file_permissions(config, file)));
+    findings.extend(check_data_directory(&config.data_directory));
     findings.extend(super::push::check(config));
     for ignored in config.ignored() {
         findings.push(IGNORED.found(&[("key", &ignored.key), ("reason", &ignored.reason)]));
@@ -163,28 +162,28 @@ pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
 }
 
 /// Reports a configuration file that contains a secret and is readable by all local users.
-fn readable(config: &Config, file: &Path) -> Option<Finding> {
+fn check_file_permissions(config: &Config, file: &Path) -> Option<Finding> {
     let text = text::decode(std::fs::read(file).ok()?).ok()?;
     let values = toml::Value::Table(text.parse().ok()?);
-    let holds = |section: &toml::Value, key: &String| {
+    let has_secret = |section: &toml::Value, key: &String| {
         let value = key.split('.').try_fold(section, |at, name| at.get(name));
         let text = value.map(|value| value.as_str().unwrap_or_default());
         // A reference to an external secret is not itself secret.
         text.is_some_and(|text| !text.starts_with(SECRET_REFERENCE))
     };
-    let (hosts, of_host) = (
+    let (hosts, host_keys) = (
         values.get("hosts").and_then(toml::Value::as_array),
         host_secret_keys(),
     );
     let mut hosts = hosts.into_iter().flatten();
-    let secret = secret_keys().iter().any(|key| holds(&values, key))
-        || hosts.any(|host| of_host.iter().any(|key| holds(host, key)));
+    let secret = secret_keys().iter().any(|key| has_secret(&values, key))
+        || hosts.any(|host| host_keys.iter().any(|key| has_secret(host, key)));
     let user = permissions::server_user(config);
     let finding = || FILE_READABLE.found(&[("file", &file.display()), ("user", &user)]);
     (secret && permissions::is_open_to_all(file)).then(finding)
 }
 
-fn directory(directory: &Path) -> Option<Finding> {
+fn check_data_directory(directory: &Path) -> Option<Finding> {
     if !directory.exists() {
         return Some(DIRECTORY_MISSING.found(&[("directory", &directory.display())]));
     }
@@ -207,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn finds_what_configurations_leave_open() {
+    fn reports_incomplete_and_risky_settings() {
         let data_directory = std::env::temp_dir();
         let config = Config {
             data_directory,
@@ -241,14 +240,19 @@ mod tests {
             |mode| std::fs::set_permissions(&file, std::fs::Permissions::from_mode(mode)).unwrap();
         let config = Config::default();
         mode(0o644);
-        assert!(readable(&config, &file).unwrap().remedy.contains("`chown "));
+        assert!(
+            check_file_permissions(&config, &file)
+                .unwrap()
+                .remedy
+                .contains("`chown ")
+        );
         // Like a packaged file, which belongs to root and the server's group.
         for closed in [0o640, 0o600] {
             mode(closed);
-            assert!(readable(&config, &file).is_none());
+            assert!(check_file_permissions(&config, &file).is_none());
         }
         mode(0o644);
-        for (text, holds) in [
+        for (text, has_secret) in [
             ("[first_account]\npassword = \"x\"\n", true),
             ("[uploads.bucket]\nsecret_key = \"x\"\n", true),
             ("[[hosts]]\nsource.ldap.bind_password = \"x\"\n", true),
@@ -256,14 +260,18 @@ mod tests {
             ("[storage]\ndsn = \"aws-secret:x\"\n", false),
         ] {
             std::fs::write(&file, text).unwrap();
-            assert_eq!(readable(&config, &file).is_some(), holds, "{text}");
+            assert_eq!(
+                check_file_permissions(&config, &file).is_some(),
+                has_secret,
+                "{text}"
+            );
         }
         std::fs::remove_file(file).unwrap();
     }
 
     #[test]
     fn finds_a_missing_directory() {
-        let missing = directory(Path::new("/nonexistent/eider")).unwrap();
+        let missing = check_data_directory(Path::new("/nonexistent/eider")).unwrap();
         assert_eq!(missing.id, "data-directory-missing");
     }
 }

@@ -66,7 +66,7 @@ const NOT_DURABLE: Kind = Kind {
              'select pg_reload_conf()'`",
 };
 
-const PRIMARY_ALONE: Kind = Kind {
+const NO_STANDBY: Kind = Kind {
     id: "database-primary-alone",
     severity: Severity::Note,
     symptom: Symptom::Messages,
@@ -75,7 +75,7 @@ const PRIMARY_ALONE: Kind = Kind {
     remedy: "add a standby, and set synchronous_standby_names on the primary",
 };
 
-const PRIMARY_NOT_ALONE: Kind = Kind {
+const MANAGED_STANDBY: Kind = Kind {
     id: "database-standby-as-configured",
     severity: Severity::Note,
     symptom: Symptom::Messages,
@@ -148,7 +148,6 @@ const NOT_ALL_CHECKED: Kind = Kind {
     remedy: "list all accounts with `eider user list --host {host} --limit NUMBER`",
 };
 
-/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[
     &UNREACHABLE,
     &READ_ONLY,
@@ -156,8 +155,8 @@ pub const KINDS: &[&Kind] = &[
     &SCHEMA_NEW,
     &SCHEMA_OLD,
     &NOT_DURABLE,
-    &PRIMARY_ALONE,
-    &PRIMARY_NOT_ALONE,
+    &NO_STANDBY,
+    &MANAGED_STANDBY,
     &SLOW,
     &REPLICA,
     &CONNECTIONS,
@@ -177,7 +176,7 @@ pub fn check_complete(host: &str, listed: usize) -> Option<Finding> {
         .then(|| NOT_ALL_CHECKED.found(&[("host", &host), ("count", &count)]))
 }
 
-/// A database that does not answer.
+/// The finding for a database that does not answer.
 pub fn unreachable(failure: &Failure) -> Finding {
     UNREACHABLE.found(&[("reason", failure)])
 }
@@ -193,7 +192,7 @@ pub fn check(info: &DatabaseInfo, standby: Standby) -> Vec<Finding> {
     let max = info.connections_max.unwrap_or(u32::MAX);
     let needed = wanted.saturating_add(others);
     let postgres = info.engine == "postgres";
-    let is_alone = postgres && !info.survives_primary;
+    let lacks_standby = postgres && !info.survives_primary;
     let values: [(&str, &dyn std::fmt::Display); 10] = [
         ("encoding", &info.encoding),
         ("schema", &info.schema_version),
@@ -218,8 +217,11 @@ pub fn check(info: &DatabaseInfo, standby: Standby) -> Vec<Finding> {
         (info.schema_version < info.schema_expected, &SCHEMA_OLD),
         // SQLite reports its own problems.
         (postgres && !info.durable, &NOT_DURABLE),
-        (is_alone && standby == Standby::Visible, &PRIMARY_ALONE),
-        (is_alone && standby == Standby::Managed, &PRIMARY_NOT_ALONE),
+        (lacks_standby && standby == Standby::Visible, &NO_STANDBY),
+        (
+            lacks_standby && standby == Standby::Managed,
+            &MANAGED_STANDBY,
+        ),
         (info.latency_us > SLOW_US, &SLOW),
         (needed > max, &CONNECTIONS),
     ];
@@ -350,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn a_standby_that_nobody_sees_is_believed() {
+    fn a_managed_standby_is_assumed_to_exist() {
         let alone = DatabaseInfo {
             survives_primary: false,
             ..good()

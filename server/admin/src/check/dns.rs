@@ -92,7 +92,6 @@ const TARGET_NO_ADDRESS: Kind = Kind {
     remedy: "add this DNS record: {target}. 3600 IN A SERVER_IP",
 };
 
-/// The kinds of finding that this module reports.
 pub(crate) const KINDS: &[&Kind] = &[
     &UNREACHABLE,
     &NO_ADDRESS,
@@ -142,13 +141,13 @@ pub async fn check(dns: &Dns, config: &Config) -> Vec<Finding> {
     let mut findings = Vec::new();
     let hosts = config.hosts.iter().map(|host| &host.name);
     for host in hosts.filter(|host| dns.can_know(host)) {
-        let mut records = ask(dns, host).await;
+        let mut records = look_up_records(dns, host).await;
         if config.public_name.is_some() {
             let name = config.server_name(host);
             let found = dns.addresses(&name).await;
             records.addresses.insert(name, found);
         }
-        findings.extend(judge(config, host, &records));
+        findings.extend(check_records(config, host, &records));
     }
     findings
 }
@@ -177,14 +176,15 @@ fn srv_line(record: &str, priority: u16, port: u16, target: &str) -> String {
     format!("{record}. 3600 IN SRV {priority} 5 {port} {target}.")
 }
 
-/// The public name; else where clients are already sent, because the host's own name may be a website's.
+/// The target for suggested SRV records. Without `public_name`, an existing client record's target is preferred, because the
+/// host's own name may point to a website.
 fn target(config: &Config, host: &str, client: &[Srv]) -> String {
     let mut known = client.iter().map(|srv| &srv.target);
     let known = known.find(|target| config.public_name.is_none() && !target.is_empty());
     known.cloned().unwrap_or_else(|| config.server_name(host))
 }
 
-async fn ask(dns: &Dns, host: &str) -> Records {
+async fn look_up_records(dns: &Dns, host: &str) -> Records {
     let mut records = Records::default();
     let mut names = vec![host.to_owned()];
     for (service, ..) in SERVICES {
@@ -215,7 +215,7 @@ async fn services(dns: &Dns, name: &str) -> Result<Vec<Srv>, String> {
     Ok(found.collect())
 }
 
-fn judge(config: &Config, host: &str, records: &Records) -> Vec<Finding> {
+fn check_records(config: &Config, host: &str, records: &Records) -> Vec<Finding> {
     let failed = records
         .services
         .values()
@@ -260,12 +260,12 @@ fn judge(config: &Config, host: &str, records: &Records) -> Vec<Finding> {
             }
         }
     }
-    findings.extend(judge_addresses(&config.server_name(host), records));
+    findings.extend(check_addresses(&config.server_name(host), records));
     findings
 }
 
-/// The server's name needs an address only if clients are not sent elsewhere.
-fn judge_addresses(server: &str, records: &Records) -> Option<Finding> {
+/// Checks the A and AAAA records of the name that clients connect to: the first SRV target, or else `server`.
+fn check_addresses(server: &str, records: &Records) -> Option<Finding> {
     let client = records.services.get(CLIENT)?.as_ref().ok()?;
     let name = client.first().map_or(server, |srv| srv.target.as_str());
     match records.addresses.get(name)? {

@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::finding::{Finding, Kind, Severity, Symptom};
-use super::listeners::{PROBE_TIMEOUT, can_open, reachable};
+use super::listeners::{PROBE_TIMEOUT, check_bind, probe_address};
 
 const NO_ADDRESS: Kind = Kind {
     id: "file-proxy-no-address",
@@ -22,7 +22,7 @@ const NO_ADDRESS: Kind = Kind {
     remedy: "set `file_proxy.name` to a name or address that leads to this machine, then run `eider reload`",
 };
 
-const MUTE: Kind = Kind {
+const UNRESPONSIVE: Kind = Kind {
     id: "file-proxy-mute",
     severity: Severity::Warning,
     symptom: Symptom::Ports,
@@ -31,8 +31,7 @@ const MUTE: Kind = Kind {
     remedy: "restart the server if you have changed `[file_proxy]`; `eider status` lists the open ports",
 };
 
-/// The kinds of finding that this module reports.
-pub const KINDS: &[&Kind] = &[&NO_ADDRESS, &MUTE];
+pub const KINDS: &[&Kind] = &[&NO_ADDRESS, &UNRESPONSIVE];
 
 /// Sends a SOCKS5 greeting. A connection from `proxy_networks` starts with a PROXY protocol header.
 async fn greet(address: SocketAddr, config: &Config) -> io::Result<()> {
@@ -59,13 +58,13 @@ pub async fn check(config: &Config, running: bool) -> Vec<Finding> {
     let addresses = config.file_proxy.accepting().socket_addresses();
     let addresses = addresses.unwrap_or_default();
     let Some(first) = addresses.first().filter(|_| running) else {
-        findings.extend(can_open(&addresses));
+        findings.extend(check_bind(&addresses));
         return findings;
     };
-    let address = reachable(*first, false);
+    let address = probe_address(*first, false);
     let greeted = timeout(PROBE_TIMEOUT, greet(address, config)).await;
     if let Err(reason) = greeted.unwrap_or_else(|elapsed| Err(elapsed.into())) {
-        findings.push(MUTE.found(&[("address", &address), ("reason", &reason)]));
+        findings.push(UNRESPONSIVE.found(&[("address", &address), ("reason", &reason)]));
     }
     findings
 }

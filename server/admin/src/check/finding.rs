@@ -54,7 +54,6 @@ impl Symptom {
         Self::Members,
     ];
 
-    /// The heading on the page.
     pub fn heading(self) -> &'static str {
         match self {
             Self::Start => "The server does not start, or ignores its configuration",
@@ -75,7 +74,6 @@ impl Symptom {
 pub struct Kind {
     /// The stable identifier for scripts.
     pub id: &'static str,
-    /// How bad it is.
     pub severity: Severity,
     /// Where the page shows it.
     pub symptom: Symptom,
@@ -113,7 +111,6 @@ fn fill(template: &str, values: &[(&str, &dyn Display)]) -> String {
 pub struct Finding {
     /// The stable identifier for scripts.
     pub id: &'static str,
-    /// How bad it is.
     pub severity: Severity,
     /// What is wrong.
     pub what: String,
@@ -124,7 +121,6 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// See [`FindingInfo::line`].
     pub fn line(&self) -> String {
         FindingInfo::from(self.clone()).line()
     }

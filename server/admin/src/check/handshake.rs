@@ -122,10 +122,10 @@ pub async fn handshake(
     let leaf = recorder.leaf.lock().take();
     let leaf = leaf.ok_or_else(|| other(&"no certificate"))?;
     let (_, leaf) = X509Certificate::from_der(&leaf).map_err(|error| other(&error))?;
-    let shown = PresentedCertificate {
+    let presented = PresentedCertificate {
         names: eider_tls::dns_names(&leaf),
         not_before: leaf.validity().not_before.timestamp(),
         not_after: leaf.validity().not_after.timestamp(),
     };
-    Ok((stream, shown))
+    Ok((stream, presented))
 }

@@ -23,7 +23,6 @@ const REFUSING: Kind = Kind {
     remedy: "fix its target, then run `eider hook test {hook}`",
 };
 
-/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[&FAILING, &REFUSING];
 
 /// Reports each hook whose last call failed.

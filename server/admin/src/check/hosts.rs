@@ -45,7 +45,6 @@ const ERASING: Kind = Kind {
     remedy: "run `eider host remove {host} --erase`",
 };
 
-/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[&INVALID, &SHADOWED, &ERASING];
 
 /// Adds the server's stored hosts to a configuration that was read from the file, so that all checks cover them.
@@ -93,11 +92,11 @@ pub(crate) async fn check_one(
     config.hosts.retain(|host| host.name == name);
     let mut ordered = Vec::new();
     if let Some(live) = &context.commands.live {
-        let mut shown = crate::operations::certificates::list(&config, &live.tls)
+        let mut presented = crate::operations::certificates::list(&config, &live.tls)
             .await
             .unwrap_or_default();
-        shown.retain(|one| one.from.as_deref() == Some("ordered"));
-        ordered.extend(shown.into_iter().map(|one| one.name));
+        presented.retain(|one| one.from.as_deref() == Some("ordered"));
+        ordered.extend(presented.into_iter().map(|one| one.name));
     }
     let (name, now) = (name.to_owned(), clock::now());
     let findings = tokio::task::spawn_blocking(move || {

@@ -15,7 +15,6 @@ use super::finding::{Finding, Kind, Severity, Symptom};
 use super::handshake::{XMPP, XMPP_SERVER, handshake};
 use crate::protocol::Failure;
 
-/// The timeout for probing a listener.
 pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 const NOT_RUNNING: Kind = Kind {
@@ -27,7 +26,7 @@ const NOT_RUNNING: Kind = Kind {
     remedy: "run `eider serve`, or `systemctl start eider` with systemd; `journalctl -u eider -e` shows why it stopped",
 };
 
-const UNASKED: Kind = Kind {
+const STATUS_UNAVAILABLE: Kind = Kind {
     id: "server-not-asked",
     severity: Severity::Error,
     symptom: Symptom::Start,
@@ -45,7 +44,7 @@ const REFUSED: Kind = Kind {
     remedy: "restart the server if you have changed a listener; `eider status` shows its current state",
 };
 
-const MUTE: Kind = Kind {
+const UNRESPONSIVE: Kind = Kind {
     id: "listener-mute",
     severity: Severity::Error,
     symptom: Symptom::Ports,
@@ -110,7 +109,7 @@ const ONLY_LOOPBACK: Kind = Kind {
     remedy: "set `address = \"*\"` under `[[listeners.c2s]]`, then restart the server",
 };
 
-const NO_BROWSERS: Kind = Kind {
+const WEB_PORT_TAKEN: Kind = Kind {
     id: "web-port-taken",
     severity: Severity::Warning,
     symptom: Symptom::Web,
@@ -120,7 +119,7 @@ const NO_BROWSERS: Kind = Kind {
              restart the server",
 };
 
-const NO_SERVERS: Kind = Kind {
+const S2S_PORT_TAKEN: Kind = Kind {
     id: "server-port-taken",
     severity: Severity::Warning,
     symptom: Symptom::Ports,
@@ -130,7 +129,7 @@ const NO_SERVERS: Kind = Kind {
              restart the server",
 };
 
-const NO_COMPONENTS: Kind = Kind {
+const COMPONENT_PORT_TAKEN: Kind = Kind {
     id: "component-port-taken",
     severity: Severity::Warning,
     symptom: Symptom::Ports,
@@ -149,27 +148,26 @@ const HTTP_OPEN: Kind = Kind {
     remedy: "set `listeners.http.address = \"127.0.0.1\"` and restart the server, or block the port in the firewall",
 };
 
-/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[
     &NOT_RUNNING,
-    &UNASKED,
+    &STATUS_UNAVAILABLE,
     &REFUSED,
-    &MUTE,
+    &UNRESPONSIVE,
     &HANDSHAKE,
     &BAD_CERTIFICATE,
     &TAKEN,
     &FORBIDDEN,
     &NO_ADDRESS,
     &ONLY_LOOPBACK,
-    &NO_BROWSERS,
-    &NO_SERVERS,
-    &NO_COMPONENTS,
+    &WEB_PORT_TAKEN,
+    &S2S_PORT_TAKEN,
+    &COMPONENT_PORT_TAKEN,
     &HTTP_OPEN,
 ];
 
 /// Reports a server that is running but cannot be queried.
-pub fn unasked(failure: &Failure) -> Finding {
-    UNASKED.found(&[("reason", failure)])
+pub fn status_unavailable(failure: &Failure) -> Finding {
+    STATUS_UNAVAILABLE.found(&[("reason", failure)])
 }
 
 /// Connects to each listener if the server is running, and otherwise tries to bind its port. `now` is Unix time.
@@ -186,17 +184,19 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
         let ipv6_alone = config.listeners.is_ipv6_alone(listener);
         let first = addresses
             .first()
-            .map(|address| reachable(*address, ipv6_alone));
+            .map(|address| probe_address(*address, ipv6_alone));
         let found = if running {
-            answers(config, listener, first, now).await
+            probe_listener(config, listener, first, now).await
         } else {
-            can_open(&addresses).into_iter().collect()
+            check_bind(&addresses).into_iter().collect()
         };
         // The server starts even if it cannot open a default listener.
-        let is_away = |one: &Finding| [REFUSED.id, MUTE.id, TAKEN.id].contains(&one.id);
-        if config.listeners.is_unnamed(listener) && found.iter().any(is_away) {
+        let is_unavailable =
+            |one: &Finding| [REFUSED.id, UNRESPONSIVE.id, TAKEN.id].contains(&one.id);
+        if config.listeners.is_unnamed(listener) && found.iter().any(is_unavailable) {
             findings.extend(
-                without(config, listener).map(|kind| kind.found(&[("port", &accepting.port)])),
+                missing_listener_kind(config, listener)
+                    .map(|kind| kind.found(&[("port", &accepting.port)])),
             );
         } else {
             findings.extend(found);
@@ -221,7 +221,7 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
             findings.push(HTTP_OPEN.found(&[("address", &address)]));
         }
         if !running {
-            findings.extend(can_open(&addresses));
+            findings.extend(check_bind(&addresses));
         }
     }
     findings.extend(super::file_proxy::check(config, running).await);
@@ -229,18 +229,18 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
 }
 
 /// The finding for a default listener that could not be opened.
-fn without(config: &Config, listener: Listener) -> Option<&'static Kind> {
+fn missing_listener_kind(config: &Config, listener: Listener) -> Option<&'static Kind> {
     match listener {
-        Listener::C2s(_) | Listener::Web(_) => Some(&NO_BROWSERS),
+        Listener::C2s(_) | Listener::Web(_) => Some(&WEB_PORT_TAKEN),
         Listener::S2s(_) => {
-            (config.hosts.iter().any(|host| is_public(&host.name))).then_some(&NO_SERVERS)
+            (config.hosts.iter().any(|host| is_public(&host.name))).then_some(&S2S_PORT_TAKEN)
         }
-        Listener::Component(_) => (!config.components.is_empty()).then_some(&NO_COMPONENTS),
+        Listener::Component(_) => (!config.components.is_empty()).then_some(&COMPONENT_PORT_TAKEN),
     }
 }
 
 /// An unspecified address is reached over loopback.
-pub(super) fn reachable(address: SocketAddr, ipv6_alone: bool) -> SocketAddr {
+pub(super) fn probe_address(address: SocketAddr, ipv6_alone: bool) -> SocketAddr {
     let ip = match address.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
         IpAddr::V6(ip) if ip.is_unspecified() && ipv6_alone => IpAddr::V6(Ipv6Addr::LOCALHOST),
@@ -252,7 +252,7 @@ pub(super) fn reachable(address: SocketAddr, ipv6_alone: bool) -> SocketAddr {
 }
 
 /// Connects to the listener as a client of each host would, stopping before authentication.
-async fn answers(
+async fn probe_listener(
     config: &Config,
     listener: Listener,
     address: Option<SocketAddr>,
@@ -268,25 +268,32 @@ async fn answers(
         return findings;
     }
     let mode = match listener {
-        Listener::C2s(place) => Some(config.listeners.c2s[place].tls),
-        Listener::Web(place) => match config.listeners.web[place].tls {
+        Listener::C2s(index) => Some(config.listeners.c2s[index].tls),
+        Listener::Web(index) => match config.listeners.web[index].tls {
             WebTls::Direct => Some(TlsMode::Direct),
             WebTls::None => None,
         },
-        Listener::S2s(place) => Some(config.listeners.s2s[place].tls),
+        Listener::S2s(index) => Some(config.listeners.s2s[index].tls),
         // This listener sends nothing until it receives a component's name.
         Listener::Component(_) => None,
     };
-    let speech = match listener {
+    let protocols = match listener {
         Listener::S2s(_) => (ns::SERVER, XMPP_SERVER),
         _ => (ns::CLIENT, XMPP),
     };
     for host in &config.hosts {
-        let met = match timeout(PROBE_TIMEOUT, meet(mode, speech, address, &host.name, now)).await {
-            Ok(met) => met,
-            Err(_) => Err((&MUTE, "timeout".to_owned())),
+        let outcome = match timeout(
+            PROBE_TIMEOUT,
+            probe_host(mode, protocols, address, &host.name, now),
+        )
+        .await
+        {
+            Ok(outcome) => outcome,
+            Err(_) => Err((&UNRESPONSIVE, "timeout".to_owned())),
         };
-        let Err((kind, reason)) = met else { continue };
+        let Err((kind, reason)) = outcome else {
+            continue;
+        };
         let port = address.port();
         findings.push(kind.found(&[
             ("address", &address),
@@ -295,7 +302,7 @@ async fn answers(
             ("host", &host.name),
         ]));
         // These failures would be the same for every host.
-        if *kind == REFUSED || *kind == MUTE {
+        if *kind == REFUSED || *kind == UNRESPONSIVE {
             break;
         }
     }
@@ -303,7 +310,7 @@ async fn answers(
 }
 
 /// Connects to the host with this namespace and ALPN protocol, including TLS if any. Returns the problem and its cause.
-async fn meet(
+async fn probe_host(
     mode: Option<TlsMode>,
     (namespace, protocol): (&str, &'static str),
     address: SocketAddr,
@@ -320,8 +327,8 @@ async fn meet(
     let name = eider_tls::ascii(host);
     if mode == TlsMode::Starttls {
         let offered = offers_starttls(&mut stream, namespace, &name).await;
-        if !offered.map_err(because(&MUTE))? {
-            return Err((&MUTE, "it does not offer STARTTLS".to_owned()));
+        if !offered.map_err(because(&UNRESPONSIVE))? {
+            return Err((&UNRESPONSIVE, "it does not offer STARTTLS".to_owned()));
         }
         let proceeds = starts_tls(&mut stream).await;
         if !proceeds.map_err(because(&HANDSHAKE))? {
@@ -329,9 +336,9 @@ async fn meet(
         }
     }
     let protocol = (mode == TlsMode::Direct).then_some(protocol);
-    let shown = handshake(stream, &name, protocol).await;
-    let (_, shown) = shown.map_err(because(&HANDSHAKE))?;
-    match shown.fault(&name, now) {
+    let presented = handshake(stream, &name, protocol).await;
+    let (_, presented) = presented.map_err(because(&HANDSHAKE))?;
+    match presented.fault(&name, now) {
         None => Ok(()),
         Some(reason) => Err((&BAD_CERTIFICATE, reason)),
     }
@@ -371,7 +378,7 @@ async fn starts_tls(stream: &mut TcpStream) -> io::Result<bool> {
 }
 
 /// Tries to bind each address. Returns the first problem if none can be bound.
-pub(super) fn can_open(addresses: &[SocketAddr]) -> Option<Finding> {
+pub(super) fn check_bind(addresses: &[SocketAddr]) -> Option<Finding> {
     let mut problem = None;
     for address in addresses {
         match std::net::TcpListener::bind(address) {

@@ -33,7 +33,6 @@ const NO_COMMON_MECHANISM: Kind = Kind {
     remedy: "keep SCRAM-SHA-1 in `login.mechanisms`, and `login.plain = true` until these users have logged in",
 };
 
-/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[&WRONG_PASSWORDS, &KEYS_MISSING, &NO_COMMON_MECHANISM];
 
 /// Reports a host whose accounts lack keys.

@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn kinds_have_ids_of_their_own_and_texts_without_ends() {
+    fn ids_are_unique_and_texts_have_no_final_full_stop() {
         let mut seen = BTreeSet::new();
         for kind in kinds() {
             assert!(seen.insert(kind.id), "{} is declared twice", kind.id);

@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_closed_folder_closes_what_is_in_it() {
+    fn a_private_directory_protects_its_files() {
         let folder = public_test_path("rights");
         create_dir_all(folder.join("in")).unwrap();
         let (file, link) = (folder.join("in/file"), folder.join("link"));

@@ -22,7 +22,6 @@ const BLOCKED: Kind = Kind {
     remedy: "enable federation and allow these domains in `federation.rules`, or add `push` to the host's `features_off`",
 };
 
-/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[&BLOCKED];
 
 /// Reports each host with push that may not exchange stanzas with one of the app servers.
@@ -30,8 +29,9 @@ pub fn check(config: &Config) -> Vec<Finding> {
     let hosts = config.hosts.iter().filter(|host| host.has(Feature::Push));
     let findings = hosts.filter_map(|host| {
         let is_blocked = |server: &&str| {
-            let mut ways = [Direction::Outgoing, Direction::Incoming].into_iter();
-            ways.any(|way| rules::terms(config, &host.name, server, way).is_none())
+            let mut directions = [Direction::Outgoing, Direction::Incoming].into_iter();
+            directions
+                .any(|direction| rules::terms(config, &host.name, server, direction).is_none())
         };
         let blocked: Vec<&str> = APP_SERVERS.into_iter().filter(is_blocked).collect();
         (!blocked.is_empty())

@@ -37,9 +37,7 @@ impl dyn Server + '_ {
     }
 }
 
-/// What is checked.
 pub struct Options<'a> {
-    /// The configuration file.
     pub file: Option<&'a Path>,
     /// Skips the checks that need DNS.
     pub no_dns: bool,
@@ -67,14 +65,14 @@ async fn all_findings(server: &dyn Server, config: &Config, check: &Options<'_>)
         // The server is still starting: it waits for the database or for other members.
         Err(failure) if failure.kind == FailureKind::Database => {
             findings.push(if config.cluster.is_on() {
-                cluster::waits(&failure)
+                cluster::still_starting(&failure)
             } else {
                 database::unreachable(&failure)
             });
             return findings;
         }
         Err(failure) => {
-            findings.push(listeners::unasked(&failure));
+            findings.push(listeners::status_unavailable(&failure));
             return findings;
         }
     };
@@ -83,21 +81,21 @@ async fn all_findings(server: &dyn Server, config: &Config, check: &Options<'_>)
     let seconds = now.duration_since(UNIX_EPOCH).unwrap_or_default();
     let seconds = seconds.as_secs().cast_signed();
     findings.extend(listeners::check(config, running, seconds).await);
-    // Without an answer it has just stopped, or is of an older version.
+    // The request fails if the server has just stopped, or runs an older version.
     let (host, after, limit) = (None, None, None);
     let all = CertificateList { host, after, limit };
-    let shown = if running {
+    let presented = if running {
         server.ask(all).await.unwrap_or_default()
     } else {
         Vec::new()
     };
-    let ordered = shown
+    let ordered = presented
         .iter()
         .filter(|one| one.from.as_deref() == Some("ordered"));
     let ordered: Vec<_> = ordered.map(|one| one.name.clone()).collect();
     findings.extend(certificates::check(config, seconds, &ordered));
     findings.extend(services::check_certificates(config, now, &ordered));
-    findings.extend(acme::check_orders(&shown));
+    findings.extend(acme::check_orders(&presented));
     findings.extend(status.iter().flat_map(logins::check));
     findings.extend(sources::check(server, config).await);
     if running {
@@ -108,7 +106,7 @@ async fn all_findings(server: &dyn Server, config: &Config, check: &Options<'_>)
             Ok(dns) => {
                 findings.extend(dns::check(&dns, config).await);
                 findings.extend(services::check_dns(&dns, config).await);
-                findings.extend(acme::check(&dns, config, &shown).await);
+                findings.extend(acme::check(&dns, config, &presented).await);
                 if running {
                     findings.extend(web::check(&dns, config, seconds).await);
                     findings.extend(file_findings(server, &dns, config, seconds).await);
@@ -187,12 +185,12 @@ async fn file_findings(server: &dyn Server, dns: &Dns, config: &Config, now: i64
 async fn database_findings(server: &dyn Server, config: &Config) -> Vec<Finding> {
     let info: DatabaseInfo = match server.ask(DatabaseShow {}).await {
         Ok(info) => info,
-        // The server creates it when it starts.
+        // The database does not exist yet. The server creates it when it starts.
         Err(failure) if failure.kind == FailureKind::NotFound => return Vec::new(),
         Err(failure) => return vec![database::unreachable(&failure)],
     };
     let mut findings = database::check(&info, config.storage.standby);
-    // One more shows whether the list is complete.
+    // Requesting one extra account shows whether the list is complete.
     let request = UserList::first(None, database::ACCOUNTS_MAX + 1);
     let accounts: Vec<AccountInfo> = match server.ask(request).await {
         Ok(accounts) => accounts,

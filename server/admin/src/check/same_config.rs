@@ -47,7 +47,6 @@ const CLOCK: Kind = Kind {
     remedy: "run `timedatectl set-ntp true` on that machine",
 };
 
-/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[&VERSION, &CONFIGURATION, &CERTIFICATE, &CLOCK];
 
 /// A running member and its self-description.
@@ -59,11 +58,11 @@ struct Member<'a> {
 
 /// Compares the members' self-descriptions.
 pub fn check(status: &ClusterStatus) -> Vec<Finding> {
-    let silent = About {
+    let fallback = About {
         version: "older".to_owned(),
         ..About::default()
     };
-    let member = |member| of(member, &status.member, &silent);
+    let member = |member| describe_member(member, &status.member, &fallback);
     let up = status.members.iter().filter(|member| member.up);
     let all: Vec<_> = up.map(member).collect();
     let mut findings = versions(&all);
@@ -82,7 +81,7 @@ pub fn check(status: &ClusterStatus) -> Vec<Finding> {
     findings
 }
 
-fn of<'a>(member: &'a ClusterMember, own: &str, silent: &'a About) -> Member<'a> {
+fn describe_member<'a>(member: &'a ClusterMember, own: &str, fallback: &'a About) -> Member<'a> {
     let is_local = member.member == own;
     let name = if is_local {
         "this member".to_owned()
@@ -92,36 +91,38 @@ fn of<'a>(member: &'a ClusterMember, own: &str, silent: &'a About) -> Member<'a>
     Member {
         name,
         is_local,
-        about: member.about.as_ref().unwrap_or(silent),
+        about: member.about.as_ref().unwrap_or(fallback),
     }
 }
 
 /// The majority's value, and the names of the other members grouped by their value. In a tie, the local member's value wins.
-fn odd<'a, T: Ord>(
+fn split_by_majority<'a, T: Ord>(
     all: &'a [Member<'_>],
-    say: impl Fn(&'a About) -> T,
+    value_of: impl Fn(&'a About) -> T,
 ) -> Option<(T, BTreeMap<T, String>)> {
     let mut groups: BTreeMap<T, Vec<&Member<'_>>> = BTreeMap::new();
     for one in all {
-        groups.entry(say(one.about)).or_default().push(one);
+        groups.entry(value_of(one.about)).or_default().push(one);
     }
     let weight = |group: &[&Member<'_>]| (group.len(), group.iter().any(|one| one.is_local));
     let mut groups: Vec<_> = groups.into_iter().collect();
     groups.sort_by_key(|(_, group)| weight(group));
-    let (most, _) = groups.pop()?;
+    let (majority, _) = groups.pop()?;
     let names = |group: Vec<&Member<'_>>| {
         let names: Vec<_> = group.iter().map(|one| one.name.as_str()).collect();
         names.join(" and ")
     };
-    let odd = groups.into_iter();
+    let outliers = groups.into_iter();
     Some((
-        most,
-        odd.map(|(said, group)| (said, names(group))).collect(),
+        majority,
+        outliers
+            .map(|(value, group)| (value, names(group)))
+            .collect(),
     ))
 }
 
 fn versions(all: &[Member<'_>]) -> Vec<Finding> {
-    let Some((others, odd)) = odd(all, |about| &about.version) else {
+    let Some((others, outliers)) = split_by_majority(all, |about| &about.version) else {
         return Vec::new();
     };
     let found = |(version, members): (&String, String)| {
@@ -131,7 +132,7 @@ fn versions(all: &[Member<'_>]) -> Vec<Finding> {
             ("others", others),
         ])
     };
-    odd.into_iter().map(found).collect()
+    outliers.into_iter().map(found).collect()
 }
 
 fn configurations(all: &[Member<'_>]) -> Vec<Finding> {
@@ -141,8 +142,11 @@ fn configurations(all: &[Member<'_>]) -> Vec<Finding> {
         .collect();
     let mut differ: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for section in sections {
-        let odd = odd(all, |about| about.configuration.get(section));
-        for members in odd.into_iter().flat_map(|(_, odd)| odd.into_values()) {
+        let outliers = split_by_majority(all, |about| about.configuration.get(section));
+        for members in outliers
+            .into_iter()
+            .flat_map(|(_, outliers)| outliers.into_values())
+        {
             differ.entry(members).or_default().push(section);
         }
     }
@@ -163,10 +167,11 @@ fn certificates(all: &[Member<'_>]) -> Vec<Finding> {
     };
     let mut findings = Vec::new();
     for host in hosts {
-        let Some((others, odd)) = odd(all, |about| about.certificates.get(host)) else {
+        let Some((others, outliers)) = split_by_majority(all, |about| about.certificates.get(host))
+        else {
             continue;
         };
-        findings.extend(odd.into_iter().map(|(certificate, members)| {
+        findings.extend(outliers.into_iter().map(|(certificate, members)| {
             CERTIFICATE.found(&[
                 ("host", host),
                 ("members", &members),
@@ -186,16 +191,16 @@ fn clocks(all: &[Member<'_>]) -> Vec<Finding> {
         ahead_ms: 0,
         within_ms: 0,
     };
-    let mut witnesses: Vec<_> = known
+    let mut readings: Vec<_> = known
         .iter()
         .map(|(_, clock)| *clock)
         .chain([database])
         .collect();
-    witnesses.sort_by_key(|clock| clock.ahead_ms);
-    let right = witnesses[witnesses.len() / 2];
+    readings.sort_by_key(|clock| clock.ahead_ms);
+    let median = readings[readings.len() / 2];
     let found = |(member, clock): &(&Member<'_>, Clock)| {
-        let offset = clock.ahead_ms - right.ahead_ms;
-        let within = clock.within_ms + right.within_ms;
+        let offset = clock.ahead_ms - median.ahead_ms;
+        let within = clock.within_ms + median.within_ms;
         let seconds = |ms: u64| format!("{:.1}", ms as f64 / 1e3);
         (offset.unsigned_abs() > MAX_SKEW_MS + within).then(|| {
             CLOCK.found(&[
@@ -271,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn the_odd_one_is_named() {
+    fn reports_the_member_that_differs() {
         let good = || Some(about("1.0", "7", Some("2026"), 40));
         assert_eq!(found(vec![good(), good(), good()]), [""; 0]);
         let other = Some(about("1.0", "8", Some("2025"), -4_000));
@@ -308,11 +313,14 @@ mod tests {
     fn another_version_has_other_options() {
         let one = |version| Some(about(version, version, Some("2026"), 0));
         let (old, new) = (one("1.0"), one("1.1"));
-        let told = ["the version of the member c (c:1) is 1.1, but the other members run 1.0"];
-        assert_eq!(found(vec![old.clone(), old.clone(), new]), told);
-        let told = [
+        let expected = ["the version of the member c (c:1) is 1.1, but the other members run 1.0"];
+        assert_eq!(found(vec![old.clone(), old.clone(), new]), expected);
+        let expected = [
             "the version of the member b (b:1) and the member c (c:1) is older, but the other members run 1.0",
         ];
-        assert_eq!(found(vec![old.clone(), None, None, old.clone(), old]), told);
+        assert_eq!(
+            found(vec![old.clone(), None, None, old.clone(), old]),
+            expected
+        );
     }
 }

@@ -30,7 +30,6 @@ const NOT_FOUND: Kind = Kind {
     remedy: "add this DNS record: {line}",
 };
 
-/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[&NO_CERTIFICATE, &NOT_FOUND];
 
 /// The names that other servers reach, each with its host.
@@ -96,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_what_lacks_the_certificate_of_its_host() {
+    fn reports_service_domains_without_a_certificate() {
         let text = "data_directory = '/nowhere'\nhosts = [{ name = 'eider.im' }]\n\
                     components = [{ name = 'irc.eider.im', secret = 'x' }]";
         let config = from_text("eider.toml".as_ref(), text).expect("valid");

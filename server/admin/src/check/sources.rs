@@ -38,7 +38,6 @@ const UNENCRYPTED: Kind = Kind {
     remedy: "use `ldaps://`, `starttls = true` or `https://`",
 };
 
-/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[&FAILING, &GROUPS_FAILING, &UNENCRYPTED];
 
 /// Tests the sources of all hosts at the same time.
@@ -56,7 +55,7 @@ async fn of_host(server: &dyn Server, config: &Config, host: &Host) -> Vec<Findi
     let test = SourceTest {
         host: host.name.clone(),
     };
-    // A running server tests it with its own user and sandbox.
+    // Prefer a running server's test, which uses the server's own system user and sandbox.
     let tested = match server.ask(test.clone()).await {
         Ok(tested) => tested,
         Err(_) => test.run_with(config).await.unwrap_or_default(),

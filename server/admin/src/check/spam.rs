@@ -1,4 +1,4 @@
-//! Reports hosts whose new accounts have used up their shared limit for strangers.
+//! Reports hosts whose new accounts have used up their shared daily limit on writing to strangers (non-contacts).
 
 use eider_config::Config;
 
@@ -15,7 +15,6 @@ const SHARED_LIMIT: Kind = Kind {
     remedy: "`eider user strangers {host}` lists who has used it; remove the spammers among them, or raise the limit",
 };
 
-/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[&SHARED_LIMIT];
 
 /// Checks the hosts with open registration, which is where new accounts come from.

@@ -10,7 +10,7 @@ use super::finding::{Finding, Kind, Severity, Symptom};
 use crate::protocol::Status;
 
 /// File descriptors that the server needs in addition to one per connection.
-const FILES_BESIDES: u64 = 256;
+const EXTRA_DESCRIPTORS: u64 = 256;
 /// Free disk space below this is reported.
 const DISK_BYTES: u64 = 1 << 30;
 
@@ -51,7 +51,6 @@ const CLOCK_BACK: Kind = Kind {
     remedy: "check the clock with `timedatectl status`, and run `timedatectl set-ntp true`",
 };
 
-/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[&FILES, &DISK, &CLOCK_UNSYNCHRONISED, &CLOCK_BACK];
 
 /// Checks the machine. If the server is running, the file limit comes from its status.
@@ -69,18 +68,18 @@ pub fn check(config: &Config, now: SystemTime, running: Option<&Status>) -> Vec<
         None => getrlimit(Resource::Nofile).maximum,
     };
     let mut findings = Vec::new();
-    findings.extend(files(limit, connections));
-    findings.extend(disk(&config.data_directory));
-    findings.extend(written_ahead(&config.data_directory, now));
+    findings.extend(check_file_limit(limit, connections));
+    findings.extend(check_disk_space(&config.data_directory));
+    findings.extend(check_future_mtime(&config.data_directory, now));
     if synchronised() == Some(false) {
         findings.push(CLOCK_UNSYNCHRONISED.found(&[]));
     }
     findings
 }
 
-fn files(limit: Option<u64>, connections: u64) -> Option<Finding> {
+fn check_file_limit(limit: Option<u64>, connections: u64) -> Option<Finding> {
     let limit = limit?;
-    let wanted = connections + FILES_BESIDES;
+    let wanted = connections + EXTRA_DESCRIPTORS;
     // The default connection limit is more than most servers need, so only a low file limit is reported.
     if limit >= wanted.min(65_536) {
         return None;
@@ -92,7 +91,7 @@ fn files(limit: Option<u64>, connections: u64) -> Option<Finding> {
     ]))
 }
 
-fn disk(directory: &Path) -> Option<Finding> {
+fn check_disk_space(directory: &Path) -> Option<Finding> {
     let stat = rustix::fs::statvfs(directory).ok()?;
     let free = stat.f_bavail.saturating_mul(stat.f_frsize);
     let mebibytes = free >> 20;
@@ -101,7 +100,7 @@ fn disk(directory: &Path) -> Option<Finding> {
 }
 
 /// A data file with a modification time in the future shows that the clock was set back.
-fn written_ahead(directory: &Path, now: SystemTime) -> Option<Finding> {
+fn check_future_mtime(directory: &Path, now: SystemTime) -> Option<Finding> {
     let entries = std::fs::read_dir(directory).ok()?;
     let newest = entries
         .filter_map(|entry| {
@@ -120,11 +119,11 @@ fn written_ahead(directory: &Path, now: SystemTime) -> Option<Finding> {
 
 /// Whether systemd reports the clock as synchronised; `None` without systemd.
 fn synchronised() -> Option<bool> {
-    let asked = std::process::Command::new("timedatectl")
+    let queried = std::process::Command::new("timedatectl")
         .args(["show", "-p", "NTPSynchronized", "--value"])
         .output()
         .ok()?;
-    match String::from_utf8_lossy(&asked.stdout).trim() {
+    match String::from_utf8_lossy(&queried.stdout).trim() {
         "yes" => Some(true),
         "no" => Some(false),
         _ => None,
@@ -137,10 +136,10 @@ mod tests {
 
     #[test]
     fn few_files_are_a_finding() {
-        assert!(files(Some(1_024), 100_000).is_some());
-        assert!(files(Some(1_048_576), 100_000).is_none());
-        assert!(files(Some(1_024), 500).is_none());
-        assert!(files(None, 100_000).is_none());
+        assert!(check_file_limit(Some(1_024), 100_000).is_some());
+        assert!(check_file_limit(Some(1_048_576), 100_000).is_none());
+        assert!(check_file_limit(Some(1_024), 500).is_none());
+        assert!(check_file_limit(None, 100_000).is_none());
     }
 
     #[test]
@@ -163,8 +162,8 @@ mod tests {
         std::fs::create_dir_all(&folder).unwrap();
         std::fs::write(folder.join("a"), b"").unwrap();
         let now = eider_base::clock::now();
-        assert!(written_ahead(&folder, now).is_none());
-        let found = written_ahead(&folder, now - Duration::from_secs(3_600)).unwrap();
+        assert!(check_future_mtime(&folder, now).is_none());
+        let found = check_future_mtime(&folder, now - Duration::from_secs(3_600)).unwrap();
         assert_eq!(found.id, "clock-went-back");
         std::fs::remove_dir_all(folder).unwrap();
     }

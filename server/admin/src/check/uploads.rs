@@ -50,7 +50,7 @@ const REFUSED: Kind = Kind {
              server and of any reverse proxy",
 };
 
-const NO_PAGES: Kind = Kind {
+const NO_CORS: Kind = Kind {
     id: "bucket-without-pages",
     severity: Severity::Error,
     symptom: Symptom::Web,
@@ -74,13 +74,12 @@ pub(super) const RULES: &str = concat!(
     r#""AllowedMethods": ["GET", "PUT"], "AllowedHeaders": ["*"]}]}"#
 );
 
-/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[
     &NOT_SERVED,
     &NO_BUCKET,
     &WRONG_KEY,
     &REFUSED,
-    &NO_PAGES,
+    &NO_CORS,
     &VERSIONED,
 ];
 
@@ -150,7 +149,7 @@ pub async fn check(
             now,
         },
         // After a cross-origin redirect, browsers send `Origin: null`.
-        sent_on: Browser {
+        redirected: Browser {
             dns,
             origin: "null".to_owned(),
             now,
@@ -163,34 +162,41 @@ struct Exchange<'a> {
     host: &'a str,
     bucket: Option<&'a str>,
     page: Browser<'a>,
-    sent_on: Browser<'a>,
+    redirected: Browser<'a>,
 }
 
 impl Exchange<'_> {
     async fn run(&self, slot: &Slot) -> Result<(), Finding> {
         // A browser sends a CORS preflight request first.
-        let wish = [
+        let preflight_headers = [
             (header::ACCESS_CONTROL_REQUEST_METHOD, "PUT"),
             (header::ACCESS_CONTROL_REQUEST_HEADERS, "content-type"),
         ];
         let kind = [(header::CONTENT_TYPE, "text/plain")];
         let (page, bucket) = (&self.page, self.bucket);
-        self.send(page, bucket, Method::OPTIONS, &slot.put, &wish, "")
-            .await?;
+        self.send(
+            page,
+            bucket,
+            Method::OPTIONS,
+            &slot.put,
+            &preflight_headers,
+            "",
+        )
+        .await?;
         self.send(page, bucket, Method::PUT, &slot.put, &kind, CONTENT)
             .await?;
         let mut address = slot.get.clone();
-        let mut got = self
+        let mut response = self
             .send(page, None, Method::GET, &address, &[], "")
             .await?;
-        if let Some(there) = got.headers.get(header::LOCATION) {
-            address = there.to_str().unwrap_or_default().to_owned();
-            let sent_on = &self.sent_on;
-            got = self
-                .send(sent_on, bucket, Method::GET, &address, &[], "")
+        if let Some(location) = response.headers.get(header::LOCATION) {
+            address = location.to_str().unwrap_or_default().to_owned();
+            let redirected = &self.redirected;
+            response = self
+                .send(redirected, bucket, Method::GET, &address, &[], "")
                 .await?;
         }
-        if got.body == CONTENT {
+        if response.body == CONTENT {
             Ok(())
         } else {
             Err(self.refused(
@@ -215,7 +221,7 @@ impl Exchange<'_> {
         let answer = answer.map_err(|reason| self.refused(&method, address, &reason))?;
         let is_preflight = method == Method::OPTIONS;
         if !is_preflight && is_refusal(answer.status) {
-            let reason = format!("{}: {}", answer.status, words(&answer.body));
+            let reason = format!("{}: {}", answer.status, error_message(&answer.body));
             return Err(self.refused(&method, address, &reason));
         }
         let allowed = answer.headers.get(header::ACCESS_CONTROL_ALLOW_ORIGIN);
@@ -226,7 +232,7 @@ impl Exchange<'_> {
                     Method::GET => "download",
                     _ => "upload",
                 };
-                Err(NO_PAGES.found(&[("bucket", &bucket), ("done", &done), ("rules", &RULES)]))
+                Err(NO_CORS.found(&[("bucket", &bucket), ("done", &done), ("rules", &RULES)]))
             }
             _ => Ok(answer),
         }
@@ -237,7 +243,7 @@ impl Exchange<'_> {
             Method::GET => "downloaded from",
             _ => "uploaded to",
         };
-        // Without its path, which may be signed.
+        // The URL's path is left out, because it may contain a signature.
         let uri = address.parse::<Uri>().unwrap_or_default();
         let place = uri.authority().map(ToString::to_string).unwrap_or_default();
         REFUSED.found(&[
@@ -254,7 +260,7 @@ fn is_refusal(status: StatusCode) -> bool {
 }
 
 /// The reason for a refusal: the message or code of an S3 error, or else the body's first line.
-fn words(body: &str) -> &str {
+fn error_message(body: &str) -> &str {
     let inside = |name: &str| {
         let (_, behind) = body.split_once(&format!("<{name}>"))?;
         Some(behind.split_once('<')?.0)

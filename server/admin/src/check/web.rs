@@ -52,7 +52,7 @@ const CORS_REPEATED: Kind = Kind {
     remedy: "remove {header} from the proxy's configuration (in nginx, add_header), because the server sets it",
 };
 
-const SITE_SILENT: Kind = Kind {
+const HOST_META_MISSING: Kind = Kind {
     id: "host-meta-missing",
     severity: Severity::Warning,
     symptom: Symptom::Web,
@@ -61,7 +61,7 @@ const SITE_SILENT: Kind = Kind {
     remedy: "publish a file at that URL with this content: {file}",
 };
 
-const SITE_WRONG: Kind = Kind {
+const HOST_META_WRONG: Kind = Kind {
     id: "host-meta-elsewhere",
     severity: Severity::Warning,
     symptom: Symptom::Web,
@@ -70,7 +70,7 @@ const SITE_WRONG: Kind = Kind {
     remedy: "unless that address is a reverse proxy for this server, replace the file with this content: {file}",
 };
 
-const SITE_CLOSED: Kind = Kind {
+const HOST_META_NO_CORS: Kind = Kind {
     id: "host-meta-without-cors",
     severity: Severity::Warning,
     symptom: Symptom::Web,
@@ -79,15 +79,14 @@ const SITE_CLOSED: Kind = Kind {
     remedy: "make the website send this header for the file (in nginx, `add_header Access-Control-Allow-Origin *`)",
 };
 
-/// The kinds of finding that this module reports.
 pub const KINDS: &[&Kind] = &[
     &UNREACHABLE,
     &WRONG_SERVER,
     &CORS,
     &CORS_REPEATED,
-    &SITE_SILENT,
-    &SITE_WRONG,
-    &SITE_CLOSED,
+    &HOST_META_MISSING,
+    &HOST_META_WRONG,
+    &HOST_META_NO_CORS,
 ];
 
 /// The server's CORS headers, and whether each is required. None may appear twice.
@@ -112,13 +111,13 @@ pub async fn check(dns: &Dns, config: &Config, now: i64) -> Vec<Finding> {
         let origin = allowed.map_or_else(|| format!("https://{host}"), String::clone);
         let browser = Browser { dns, origin, now };
         // With a public name, all hosts have the same findings here.
-        let mut found = port(&browser, config, &host).await;
+        let mut found = check_web_address(&browser, config, &host).await;
         found.retain(|one| !findings.contains(one));
         findings.extend(found);
-        // Otherwise this server is the domain's website.
+        // If the two are equal, this server is the domain's website, and was checked above.
         if config.web_authority(&host) != host {
             for path in [host_meta::XML, host_meta::JSON] {
-                findings.extend(site(&browser, config, &host, path).await);
+                findings.extend(check_website(&browser, config, &host, path).await);
             }
         }
     }
@@ -126,30 +125,30 @@ pub async fn check(dns: &Dns, config: &Config, now: i64) -> Vec<Finding> {
 }
 
 /// Checks the web address that is advertised to browsers.
-async fn port(browser: &Browser<'_>, config: &Config, host: &str) -> Vec<Finding> {
+async fn check_web_address(browser: &Browser<'_>, config: &Config, host: &str) -> Vec<Finding> {
     let address = config.web_authority(host);
     let found = |kind: &Kind, reason: &dyn Display| {
         vec![kind.found(&[("address", &address), ("reason", reason)])]
     };
-    let place = format!("https://{address}{}", host_meta::XML);
-    let answers = match browser.get(&place).await {
+    let url = format!("https://{address}{}", host_meta::XML);
+    let answers = match browser.get(&url).await {
         Ok(answers) => answers,
         Err(reason) => return found(&UNREACHABLE, &reason),
     };
     // Only the first response counts, because this server would not redirect.
     let answer = &answers[0];
-    if !names_us(config, host, &answer.body) {
+    if !lists_this_server(config, host, &answer.body) {
         return found(&WRONG_SERVER, &answer.status);
     }
-    let place = format!("https://{address}{}", bosh::PATH);
-    let allowing = match browser.may_post(&place).await {
+    let url = format!("https://{address}{}", bosh::PATH);
+    let preflight = match browser.preflight_post(&url).await {
         Ok(answer) => answer,
         Err(reason) => return found(&UNREACHABLE, &reason),
     };
     HEADERS
         .iter()
         .filter_map(|(name, once)| {
-            let times = count(&answer.headers, name).max(count(&allowing.headers, name));
+            let times = count(&answer.headers, name).max(count(&preflight.headers, name));
             let kind = match once {
                 true if times != 1 => &CORS,
                 false if times > 1 => &CORS_REPEATED,
@@ -173,29 +172,36 @@ fn count(headers: &HeaderMap, name: &HeaderName) -> usize {
 }
 
 /// Checks a host-meta file on the domain's website, which another server hosts.
-async fn site(browser: &Browser<'_>, config: &Config, host: &str, path: &str) -> Option<Finding> {
+async fn check_website(
+    browser: &Browser<'_>,
+    config: &Config,
+    host: &str,
+    path: &str,
+) -> Option<Finding> {
     let address = format!("https://{host}{path}");
-    let is_open = |one: &Answer| count(&one.headers, &header::ACCESS_CONTROL_ALLOW_ORIGIN) > 0;
-    let (kind, said) = match browser.get(&address).await {
-        Err(reason) => (&SITE_SILENT, reason),
+    let has_cors = |one: &Answer| count(&one.headers, &header::ACCESS_CONTROL_ALLOW_ORIGIN) > 0;
+    let (kind, detail) = match browser.get(&address).await {
+        Err(reason) => (&HOST_META_MISSING, reason),
         Ok(answers) => {
             // Some JSON encoders escape slashes.
             let last = answers.last()?;
             let body = last.body.replace("\\/", "/");
-            match other_way(&body) {
-                _ if last.status != StatusCode::OK => (&SITE_SILENT, last.status.to_string()),
-                _ if names_us(config, host, &body) && answers.iter().all(is_open) => return None,
-                _ if names_us(config, host, &body) => (&SITE_CLOSED, String::new()),
-                Some(other) => (&SITE_WRONG, other.to_owned()),
-                None => (&SITE_SILENT, "it lists no WebSocket URL".to_owned()),
+            match first_websocket_url(&body) {
+                _ if last.status != StatusCode::OK => (&HOST_META_MISSING, last.status.to_string()),
+                _ if lists_this_server(config, host, &body) && answers.iter().all(has_cors) => {
+                    return None;
+                }
+                _ if lists_this_server(config, host, &body) => (&HOST_META_NO_CORS, String::new()),
+                Some(other) => (&HOST_META_WRONG, other.to_owned()),
+                None => (&HOST_META_MISSING, "it lists no WebSocket URL".to_owned()),
             }
         }
     };
     let file = host_meta::file(config, host, path);
     let values: [(&str, &dyn Display); 5] = [
         ("address", &address),
-        ("reason", &said),
-        ("other", &said),
+        ("reason", &detail),
+        ("other", &detail),
         ("own", &config.web_authority(host)),
         ("file", &file.trim_end()),
     ];
@@ -203,13 +209,13 @@ async fn site(browser: &Browser<'_>, config: &Config, host: &str, path: &str) ->
 }
 
 /// Whether a host-meta file contains one of this server's endpoints.
-fn names_us(config: &Config, host: &str, file: &str) -> bool {
-    let mut ways = host_meta::ways(config, host).into_iter();
-    ways.any(|(_, way)| file.contains(&way))
+fn lists_this_server(config: &Config, host: &str, file: &str) -> bool {
+    let mut endpoints = host_meta::ways(config, host).into_iter();
+    endpoints.any(|(_, endpoint)| file.contains(&endpoint))
 }
 
 /// The first WebSocket URL in a host-meta file.
-fn other_way(file: &str) -> Option<&str> {
+fn first_websocket_url(file: &str) -> Option<&str> {
     let begins = file.find("wss://")?;
     file[begins..].split(['"', '\'', '<', ' ']).next()
 }

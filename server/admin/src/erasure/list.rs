@@ -1,7 +1,7 @@
 //! The list of erased accounts.
 //!
-//! It is in the database, which all members share. A restore takes the database back, so every server also keeps a copy in its
-//! data directory. An entry that only such a copy has is newer than the database, and is therefore due to be applied again.
+//! The list is in the database, which all members share. Restoring a backup loses its newest entries, so every server also keeps
+//! a copy in its data directory. An entry that only such a copy has is marked as *due*: its erasure must be repeated.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -23,7 +23,7 @@ pub const FILE: &str = "erased-accounts";
 pub(super) const VERSION_KEY: &str = "erasures_version";
 /// The entries that are read or written at once.
 const PAGE: u32 = 1_000;
-/// The length of the list, which is read into memory as a whole.
+/// The maximum length of the list, which is read into memory as a whole.
 const ENTRIES_MAX: usize = 500_000;
 
 /// Held while the file is rewritten.
@@ -31,7 +31,7 @@ static WRITING: Mutex<()> = Mutex::const_new(());
 
 /// One erasure. Its text is `TIME SALT DIGEST ROOMS`.
 pub(super) struct Entry<'a> {
-    /// An account of the same name that was created later is another one.
+    /// The time of the erasure. An account of the same name that was created later is not affected.
     pub at: Timestamp,
     pub salt: &'a str,
     /// The [`digest`] of the address.
@@ -63,7 +63,7 @@ impl<'a> Entry<'a> {
     }
 }
 
-/// What the list has in place of an address.
+/// The salted hash that the list stores instead of an address.
 pub(super) fn digest(salt: &str, account: &str) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA256, salt.as_bytes());
     hex(&hmac::sign(&key, account.as_bytes()).as_ref()[..16])
@@ -110,11 +110,11 @@ pub(super) async fn add(
         digest(&salt, account)
     )];
     storage.erasure_add(&entry, false).await?;
-    announce(storage).await?;
+    bump_version(storage).await?;
     merge(storage, directory).await.map(drop)
 }
 
-async fn announce(storage: &dyn Storage) -> Result<(), Failure> {
+async fn bump_version(storage: &dyn Storage) -> Result<(), Failure> {
     let version = random::bytes::<16>();
     Ok(storage.meta_set(VERSION_KEY, &version).await?)
 }
@@ -144,7 +144,7 @@ pub async fn merge(storage: &dyn Storage, directory: &Path) -> Result<u64, Failu
         added += storage.erasure_add(page, true).await?;
     }
     if !newer.is_empty() {
-        announce(storage).await?;
+        bump_version(storage).await?;
     }
     all.extend(newer);
     if all.len() > copied.len() {

@@ -1,4 +1,4 @@
-//! Copies the groups of each host's directory into its shared groups. Only a complete answer changes anything.
+//! Copies the groups of each host's LDAP directory into its shared groups. An incomplete response changes nothing.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;

@@ -12,14 +12,14 @@ use super::SharedGroups;
 use crate::operations::rooms;
 use crate::protocol::{Failure, FailureKind};
 
-/// What groups gave an account in one room. It is stored before it is given, so that it can be undone after a crash too.
+/// Records what a group gave an account in one room. The record is stored first, so that it can be undone even after a crash.
 #[derive(Serialize, Deserialize)]
 struct Grant {
     room: String,
     room_id: i64,
-    /// Whether the account had no affiliation of its own.
+    /// Whether the group gave the affiliation, because the account had none.
     affiliation: bool,
-    /// Whether the account had no bookmark of its own.
+    /// Whether the group added the bookmark, because the account had none.
     bookmark: bool,
     /// Both were given. They are not given again if the user or a room's admin removes them.
     is_done: bool,
@@ -29,10 +29,10 @@ fn encode(grants: &[Grant]) -> String {
     serde_json::to_string(grants).expect("grants have a JSON form")
 }
 
-/// The key of a group's room. A missing room is created: hidden, members-only, and showing addresses.
+/// Returns the address and id of a group's room. A missing room is created as hidden, members-only and non-anonymous.
 ///
-/// A room that exists must be one of its own owners, as those created here are. Otherwise the right to change groups would admit
-/// anybody to any private room and its archive.
+/// An existing room must list its own address as an owner, as the rooms created here do. Otherwise the right to change groups
+/// would admit anybody to any private room and its archive.
 ///
 /// # Errors
 /// If the address is not one of the host's rooms, that room does not accept groups, or the database fails.
@@ -147,7 +147,7 @@ impl SharedGroups {
         Ok(encode(&grants))
     }
 
-    /// An account that has become an admin or owner since keeps its affiliation and its bookmark.
+    /// Undoes a grant. An account that has become an admin or owner since keeps its affiliation and its bookmark.
     async fn revoke(&self, account: &BareJid, id: AccountId, grant: &Grant) -> Result<(), Failure> {
         let affiliation = self
             .affiliation(account, &grant.room, grant.room_id)
@@ -166,7 +166,7 @@ impl SharedGroups {
         Ok(())
     }
 
-    /// `None` if the room was destroyed.
+    /// The account's affiliation with the room, or `None` if the room was destroyed.
     async fn affiliation(
         &self,
         account: &BareJid,

@@ -138,7 +138,7 @@ pub(crate) async fn remove(
         tracing::info!(host = name, "host removed by command");
         return Ok(changed);
     }
-    let _turn = erase::TURN.lock().await;
+    let _guard = erase::ERASING.lock().await;
     // A host that was deleted from the configuration file has data, but no row.
     let snapshot = Snapshot::read(context).await?;
     if snapshot.info(&name).is_none() && !erase::has_data(context.storage(), &name).await? {
@@ -245,7 +245,8 @@ pub(super) struct Applied {
     result: HostChanged,
     /// Whether every running member has confirmed it.
     pub is_everywhere: bool,
-    /// Whether, besides, no member is still starting. Such a member may have read the hosts already, but cannot be asked yet.
+    /// Whether `is_everywhere` holds and no member is still starting. Such a member may have read the hosts, but cannot confirm
+    /// yet.
     pub is_unanimous: bool,
 }
 
@@ -316,7 +317,7 @@ pub(super) fn validate(before: &Snapshot, name: &str, row: &Row) -> Result<HostI
         StoredHostState::Erasing => return Ok(HostInfo::stored(name, HostState::Erasing)),
         StoredHostState::Served => {}
     }
-    // Merged last, the host cannot displace another one.
+    // The host is merged last, so that a conflict invalidates it rather than an existing host.
     let mut rows = before.rows.clone();
     rows.retain(|row| row.name != name);
     rows.push(StoredHost {
@@ -334,7 +335,7 @@ pub(super) fn validate(before: &Snapshot, name: &str, row: &Row) -> Result<HostI
     }
 }
 
-/// Why a host would take something that is another's: a name in its certificate, or a component.
+/// Describes the conflict if the host `name` would take over another host's certificate name or component.
 fn takeover(before: &Config, after: &Config, name: &str) -> Option<String> {
     if after.public_name.as_deref() == Some(name) && before.host(name).is_none() {
         return Some(format!("{name} is the server's public_name"));

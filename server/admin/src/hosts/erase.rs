@@ -1,5 +1,4 @@
-//! Deletes the data of a host that is no longer served. Each step is a small transaction, and a repetition continues with what is
-//! left.
+//! Deletes the data of a host that is no longer served. Each step is a small transaction, so an interrupted erasure can resume.
 
 use eider_core::account::changes;
 use eider_core::account::changes::{Account, Change};
@@ -16,14 +15,14 @@ use crate::runtime::maintenance::files;
 const BATCH: u32 = 100;
 
 /// Held during an erasure. Otherwise a second one could go on after the first has finished and the host was added again.
-pub(super) static TURN: Mutex<()> = Mutex::const_new(());
+pub(super) static ERASING: Mutex<()> = Mutex::const_new(());
 
 /// Whether the database has accounts, rooms or nodes of a host.
 pub(super) async fn has_data(storage: &dyn Storage, host: &str) -> Result<bool, Failure> {
     Ok(storage.account_count(host).await? > 0 || !storage.host_services(host, 1).await?.is_empty())
 }
 
-/// Deletes everything.
+/// Deletes all data of the host.
 pub(super) async fn run(context: &Context, host: &str) -> Result<(), Failure> {
     let storage = context.storage();
     let mut eraser = Eraser {
@@ -31,7 +30,7 @@ pub(super) async fn run(context: &Context, host: &str) -> Result<(), Failure> {
         host,
         done: 0,
     };
-    // They would give access to a later host of the same name.
+    // The host's API tokens would give access to a later host of the same name.
     for token in storage.token_list(None, "", u32::MAX).await? {
         if token.hosts.iter().any(|own| own == host) {
             storage.token_remove(None, &token.name).await?;
@@ -95,8 +94,8 @@ struct Eraser<'a> {
 impl Eraser<'_> {
     /// Reports a step that has deleted `rows`, and returns whether there may be more.
     async fn step(&mut self, rows: u64) -> Result<bool, Failure> {
-        // The file may define the host by now, or a new keeper may have finished the erasure and the host was added again.
-        // Without a server, the configuration is that from before the command.
+        // Stop if the host is served again: the configuration file may define it by now, or another member may have finished the
+        // erasure and the host was added again. Without a running server, the configuration is stale and is not checked.
         let commands = &self.context.commands;
         if commands.live.is_some() && commands.config.get().host(self.host).is_some() {
             let what = format!(

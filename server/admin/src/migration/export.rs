@@ -31,7 +31,6 @@ const PAGE_ROWS: u32 = 500;
 /// The most omissions that are described. All are counted.
 const REASONS_MAX: usize = 100;
 
-/// Why an export has stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
@@ -68,14 +67,13 @@ pub enum Reader {
     User,
 }
 
-/// One run of an export.
 pub struct Export {
     storage: Arc<dyn Storage>,
     config: Arc<Config>,
     reader: Reader,
     ids: StanzaIds,
     done: Exported,
-    /// Takes the number of messages so far.
+    /// Called with the number of messages exported so far.
     progress: Box<dyn Fn(u64) + Send + Sync>,
 }
 

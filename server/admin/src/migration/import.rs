@@ -1,7 +1,8 @@
-//! Stores what `eider import` has read from another server, without stanzas or hooks.
+//! Stores the records that `eider import` has read from another server, without sending stanzas or calling hooks. A *pass* is one
+//! run of that command. It sends records in batches, each for one *owner*: an account or a room.
 //!
-//! Messages are recognised by their old ids (`messages.rs`). Everything else is a set of values, each of which is compared with
-//! the digest of its last import (`merge.rs`). A batch can therefore be repeated at any time.
+//! A batch can be repeated at any time. Messages are deduplicated by their old ids (`messages.rs`). Other records become
+//! key-value pairs, each with a *mark*: a stored digest of the value that was last imported (`merge.rs`).
 
 mod account;
 mod convert;
@@ -63,7 +64,8 @@ impl From<String> for Problem {
     }
 }
 
-/// Also for a conflict, since that was with a concurrent change, and a repetition resolves it.
+/// Reports any storage error as a database failure. That includes conflicts, which come from concurrent changes and go away if
+/// the batch is retried.
 fn failure(error: Error) -> Failure {
     Failure {
         kind: FailureKind::Database,
@@ -71,7 +73,7 @@ fn failure(error: Error) -> Failure {
     }
 }
 
-fn over(limit: &str) -> String {
+fn exceeds_limit(limit: &str) -> String {
     format!("it exceeds the option limits.{limit}")
 }
 
@@ -91,7 +93,7 @@ impl ImportOutcome {
     }
 
     /// Lists each record once. One with several values counts as skipped only if none of them was stored.
-    fn tidy(mut self) -> ImportOutcome {
+    fn deduplicated(mut self) -> ImportOutcome {
         self.stored.sort_unstable();
         self.stored.dedup();
         let stored = &self.stored;
@@ -124,7 +126,7 @@ pub async fn start(context: &Context) -> Result<(), Failure> {
         .hint("`eider cluster status` lists them; start or remove those that are down"))
 }
 
-/// Stores a batch at its owner's home.
+/// Stores a batch. This runs on the cluster member that serves the batch's account or room.
 ///
 /// # Errors
 /// If the database fails, or the owner is moving to another member.
@@ -136,7 +138,7 @@ pub async fn batch(context: &Context, batch: ImportBatch) -> Result<ImportOutcom
     }
     let accounts = context.accounts();
     let peers = &accounts.sessions.peers;
-    let Some(_stay) = peers.stay(peers.slot(&batch.owner)) else {
+    let Some(_slot_guard) = peers.stay(peers.slot(&batch.owner)) else {
         let what = format!("{} is moving to another member", batch.owner);
         return Err(Failure::new(FailureKind::Database, what).hint("run the command again"));
     };
@@ -147,10 +149,10 @@ pub async fn batch(context: &Context, batch: ImportBatch) -> Result<ImportOutcom
         Err(problem) => return ImportOutcome::refusal(problem),
     };
     let stored = Box::pin(store(&mut owner, &batch, &erased, &mut outcome)).await;
-    // Also after an error, because a part may have been stored.
+    // Caches are invalidated even after an error, because part of the batch may have been stored.
     owner.invalidate().await;
     stored.map_err(failure)?;
-    Ok(outcome.tidy())
+    Ok(outcome.deduplicated())
 }
 
 async fn store(
@@ -167,9 +169,11 @@ async fn store(
             continue;
         }
         match record {
-            Record::Archived(message) => messages.push(messages::Old::new(index, message, false)),
+            Record::Archived(message) => {
+                messages.push(messages::OldMessage::new(index, message, false))
+            }
             Record::Offline(message) if !batch.is_room => {
-                messages.push(messages::Old::new(index, message, true));
+                messages.push(messages::OldMessage::new(index, message, true));
             }
             record => match convert::values(owner, index, record, &mut outcome.notes) {
                 Ok(converted) => values.extend(converted),

@@ -1,8 +1,8 @@
 //! Evaluates the [conditions](eider_base::metrics::conditions), and announces in the log, to hooks and by XMPP when an alert
 //! begins or ends.
 //!
-//! Each member measures its own values, and reports the alerts about itself. The keeper also collects the values of the other
-//! members, and reports the alerts about the cluster. A single server does both.
+//! Each member measures its own values, and reports the alerts about itself. One member, the keeper, also collects the others'
+//! values, and reports the alerts about the cluster. A single server does both.
 
 pub mod grafana;
 mod measuring;
@@ -67,7 +67,7 @@ pub async fn run(answers: Starting, metrics: Arc<Metrics>, lifecycle: Lifecycle)
     lifecycle.soft_stop().run_until_cancelled(evaluating).await;
 }
 
-/// The report of each other member, by its run.
+/// The reports of the other members, each with its run (the id of the member's process). `None` means no answer.
 pub(crate) async fn ask_others(live: &Live) -> Vec<(u64, Option<Report>)> {
     let peers = &live.accounts.sessions.peers;
     let replies = peers.ask_all_by_run(&AlertReport {}).await.into_iter();
@@ -128,7 +128,7 @@ impl Evaluator {
             values,
         });
 
-        // A crash before they are saved repeats the announcement. The other order could lose it.
+        // Changes are announced before they are saved. A crash in between repeats an announcement instead of losing it.
         for change in &changes {
             log(change);
             live.hooks.alert(None, json!(change));

@@ -35,7 +35,7 @@ pub struct MetricValue {
     pub value: f64,
 }
 
-/// The current values of the other members, each with its run. `None` means that the member did not answer.
+/// The other members' current values, each with its run (the id of its process). `None` means that it did not answer.
 pub(crate) async fn ask_members(peers: &Peers) -> Vec<(u64, Option<Values>)> {
     let outcomes = peers.ask_all_by_run(&messages::Scrape {}).await;
     let parse = |(member, text): (Option<String>, String)| Values::parse(member, &text);

@@ -11,7 +11,6 @@ use crate::accounts::date;
 use crate::protocol::{Failure, FailureKind};
 
 const DEFAULT_ENTRIES: u32 = 100;
-/// The largest page.
 pub const ENTRIES_MAX: u32 = 1_001;
 
 pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<AuditList>()];

@@ -15,7 +15,7 @@ impl Commands {
     /// Like [`Commands::run`], but returns the result. `on_reply` gets the progress reports and events.
     ///
     /// # Errors
-    /// Why it was not done.
+    /// If the operation is refused or fails.
     pub async fn call<O: Operation>(
         self: &Arc<Self>,
         caller: Caller,

@@ -1,4 +1,4 @@
-//! Who requests an operation, and the one check of whether they may.
+//! The caller of an operation, and the authorization check that all front ends share.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -31,7 +31,6 @@ pub enum Identity {
     Token {
         /// The token's id, which is never reused.
         id: String,
-        /// The name that it was given.
         name: String,
     },
     /// A browser with a console session.
@@ -67,13 +66,10 @@ impl Limit {
 /// An authenticated caller and its rights. Each front end builds one, and leaves the decision to [`authorize`].
 #[derive(Clone)]
 pub struct Caller {
-    /// Who it is.
     pub identity: Identity,
-    /// How the request arrived.
     pub front_end: FrontEnd,
     /// Its scopes, for example `accounts:read`.
     pub scopes: Limit,
-    /// The hosts that it administers.
     pub hosts: Limit,
     /// The client's address, if the request came over the network.
     pub peer: Option<IpAddr>,

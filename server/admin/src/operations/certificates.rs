@@ -91,27 +91,27 @@ pub struct CertificateInfo {
 }
 
 impl CertificateInfo {
-    /// Whether it ends at this time, in seconds since 1970.
+    /// Whether the certificate expires at this Unix time.
     pub fn ends_at(&self, seconds: i64) -> bool {
-        self.ends.as_ref() == Some(&at(seconds.max(0).unsigned_abs()))
+        self.ends.as_ref() == Some(&format_unix_time(seconds.max(0).unsigned_abs()))
     }
 }
 
-fn text(time: SystemTime) -> String {
+fn format_time(time: SystemTime) -> String {
     date(Timestamp::from_system(time))
 }
 
-fn at(seconds: u64) -> String {
-    text(UNIX_EPOCH + Duration::from_secs(seconds))
+fn format_unix_time(seconds: u64) -> String {
+    format_time(UNIX_EPOCH + Duration::from_secs(seconds))
 }
 
-/// All names of all hosts.
+/// Describes the certificate for each name of each host.
 ///
 /// # Errors
-/// Where the records of orders cannot be read.
+/// If the records of ACME orders cannot be read.
 pub async fn list(config: &Config, tls: &TlsContext) -> Result<Vec<CertificateInfo>, Failure> {
     let vault = vault(tls)?;
-    let shown = tls.current();
+    let presented = tls.current();
     let now = clock::now()
         .duration_since(UNIX_EPOCH)
         .unwrap_or_default()
@@ -123,14 +123,14 @@ pub async fn list(config: &Config, tls: &TlsContext) -> Result<Vec<CertificateIn
             .limited_until(now)
             .filter(|_| config.acme.agree_terms);
         for name in acme::names_of(config, &host.name) {
-            let certificate = shown.for_domain(&name);
+            let certificate = presented.for_domain(&name);
             let origin = certificate.map(|one| one.origin);
             let newest = record.certificates.first();
             let newest = newest.filter(|_| origin == Some(Origin::Ordered));
-            let trouble = record.unproven.get(&name).or(record.refused.as_ref());
-            let trouble = trouble.filter(|_| config.acme.agree_terms);
-            let mut problem = trouble.map(|failure| failure.what.clone());
-            let mut next_try = trouble.map(|failure| failure.pause.end());
+            let last_failure = record.unproven.get(&name).or(record.refused.as_ref());
+            let last_failure = last_failure.filter(|_| config.acme.agree_terms);
+            let mut problem = last_failure.map(|failure| failure.what.clone());
+            let mut next_try = last_failure.map(|failure| failure.pause.end());
             let is_missing = problem.is_some() || matches!(origin, None | Some(Origin::Local));
             if let Some(until) = limited_until.filter(|_| is_missing) {
                 let limit =
@@ -144,10 +144,10 @@ pub async fn list(config: &Config, tls: &TlsContext) -> Result<Vec<CertificateIn
                 file: certificate
                     .filter(|one| one.origin != Origin::Ordered)
                     .map(|one| one.source.display().to_string()),
-                ends: certificate.map(|one| text(one.not_after)),
-                renewed: newest.map(|newest| at(newest.renewed_at)),
+                ends: certificate.map(|one| format_time(one.not_after)),
+                renewed: newest.map(|newest| format_unix_time(newest.renewed_at)),
                 problem,
-                next_try: next_try.map(at),
+                next_try: next_try.map(format_unix_time),
                 name,
             });
         }
@@ -155,7 +155,7 @@ pub async fn list(config: &Config, tls: &TlsContext) -> Result<Vec<CertificateIn
     Ok(all)
 }
 
-/// Has new certificates ordered now, for one host or all.
+/// Requests new certificates for one host or for all, and returns the number of hosts.
 async fn renew(config: &Config, tls: &TlsContext, host: Option<&str>) -> Result<u64, Failure> {
     let vault = vault(tls)?;
     if !config.acme.agree_terms {

@@ -17,9 +17,9 @@ use crate::paging::slice;
 use crate::protocol::{Failure, FailureKind, Password};
 use crate::runtime::reload::Reloader;
 
-/// Where the list is.
+/// The database key of the list of added components.
 const KEY: &str = "components";
-/// The form of the list.
+/// The format version of the stored list.
 const VERSION: u32 = 1;
 
 pub(super) const OPERATIONS: &[Entry] = &[
@@ -105,7 +105,7 @@ fn registry(context: &Context) -> Result<Registry<'_>, Failure> {
     })
 }
 
-/// Makes the other members read the list again. This also follows a failure, which may have been stored nevertheless.
+/// Makes the other members reload the list. Call it after a failed write too, which may have been committed nevertheless.
 async fn notify_members(context: &Context) -> Result<(), Failure> {
     let peers = &context.live()?.accounts.sessions.peers;
     let outcomes = peers.ask_all_by_run(&messages::ComponentsChanged {}).await;
@@ -163,7 +163,7 @@ struct Stored {
 /// Loads the components that were added by command into the running configuration.
 ///
 /// # Errors
-/// Storage's.
+/// If the query fails.
 pub async fn load_added(
     storage: &dyn Storage,
     reloader: &Reloader,
@@ -192,18 +192,15 @@ pub(crate) async fn read_added(
     Ok(None)
 }
 
-/// What changes the list, while no other command does.
+/// Lists, adds and removes components. Changes are made one at a time.
 struct Registry<'a> {
-    /// Keeps the list.
     storage: &'a Arc<dyn Storage>,
-    /// Has everybody see it.
+    /// Publishes the list in the running configuration.
     reloader: &'a Reloader,
-    /// Serves them.
     components: &'a Components,
 }
 
 impl Registry<'_> {
-    /// Lists all components.
     fn list(&self) -> Vec<ComponentInfo> {
         let config = self.reloader.current();
         config.components.iter().map(|one| self.info(one)).collect()
@@ -215,10 +212,13 @@ impl Registry<'_> {
     }
 
     async fn add(&self, added: Added) -> Result<ComponentInfo, Failure> {
-        let _turn = self.components.in_turn().await;
+        let _guard = self.components.in_turn().await;
         let config = self.reloader.current();
-        let name = named(&config, &added.name)?;
-        let further = added.further_names.iter().map(|name| named(&config, name));
+        let name = check_new_name(&config, &added.name)?;
+        let further = added
+            .further_names
+            .iter()
+            .map(|name| check_new_name(&config, name));
         let mut further_names = further.collect::<Result<Vec<_>, _>>()?;
         further_names.sort();
         further_names.dedup();
@@ -236,22 +236,23 @@ impl Registry<'_> {
     }
 
     async fn remove(&self, name: &str) -> Result<ComponentInfo, Failure> {
-        let _turn = self.components.in_turn().await;
+        let _guard = self.components.in_turn().await;
         let name = prepare_domain(name).map_or(name.into(), |name| name.into_owned());
         let mut all = self.reloader.added_components();
         let Some(at) = all.iter().position(|one| one.name == name) else {
             let is_configured = self.reloader.current().component(&name).is_some();
-            return Err(match is_configured {
-                true => Failure::new(
+            return Err(if is_configured {
+                Failure::new(
                     FailureKind::Usage,
                     format!("{name} is defined in the configuration"),
                 )
-                .hint("remove it there, then run `eider reload`"),
-                false => Failure::new(
+                .hint("remove it there, then run `eider reload`")
+            } else {
+                Failure::new(
                     FailureKind::NotFound,
                     format!("there is no component {name}"),
                 )
-                .hint("eider component list"),
+                .hint("eider component list")
             });
         };
         let info = self.info(&all.remove(at));
@@ -272,8 +273,8 @@ impl Registry<'_> {
     }
 }
 
-/// The name of a component that is to be added.
-fn named(config: &Config, name: &str) -> Result<String, Failure> {
+/// Normalises a new component's domain, and checks that it is valid and not in use.
+fn check_new_name(config: &Config, name: &str) -> Result<String, Failure> {
     let prepared = prepare_domain(name).map(|name| name.into_owned());
     let name = prepared.unwrap_or_else(|_| name.to_owned());
     if config.component(&name).is_some() {

@@ -26,7 +26,6 @@ pub struct Context {
 }
 
 impl Context {
-    /// The database.
     pub fn storage(&self) -> &dyn Storage {
         &*self.commands.storage
     }

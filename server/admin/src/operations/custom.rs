@@ -138,7 +138,7 @@ impl Operation for CommandRun {
         let found = offered(&context.config, self.host.as_deref()).find(|one| one.name == *name);
         let missing = |what: String| Failure::new(FailureKind::NotFound, what);
         let command = found.ok_or_else(|| match &self.host {
-            // The same for a command of other hosts, whose name this caller must not learn.
+            // Another host's command gets the same error, because this caller must not learn that it exists.
             Some(host) => missing(format!("no command {name} is offered for the host {host}"))
                 .hint("check the name, and that the command's `hosts` include this host"),
             None => missing(format!("there is no command {name}")).hint("eider run"),
@@ -229,7 +229,7 @@ async fn execute(mut program: Command) -> Result<CommandOutput, String> {
     };
     let waiting = async {
         let status = child.wait().await;
-        // What it has left running would keep its output open.
+        // Kill the program's remaining child processes, which would keep its output pipes open.
         drop(group);
         status
     };

@@ -18,12 +18,12 @@ pub enum FrontEnd {
 pub enum Placement {
     /// The member that received the request.
     Here,
-    /// The keeper.
+    /// The keeper: the one member that runs external components and maintenance.
     Keeper,
-    /// The member with the caller's session, or the keeper if there is no session. The operation itself reaches the homes that
-    /// it needs. It runs beside the session so that it can answer before it closes that session.
+    /// The member with the caller's session, so that the operation can reply before it closes that session. Without a session,
+    /// the keeper. The operation itself contacts any other members that it needs.
     SessionOrKeeper,
-    /// The home of the account or room that [`Operation::place`](super::Operation::place) returns.
+    /// The member that serves the account or room that [`Operation::place`](super::Operation::place) returns.
     Home,
     /// The member whose id [`Operation::place`](super::Operation::place) returns, or else the one that received the request.
     Member,
@@ -79,7 +79,6 @@ pub struct Declaration {
     pub name: &'static str,
     /// The first part of its [scope](Declaration::scope), for example `accounts`.
     pub area: &'static str,
-    /// Whether it changes anything.
     pub changes: bool,
     /// Whether the audit log records it; by default, if it changes anything.
     pub is_audited: bool,
@@ -137,31 +136,26 @@ impl Declaration {
         self
     }
 
-    /// Sets [`Tag::request`].
     pub const fn tagged(mut self, request: &'static str) -> Self {
         self.tag.request = request;
         self
     }
 
-    /// Sets [`Tag::request`] and [`Tag::wanted`].
     pub const fn tagged_in(mut self, request: &'static str, wanted: &'static str) -> Self {
         self.tag.wanted = Some(wanted);
         self.tagged(request)
     }
 
-    /// Sets [`Tag::request`] and [`Tag::field`].
     pub const fn tagged_with(mut self, request: &'static str, field: &'static str) -> Self {
         self.tag.field = Some(field);
         self.tagged(request)
     }
 
-    /// Sets the member that runs it.
     pub const fn on(mut self, placement: Placement) -> Self {
         self.placement = placement;
         self
     }
 
-    /// Sets what it needs.
     pub const fn needs(mut self, needs: Needs) -> Self {
         self.needs = needs;
         self
@@ -173,7 +167,6 @@ impl Declaration {
         self
     }
 
-    /// Sets [`Declaration::streams`].
     pub const fn streaming(mut self) -> Self {
         self.streams = true;
         self

@@ -81,7 +81,7 @@ impl Operation for FederationTest {
         let service = enabled(context)?;
         let first = context.config.hosts.first().map(|host| host.name.clone());
         let from = self.from.or(first).unwrap_or_default();
-        let domain = named(&context.config, &self.domain)?;
+        let domain = remote_domain(&context.config, &self.domain)?;
         Ok(service.test(&from, &domain).await)
     }
 }
@@ -95,7 +95,7 @@ impl Operation for FederationRetry {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let service = enabled(context)?;
-        let domain = named(&context.config, &self.domain)?;
+        let domain = remote_domain(&context.config, &self.domain)?;
         let request = FederationRequest::Retry { domain };
         let count = on_all_members(context, service, request).await?.count as u64;
         Ok(Count { count })
@@ -111,7 +111,7 @@ impl Operation for FederationClose {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let service = enabled(context)?;
-        let domain = named(&context.config, &self.domain)?;
+        let domain = remote_domain(&context.config, &self.domain)?;
         let request = FederationRequest::Close { domain };
         let count = on_all_members(context, service, request).await?.count as u64;
         Ok(Count { count })
@@ -128,7 +128,7 @@ fn enabled(context: &Context) -> Result<&Federation, Failure> {
         })
 }
 
-/// Carries out a request on this member. A test is walked by the member that is asked for it alone.
+/// Runs a request on this member. `Test` does nothing here, because it is never sent on to other members.
 pub fn local(federation: &Federation, wanted: &FederationRequest) -> Done {
     let mut done = Done::default();
     match wanted {
@@ -160,9 +160,10 @@ async fn on_all_members(
         all.pairs.extend(done.pairs);
         all.count += done.count;
     }
-    // A stream of theirs may end at another member than their home. That one has more to say, and comes first.
-    let is_only_heard = |one: &PairInfo| one.proof.is_none() && one.waiting == 0;
-    let order = |one: &PairInfo| (one.to.clone(), one.from.clone(), is_only_heard(one));
+    // A domain's inbound stream may be on another member than its outbound one, so a pair can be listed twice. The outbound entry
+    // has more details, so it sorts first and the other is merged into it.
+    let is_inbound_only = |one: &PairInfo| one.proof.is_none() && one.waiting == 0;
+    let order = |one: &PairInfo| (one.to.clone(), one.from.clone(), is_inbound_only(one));
     all.pairs.sort_by_cached_key(order);
     all.pairs.dedup_by(|next, first| {
         let is_same = (&next.to, &next.from) == (&first.to, &first.from);
@@ -175,8 +176,8 @@ async fn on_all_members(
     Ok(all)
 }
 
-/// A domain as it was typed.
-fn named(config: &Config, domain: &str) -> Result<String, Failure> {
+/// Normalises a domain, and checks that it is not one of this server's hosts.
+fn remote_domain(config: &Config, domain: &str) -> Result<String, Failure> {
     let prepared = prepare_domain(domain);
     let wrong = |what: String| Failure::new(FailureKind::Usage, what);
     let domain = prepared.map_err(|_| wrong(format!("{domain} is not a valid domain")))?;

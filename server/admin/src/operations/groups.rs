@@ -1,4 +1,4 @@
-//! Operations on shared groups.
+//! Operations on shared groups: sets of accounts that are automatically each other's contacts.
 
 use eider_core::account::changes::Account;
 use eider_storage::SharedGroup;
@@ -117,7 +117,7 @@ fn domain(group: &str) -> Vec<&str> {
 }
 
 /// The host and the name of a group, which need not exist.
-fn named<'a>(context: &'a Context, group: &'a str) -> Result<(&'a str, &'a str), Failure> {
+fn parse_group<'a>(context: &'a Context, group: &'a str) -> Result<(&'a str, &'a str), Failure> {
     let parts = group
         .rsplit_once('@')
         .filter(|(name, _)| groups::is_name(name));
@@ -136,7 +136,7 @@ async fn existing<'a>(
     context: &'a Context,
     group: &'a str,
 ) -> Result<(&'a str, SharedGroup), Failure> {
-    let (host, name) = named(context, group)?;
+    let (host, name) = parse_group(context, group)?;
     let missing = || {
         Failure::new(FailureKind::NotFound, format!("there is no group {group}"))
             .hint("eider group list")
@@ -211,7 +211,7 @@ async fn store(
     Ok(())
 }
 
-/// A stopped server applies the change when it starts.
+/// Waits a limited time for a change to be applied to the group's accounts. A stopped server applies it when it starts.
 async fn settle(context: &Context) {
     if let Some(live) = &context.commands.live {
         live.groups.settle().await;
@@ -291,7 +291,7 @@ impl Operation for GroupAdd {
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let (host, name) = named(context, &self.group)?;
+        let (host, name) = parse_group(context, &self.group)?;
         let editing = EDITING.lock().await;
         let others = groups::list(context.storage(), host, "", GROUPS_MAX).await?;
         if others.iter().any(|other| other.name == name) {

@@ -243,7 +243,7 @@ pub struct Created {
 }
 
 impl Commands {
-    /// Links of a disabled account do not work, so none is created.
+    /// The address of an account. Fails if it does not exist or is disabled, in which case its links would not work.
     pub(crate) async fn enabled_account(
         &self,
         text: &str,

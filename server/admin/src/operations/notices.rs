@@ -151,7 +151,7 @@ async fn announce(context: &Context, host: String, text: String) -> Result<Count
     Ok(Count { count })
 }
 
-/// The other members are also notified after a failure, because the change may have been stored nevertheless.
+/// Changes a host's texts. Other members are notified even after a failure, because the write may have been committed.
 async fn store(
     context: &Context,
     host: &str,

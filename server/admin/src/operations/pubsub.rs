@@ -89,7 +89,7 @@ impl Operation for PubsubShow {
     audit!(service, node);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let service = named(&self.service, &context.config)?;
+        let service = parse_service(&self.service, &context.config)?;
         show(context.storage(), &service, &self.node).await
     }
 }
@@ -104,7 +104,7 @@ impl Operation for PubsubDelete {
     audit!(service, node);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let service = named(&self.service, &context.config)?;
+        let service = parse_service(&self.service, &context.config)?;
         let node = self.node;
         let info = delete(context.storage(), &service, &node).await?;
         if let Ok(live) = context.live() {
@@ -133,7 +133,7 @@ impl Operation for PubsubPublish {
         let service = if is_pep {
             acting::account(context, &self.service).await?
         } else {
-            named(&self.service, &context.config)?
+            parse_service(&self.service, &context.config)?
         };
         let publisher = match &self.from {
             Some(from) => acting::account(context, from).await?,
@@ -186,8 +186,8 @@ pub struct NodeInfo {
     pub banned: Vec<String>,
 }
 
-/// Parses the domain of a service that is served.
-fn named(text: &str, config: &Config) -> Result<BareJid, Failure> {
+/// Parses the domain of one of this server's pubsub services.
+fn parse_service(text: &str, config: &Config) -> Result<BareJid, Failure> {
     let mut services = config.hosts.iter().map(|host| host.pubsub_domain());
     let service = BareJid::parse(text).ok();
     let service = service.filter(|jid| services.any(|service| service == jid.as_str()));
@@ -198,7 +198,7 @@ fn named(text: &str, config: &Config) -> Result<BareJid, Failure> {
 }
 
 fn info(node: &PubsubNode, service: &str, affiliations: &[PubsubRelation]) -> NodeInfo {
-    let of = |states: &[&str]| {
+    let jids_with = |states: &[&str]| {
         let found = affiliations
             .iter()
             .filter(|one| states.contains(&one.state.as_str()));
@@ -210,21 +210,20 @@ fn info(node: &PubsubNode, service: &str, affiliations: &[PubsubRelation]) -> No
         title: pubsub::title_of(&node.config),
         created: date(node.created_at),
         subscriptions: node.subscriptions,
-        owners: of(&["owner"]),
-        publishers: of(&["publisher", "publish-only"]),
-        members: of(&["member"]),
-        banned: of(&["outcast"]),
+        owners: jids_with(&["owner"]),
+        publishers: jids_with(&["publisher", "publish-only"]),
+        members: jids_with(&["member"]),
+        banned: jids_with(&["outcast"]),
     }
 }
 
-/// Shows one node.
 async fn show(storage: &dyn Storage, service: &BareJid, node: &str) -> Result<NodeInfo, Failure> {
     find_node(storage, service, node)
         .await
         .map(|(_, info)| info)
 }
 
-/// The same with the node's number.
+/// Reads a node's database id and its description.
 async fn find_node(
     storage: &dyn Storage,
     service: &BareJid,
@@ -239,7 +238,7 @@ async fn find_node(
     Ok((found.id, info(&found, service, &affiliations.await?)))
 }
 
-/// Lists nodes of one host or of all, without who belongs to them.
+/// Lists the nodes of one host or of all, without their affiliations.
 async fn list(
     storage: &dyn Storage,
     config: &Config,
@@ -262,12 +261,12 @@ async fn list(
     Ok(all)
 }
 
-/// Deletes a node. The server, once it runs, tells the subscribers within a minute.
+/// Deletes a node. A running server notifies the subscribers within a minute, and a stopped one after it starts.
 async fn delete(storage: &dyn Storage, service: &BareJid, node: &str) -> Result<NodeInfo, Failure> {
     let (id, info) = find_node(storage, service, node).await?;
-    let farewell = pubsub::farewell(service, node);
+    let notification = pubsub::farewell(service, node);
     storage
-        .pubsub_delete(service.as_str(), id, Some(&farewell))
+        .pubsub_delete(service.as_str(), id, Some(&notification))
         .await?;
     Ok(info)
 }

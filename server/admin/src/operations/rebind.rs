@@ -1,4 +1,5 @@
-//! The operation that binds accounts to the people who have their names in the account source now.
+//! The operation behind `eider user rebind`. An account from an external source, such as LDAP, is bound to a person's permanent
+//! id there. This binds it to the id of whoever has its user name now.
 
 use eider_core::account::changes;
 use eider_core::account::changes::{Account, Change};
@@ -111,7 +112,7 @@ impl Rebinding<'_> {
                 self.account(stored).await?;
             }
         }
-        // The next read of the directory binds them again.
+        // Unbind the groups that have rooms. The next read of the directory binds them to their current entries.
         let _editing = groups::EDITING.lock().await;
         for mut group in groups::list(storage, host, "", usize::MAX).await? {
             if group.room.is_some() && group.entry_id.take().is_some() {
@@ -129,7 +130,7 @@ impl Operation for UserRebind {
         .needs(Needs::Database);
     audit!(target, include_disabled);
 
-    /// A source is part of the server's configuration, and its errors show that.
+    /// Only administrators of the whole server may run this, because a source's errors reveal the server's configuration.
     fn concerns(&self) -> Vec<&str> {
         Vec::new()
     }

@@ -16,7 +16,6 @@ use crate::protocol::Failure;
 /// An [`Operation`] without its types. Dispatch uses nothing else, so an operation that is only known at run time can implement
 /// this directly.
 pub trait Invocation: Send + Sync {
-    /// The operation's declaration.
     fn declaration(&self) -> Declaration;
 
     /// The result of [`Operation::concerns`].
@@ -39,7 +38,7 @@ pub trait Invocation: Send + Sync {
     /// Runs the operation on this member.
     ///
     /// # Errors
-    /// Why it was not done.
+    /// If the operation fails.
     fn invoke(self: Box<Self>, context: &Context) -> BoxFuture<'_, Result<Value, Failure>>;
 }
 
@@ -69,11 +68,9 @@ impl<O: Operation> Invocation for O {
     }
 }
 
-/// A row of the table.
+/// An entry in the table of operations.
 pub struct Entry {
-    /// The operation's declaration.
     pub declaration: Declaration,
-    /// What it does.
     pub summary: &'static str,
     /// The name and description of each argument.
     pub fields: &'static [(&'static str, &'static str)],
@@ -116,12 +113,10 @@ pub fn schema_of<T: ToSchema>(named: &mut Schemas) -> Value {
 pub struct Request(pub Box<dyn Invocation>);
 
 impl Request {
-    /// Wraps an operation.
     pub fn new<O: Operation>(operation: O) -> Self {
         operation.into_request()
     }
 
-    /// The operation's declaration.
     pub fn declaration(&self) -> Declaration {
         self.0.declaration()
     }

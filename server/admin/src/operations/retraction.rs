@@ -103,7 +103,7 @@ pub(crate) struct Retraction<'a> {
 }
 
 impl Retraction<'_> {
-    /// Retracts them. With `erase`, it also removes the sender from what is left of them.
+    /// Retracts the messages. With `erase`, it also removes the sender from their tombstones.
     pub(crate) async fn run(
         &self,
         reason: Option<&str>,

@@ -233,10 +233,10 @@ pub struct AffiliationInfo {
     pub nick: Option<String>,
 }
 
-/// Parses the address of a room of a host that is served.
+/// Parses the address of a room on one of this server's group chat services. The room need not exist.
 ///
 /// # Errors
-/// Usage where it is none, not found where no service has this domain.
+/// `Usage` if the text is not a room address, and `NotFound` if no service has its domain.
 pub fn named(text: &str, config: &Config) -> Result<BareJid, Failure> {
     let services: Vec<String> = config
         .hosts
@@ -272,7 +272,7 @@ fn host_of(config: &Config, room: &BareJid) -> Host {
 }
 
 fn info(room: &RoomRecord, service: &str, affiliations: &[RoomAffiliation]) -> RoomInfo {
-    let of = |affiliation: &str| {
+    let jids_with = |affiliation: &str| {
         let found = affiliations
             .iter()
             .filter(|one| one.affiliation == affiliation);
@@ -284,14 +284,13 @@ fn info(room: &RoomRecord, service: &str, affiliations: &[RoomAffiliation]) -> R
         public: room.settings.public,
         persistent: room.settings.persistent,
         created: date(room.created_at),
-        owners: of("owner"),
-        admins: of("admin"),
-        members: of("member"),
-        banned: of("outcast"),
+        owners: jids_with("owner"),
+        admins: jids_with("admin"),
+        members: jids_with("member"),
+        banned: jids_with("outcast"),
     }
 }
 
-/// Shows one room.
 async fn show(storage: &dyn Storage, room: &BareJid) -> Result<RoomInfo, Failure> {
     let (record, affiliations) = find(storage, room).await?;
     Ok(info(&record, room.domain(), &affiliations))
@@ -332,7 +331,7 @@ async fn find(
 /// Changes a room.
 ///
 /// # Errors
-/// `NotFound`; usage where the change cannot be; what the database says.
+/// If the room does not exist, the change is invalid, or the database fails.
 pub async fn set(
     storage: &dyn Storage,
     config: &Config,
@@ -353,7 +352,7 @@ pub async fn set(
     show(storage, room).await
 }
 
-/// Lists rooms of one host or of all, without who belongs to them.
+/// Lists the rooms of one host or of all, without their affiliations.
 async fn list(
     storage: &dyn Storage,
     config: &Config,
@@ -377,7 +376,7 @@ async fn list(
     Ok(all)
 }
 
-/// Makes a room that stays, also where its name is held for one that was destroyed.
+/// Creates a persistent room, even if its name is still reserved after an earlier room was destroyed.
 async fn create(
     storage: &dyn Storage,
     config: &Config,
@@ -387,7 +386,7 @@ async fn create(
     let name = room.localpart().unwrap_or_default();
     let settings = eider_muc::settings_of_command(&host_of(config, room));
     let now = clock::timestamp();
-    let made = storage.room_create(room.domain(), name, &settings, owner, u32::MAX, now);
-    made.await?;
+    let created = storage.room_create(room.domain(), name, &settings, owner, u32::MAX, now);
+    created.await?;
     show(storage, room).await
 }

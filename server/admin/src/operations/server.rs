@@ -105,7 +105,7 @@ impl Operation for ServerStatus {
         let config = &context.config;
         let readiness = live.lifecycle.readiness().borrow().clone();
         let directory = std::path::absolute(&config.data_directory);
-        let stubborn = live.attempts.stubborn(Instant::now()).into_iter();
+        let repeated_failures = live.attempts.stubborn(Instant::now()).into_iter();
         let replica = context
             .storage()
             .pools()
@@ -126,7 +126,7 @@ impl Operation for ServerStatus {
             resident_bytes: resident_bytes().unwrap_or(0),
             files_max: getrlimit(Resource::Nofile).current,
             log_levels: live.log.levels(),
-            wrong_passwords: stubborn.map(WrongPasswords::from).collect(),
+            wrong_passwords: repeated_failures.map(WrongPasswords::from).collect(),
             replica_problem: replica.and_then(|pool| pool.problem),
         })
     }
@@ -274,12 +274,12 @@ impl Operation for BackupWrite {
 }
 
 impl From<Stubborn> for WrongPasswords {
-    fn from(stubborn: Stubborn) -> Self {
+    fn from(repeated_failures: Stubborn) -> Self {
         let Stubborn {
             account,
             address,
             tries,
-        } = stubborn;
+        } = repeated_failures;
         let address = match address {
             IpAddr::V4(address) => address.to_string(),
             IpAddr::V6(network) => format!("{network}/64"),

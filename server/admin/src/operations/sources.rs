@@ -57,7 +57,7 @@ pub struct SourceTested {
     pub groups_problem: Option<String>,
 }
 
-/// A source with its own connections, so that a test shows how they are made.
+/// Opens the host's source with new connections, so that a test also shows the steps of connecting.
 pub(super) fn open(config: &Config, host: &str) -> Result<HostSource, Failure> {
     config.host(host).and_then(HostSource::open).ok_or_else(|| {
         let what = format!("{host} has no account source");
@@ -127,7 +127,7 @@ impl UserTest {
     /// Runs the test in this process. `status` is that of the existing account, if it is known.
     ///
     /// # Errors
-    /// If no source decides about the account.
+    /// If the host has no source, or the account is a local one.
     pub async fn run_with(
         self,
         config: &Config,
@@ -173,7 +173,7 @@ impl SourceTest {
 
 impl Operation for UserTest {
     type Output = UserTested;
-    // It tries a password without the limits on failed logins.
+    // This counts as a change, because it tries a password without the limits on failed logins.
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-test");
 
     /// The steps show the server's configuration, which the administrator of one host may not read.

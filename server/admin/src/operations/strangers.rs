@@ -1,4 +1,4 @@
-//! The operation that shows which accounts have used the spam limit that a host's new accounts share.
+//! The operation that shows how many strangers (non-contacts) each new account has contacted. These accounts share a spam limit.
 
 use serde::{Deserialize, Serialize};
 

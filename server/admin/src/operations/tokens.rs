@@ -310,7 +310,7 @@ impl Operation for TokenRemove {
     concerns!(host);
 
     fn audit(&self) -> Value {
-        // A mistake that is easy to make: the token itself instead of its name.
+        // Users may pass the secret token instead of its name by mistake, and that must not be recorded.
         let name =
             Some(&self.name).filter(|name| !name.starts_with(TOKEN_PREFIX) || name.len() < 40);
         json!({ "name": name, "host": self.host })

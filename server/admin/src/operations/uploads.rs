@@ -16,12 +16,12 @@ use crate::accounts::date;
 use crate::paging::Page;
 use crate::protocol::{Failure, FailureKind};
 
-/// What is in the file.
+/// The content of the test file that `eider check` uploads.
 pub const CONTENT: &str = "eider check\n";
-/// The file goes after so many microseconds.
+/// How long the test file is kept.
 const LIFETIME_MICROS: i64 = 60_000_000;
-/// So many accounts are tried.
-const ACCOUNTS: u32 = 10;
+/// How many accounts are tried as the test file's owner.
+const OWNERS_TRIED: u32 = 10;
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<UploadSlot>(),
@@ -64,7 +64,7 @@ impl Operation for UploadSlot {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let files = context.live()?.files.as_ref();
-        slot(context.storage(), files, &context.config, &self.host).await
+        issue_test_slot(context.storage(), files, &context.config, &self.host).await
     }
 }
 
@@ -173,9 +173,9 @@ pub struct Slot {
     pub get: String,
 }
 
-/// Gives an address in the name of an account of the host, for every file has an owner. It counts among that one's files of a
-/// day, and is gone a minute later.
-async fn slot(
+/// Issues an upload slot for the test file. Every file needs an owner, so it is charged to one of the host's accounts, and counts
+/// towards that account's daily limit. It expires after a minute.
+async fn issue_test_slot(
     storage: &dyn Storage,
     files: Option<&Arc<Files>>,
     config: &Config,
@@ -193,7 +193,7 @@ async fn slot(
         return Err(Failure::new(FailureKind::Failed, trouble.why.clone()));
     }
     let accounts = storage
-        .account_list(&host.name, None, None, ACCOUNTS)
+        .account_list(&host.name, None, None, OWNERS_TRIED)
         .await?;
     let mut failure = missing();
     for account in accounts {
@@ -205,7 +205,7 @@ async fn slot(
         };
         match upload::give(storage, files, (config, host), account.id, wanted).await {
             Ok((put, get)) => return Ok(Slot { put, get }),
-            // That one has no room, or has uploaded enough for a day.
+            // This account has reached its quota or its daily limit, so try the next.
             Err(error) => {
                 let what = error
                     .text

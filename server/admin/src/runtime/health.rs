@@ -40,11 +40,11 @@ pub async fn trouble(storage: &dyn Storage, writer: &Pulse) -> Option<String> {
         Err(error @ (Error::InUse(_) | Error::Fenced)) => return Some(error.to_string()),
         Err(error) => return Some(format!("the database does not answer: {error}")),
     }
-    let own = storage
+    let writer_pool = storage
         .pools()
         .into_iter()
         .find(|pool| pool.name == "writer");
-    if let Some(problem) = own.and_then(|pool| pool.problem) {
+    if let Some(problem) = writer_pool.and_then(|pool| pool.problem) {
         return Some(format!(
             "messages cannot be stored, because the archive writer has no connection: {problem}"
         ));
@@ -107,14 +107,16 @@ pub async fn watch(
 /// Returns once another server has taken over the database, or the cluster has declared this member dead. From then on, cached
 /// rosters, blocklists and sessions may be stale, and nothing can be stored.
 pub async fn database_lost(storage: &dyn Storage) -> Error {
-    let mut ours = Instant::now();
+    let mut last_owned = Instant::now();
     loop {
         tokio::time::sleep(POLL_INTERVAL * 3).await;
         match storage.ping().await {
-            Err(error @ Error::InUse(_)) if ours.elapsed() >= TAKEOVER_TIMEOUT => return error,
+            Err(error @ Error::InUse(_)) if last_owned.elapsed() >= TAKEOVER_TIMEOUT => {
+                return error;
+            }
             Err(error @ Error::Fenced) => return error,
             Err(Error::InUse(_)) => {}
-            _ => ours = Instant::now(),
+            _ => last_owned = Instant::now(),
         }
     }
 }
@@ -150,12 +152,12 @@ pub fn show_queues(metrics: &Metrics, sessions: &Arc<Sessions>) {
             queued += waiting.0;
             held += waiting.1;
         }
-        metrics.queue_bytes.set(level(queued));
-        metrics.held_bytes.set(level(held));
+        metrics.queue_bytes.set(gauge_value(queued));
+        metrics.held_bytes.set(gauge_value(held));
     });
 }
 
-fn level(value: impl TryInto<i64>) -> i64 {
+fn gauge_value(value: impl TryInto<i64>) -> i64 {
     value.try_into().unwrap_or(i64::MAX)
 }
 
@@ -169,9 +171,9 @@ mod tests {
 
     use super::*;
 
-    struct Nobody;
+    struct NoDelivery;
 
-    impl Deliver for Nobody {
+    impl Deliver for NoDelivery {
         fn committed(&self, _: &Message, _: &[i64]) {}
 
         fn failed(&self, _: &Message, _: &[i64]) {}
@@ -191,7 +193,7 @@ mod tests {
 
     fn writer(storage: &Arc<dyn Storage>) -> (Writer, WriterTask) {
         let metrics = Arc::new(Metrics::new());
-        let deliver = Arc::new(Nobody);
+        let deliver = Arc::new(NoDelivery);
         Writer::new(storage.clone(), deliver, metrics, 10, 1_000_000)
     }
 

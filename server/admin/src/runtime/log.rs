@@ -68,7 +68,7 @@ impl LogControl {
     }
 
     /// Changes the level of all modules or of one, either until the restart or for a duration. A duration needs a Tokio runtime.
-    pub fn set(&self, level: Level, module: Option<&str>, lasting: Option<Duration>) {
+    pub fn set(&self, level: Level, module: Option<&str>, duration: Option<Duration>) {
         let module = module.unwrap_or_default().to_owned();
         let number = {
             let mut state = self.state.lock();
@@ -78,10 +78,10 @@ impl LogControl {
             self.apply(&state);
             number
         };
-        if let Some(lasting) = lasting {
+        if let Some(duration) = duration {
             let control = self.clone();
             tasks::spawn(async move {
-                tokio::time::sleep(lasting).await;
+                tokio::time::sleep(duration).await;
                 control.revert(&module, number);
             });
         }
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_with_an_address_is_not_repeated() {
+    fn unknown_database_url_parameters_are_never_logged() {
         let all = Logging {
             level: Level::Trace,
             ..Logging::default()
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_for_programmers_is_told_to_them_alone() {
+    fn openraft_warnings_appear_only_when_debugging() {
         let writes = |level| {
             let logging = Logging {
                 level,
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_change_outlives_an_earlier_time() {
+    fn an_expired_override_does_not_revert_a_later_one() {
         let control = start(&Logging::default());
         control.set(Level::Debug, None, None);
         control.set(Level::Trace, None, None);

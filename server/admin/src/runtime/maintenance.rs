@@ -12,13 +12,10 @@ use eider_storage::{AccountId, Error, Keep, RoomsListed, Storage, Timestamp};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// Accounts checked in one step.
 const ACCOUNTS_PER_STEP: u32 = 200;
-/// Pubsub nodes checked in one step.
 const NODES_PER_STEP: u32 = 200;
 /// Items of a pubsub node removed in one step.
 const ITEMS_PER_STEP: u32 = 500;
-/// Subscriptions ended in one step.
 const SUBSCRIPTIONS_PER_STEP: u32 = 500;
 /// Archived messages removed in one step.
 const ROWS_PER_STEP: u32 = 500;
@@ -32,12 +29,12 @@ const CLOCK_JUMP: Duration = Duration::from_secs(60);
 /// How long the keys that identify resent messages are kept. This exceeds the time during which they are checked.
 const RESEND_KEYS_SECONDS: u64 = 24 * 60 * 60;
 
-/// How many steps of [`forget_paid`], of 64 accounts each, may find nothing in one round. On a large server, the next round
+/// How many steps of [`delete_delivered`], of 64 accounts each, may find nothing in one round. On a large server, the next round
 /// continues with the remaining accounts.
 const IDLE_STEPS_PER_ROUND: u32 = 200;
 
 /// Tracks whether the system clock can be trusted, because data that is deleted by a wrong clock is lost.
-struct Steadiness {
+struct ClockMonitor {
     /// The last reading of the system clock and the monotonic clock.
     last: (Timestamp, Instant),
     /// When the clock last jumped, or when tracking began.
@@ -46,9 +43,9 @@ struct Steadiness {
     jump_seconds: Option<i64>,
 }
 
-impl Steadiness {
-    fn new(time: Timestamp, now: Instant) -> Steadiness {
-        Steadiness {
+impl ClockMonitor {
+    fn new(time: Timestamp, now: Instant) -> ClockMonitor {
+        ClockMonitor {
             last: (time, now),
             since: now,
             jump_seconds: None,
@@ -72,39 +69,39 @@ impl Steadiness {
 /// Runs all maintenance every `archive.cleaning_interval_hours`, until `stop` is cancelled. Messages that were stored only for
 /// delivery are deleted every minute.
 pub async fn run(storage: Arc<dyn Storage>, config: ConfigWatch, stop: CancellationToken) {
-    let mut due = Instant::now();
-    let mut walk = AccountId(0);
-    let mut steadiness = Steadiness::new(clock::timestamp(), Instant::now());
+    let mut next_full_run = Instant::now();
+    let mut cursor = AccountId(0);
+    let mut monitor = ClockMonitor::new(clock::timestamp(), Instant::now());
     let mut was_steady = false;
     loop {
-        let now = config.borrow().clone();
+        let current = config.borrow().clone();
         let work = async {
             let time = clock::timestamp();
-            let is_steady = steadiness.is_steady(time, Instant::now());
-            if let Some(seconds) = steadiness.jump_seconds {
+            let is_steady = monitor.is_steady(time, Instant::now());
+            if let Some(seconds) = monitor.jump_seconds {
                 tracing::warn!(
                     seconds,
                     "the system clock jumped; deleting expired data is paused for an hour"
                 );
             }
             if is_steady && !was_steady {
-                due = Instant::now();
+                next_full_run = Instant::now();
             }
             was_steady = is_steady;
             let trusted_time = is_steady.then_some(time);
             let _turn = match storage.upkeep_turn().await {
                 Ok(Some(turn)) => turn,
                 Ok(None) => return 0,
-                Err(error) => return done("acquiring the maintenance lock", Err(error)),
+                Err(error) => return rows_or_warn("acquiring the maintenance lock", Err(error)),
             };
-            if due > Instant::now() {
-                return delivered(&*storage, trusted_time, &mut walk).await;
+            if next_full_run > Instant::now() {
+                return clean_frequent(&*storage, trusted_time, &mut cursor).await;
             }
             let prepared = storage.prepare_ahead(time).await.map(|()| 0);
-            done("creating the partitions for the next weeks", prepared);
-            let rows = once(&*storage, &now, trusted_time, &mut walk).await;
-            let hours = u64::from(now.archive.cleaning_interval_hours);
-            due = Instant::now() + Duration::from_secs(hours * 3_600);
+            rows_or_warn("creating the partitions for the next weeks", prepared);
+            let rows = clean(&*storage, &current, trusted_time, &mut cursor).await;
+            let hours = u64::from(current.archive.cleaning_interval_hours);
+            next_full_run = Instant::now() + Duration::from_secs(hours * 3_600);
             if rows > 0 {
                 tracing::info!(rows, "deleted expired and over-quota data");
             }
@@ -123,36 +120,39 @@ pub async fn run(storage: Arc<dyn Storage>, config: ConfigWatch, stop: Cancellat
 
 /// Runs each cleanup once, and returns the number of deleted rows. `now` is `None` if the clock is not trusted; nothing is then
 /// deleted by age. A failed cleanup does not stop the others, and is retried in the next run.
-async fn once(
+async fn clean(
     storage: &dyn Storage,
     config: &Config,
     now: Option<Timestamp>,
-    walk: &mut AccountId,
+    cursor: &mut AccountId,
 ) -> u64 {
-    let mut rows = delivered(storage, now, walk).await;
-    rows += done(
+    let mut rows = clean_frequent(storage, now, cursor).await;
+    rows += rows_or_warn(
         "deleting old audit entries",
         sweep_audit(storage, config, now).await,
     );
     if let Some(now) = now {
-        rows += done("deleting expired pubsub items", expire(storage, now).await);
-        rows += done(
+        rows += rows_or_warn(
+            "deleting expired pubsub items",
+            expire_items(storage, now).await,
+        );
+        rows += rows_or_warn(
             "deleting the records of unused clients",
             forget_clients(storage, config, now).await,
         );
         let swept = sweep_invitations(storage, now).await;
-        rows += done("deleting expired invitations", swept);
+        rows += rows_or_warn("deleting expired invitations", swept);
         let swept = crate::api::sweep_keys(storage, now).await;
-        rows += done("deleting expired idempotency keys", swept);
-        rows += done("deleting old metrics", expire_metrics(storage, now).await);
+        rows += rows_or_warn("deleting expired idempotency keys", swept);
+        rows += rows_or_warn("deleting old metrics", expire_metrics(storage, now).await);
     }
     for host in &config.hosts {
-        let keep = keep(config, host, now);
+        let keep = retention(config, host, now);
         if keep != Keep::default() {
             let retained = retain_host(storage, &host.name, keep).await;
-            rows += done("applying retention and quota to account archives", retained);
+            rows += rows_or_warn("applying retention and quota to account archives", retained);
             let retained = retain_rooms(storage, &host.rooms_domain(), keep).await;
-            rows += done("applying retention and quota to room archives", retained);
+            rows += rows_or_warn("applying retention and quota to room archives", retained);
         }
     }
     rows
@@ -175,7 +175,7 @@ async fn forget_clients(
     }
 }
 
-fn done(what: &str, result: Result<u64, Error>) -> u64 {
+fn rows_or_warn(what: &str, result: Result<u64, Error>) -> u64 {
     result.unwrap_or_else(|error| {
         tracing::warn!(%error, "database maintenance: {what} failed and will be retried");
         0
@@ -184,32 +184,36 @@ fn done(what: &str, result: Result<u64, Error>) -> u64 {
 
 /// Deletes the delivered messages of accounts without an archive, leftover rows, and expired subscriptions, which would otherwise
 /// take the place of new ones.
-async fn delivered(storage: &dyn Storage, now: Option<Timestamp>, walk: &mut AccountId) -> u64 {
-    let forgotten = forget_paid(storage, walk, IDLE_STEPS_PER_ROUND).await;
+async fn clean_frequent(
+    storage: &dyn Storage,
+    now: Option<Timestamp>,
+    cursor: &mut AccountId,
+) -> u64 {
+    let forgotten = delete_delivered(storage, cursor, IDLE_STEPS_PER_ROUND).await;
     let swept = sweep(storage, now).await;
     let ended = match now {
         Some(now) => end_subscriptions(storage, now).await,
         None => Ok(0),
     };
-    done("deleting delivered messages", forgotten)
-        + done("deleting leftover rows", swept)
-        + done("deleting expired pubsub subscriptions", ended)
+    rows_or_warn("deleting delivered messages", forgotten)
+        + rows_or_warn("deleting leftover rows", swept)
+        + rows_or_warn("deleting expired pubsub subscriptions", ended)
 }
 
 /// Deletes delivered messages, starting where the last round stopped. It ends after one pass through all accounts, or after
 /// `idle_steps_max` steps that found nothing.
-async fn forget_paid(
+async fn delete_delivered(
     storage: &dyn Storage,
-    walk: &mut AccountId,
+    cursor: &mut AccountId,
     idle_steps_max: u32,
 ) -> Result<u64, Error> {
-    let (mut rows, mut idle_steps, mut passed_end) = (0, 0, walk.0 == 0);
+    let (mut rows, mut idle_steps, mut passed_end) = (0, 0, cursor.0 == 0);
     loop {
-        let step = storage.archive_forget_paid(*walk, ROWS_PER_STEP);
+        let step = storage.archive_forget_paid(*cursor, ROWS_PER_STEP);
         let step = step.await?;
         rows += step.rows_deleted;
         idle_steps += u32::from(step.rows_deleted == 0);
-        *walk = step.next.unwrap_or(AccountId(0));
+        *cursor = step.next.unwrap_or(AccountId(0));
         if idle_steps >= idle_steps_max || (step.next.is_none() && passed_end) {
             return Ok(rows);
         }
@@ -270,7 +274,6 @@ async fn sweep_audit(
     }
 }
 
-/// Deletes expired subscriptions.
 async fn end_subscriptions(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
     let mut rows = 0;
     loop {
@@ -284,7 +287,7 @@ async fn end_subscriptions(storage: &dyn Storage, now: Timestamp) -> Result<u64,
 }
 
 /// Deletes expired pubsub items.
-async fn expire(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
+async fn expire_items(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
     let (mut rows, mut after) = (0, 0);
     loop {
         let nodes = storage.pubsub_expiring(after, NODES_PER_STEP).await?;
@@ -293,7 +296,7 @@ async fn expire(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
         };
         after = *last;
         for node in nodes {
-            match expire_at(storage, node, now).await {
+            match expire_node_items(storage, node, now).await {
                 Ok(gone) => rows += gone,
                 // A failure on one node must not stop the others.
                 Err(error) => {
@@ -304,7 +307,7 @@ async fn expire(storage: &dyn Storage, now: Timestamp) -> Result<u64, Error> {
     }
 }
 
-async fn expire_at(storage: &dyn Storage, node: i64, now: Timestamp) -> Result<u64, Error> {
+async fn expire_node_items(storage: &dyn Storage, node: i64, now: Timestamp) -> Result<u64, Error> {
     let mut rows = 0;
     loop {
         match storage.pubsub_expire(node, ITEMS_PER_STEP, now).await? {
@@ -316,7 +319,7 @@ async fn expire_at(storage: &dyn Storage, node: i64, now: Timestamp) -> Result<u
 }
 
 /// The retention and quota for the host's archives.
-fn keep(config: &Config, host: &Host, now: Option<Timestamp>) -> Keep {
+fn retention(config: &Config, host: &Host, now: Option<Timestamp>) -> Keep {
     let days = host
         .archive_retention_days
         .unwrap_or(config.archive.retention_days);
@@ -352,7 +355,6 @@ async fn retain_host(storage: &dyn Storage, host: &str, keep: Keep) -> Result<u6
     }
 }
 
-/// Applies retention and quota to the archives of a service's rooms.
 async fn retain_rooms(storage: &dyn Storage, service: &str, keep: Keep) -> Result<u64, Error> {
     let mut rows = 0;
     let mut after: Option<String> = None;
@@ -454,12 +456,12 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_was_set_is_not_believed_for_an_hour() {
+    fn the_clock_is_distrusted_for_an_hour_after_a_jump() {
         let start = Instant::now();
-        let mut steadiness = Steadiness::new(Timestamp(0), start);
+        let mut monitor = ClockMonitor::new(Timestamp(0), start);
         let mut is_steady = |minutes: u64, ahead: i64| {
             let time = Timestamp(minutes as i64 * 60_000_000 + ahead);
-            steadiness.is_steady(time, start + Duration::from_secs(minutes * 60))
+            monitor.is_steady(time, start + Duration::from_secs(minutes * 60))
         };
         assert_eq!([59, 60].map(|minutes| is_steady(minutes, 0)), [false, true]);
         assert!(is_steady(61, 1_000_000), "a nudge");
@@ -486,7 +488,7 @@ mod tests {
         let rows = [(300, 97), (300, 98), (3_600, 69), (3_600, 70)].map(row);
         storage.metric_rows_put(&rows).await.unwrap();
         let now = Some(Timestamp(100 * DAY_US));
-        assert_eq!(once(&*storage, &config, now, &mut AccountId(0)).await, 2);
+        assert_eq!(clean(&*storage, &config, now, &mut AccountId(0)).await, 2);
         for kept in [&rows[1], &rows[3]] {
             let left = storage.metric_rows(kept.step_seconds, Timestamp(0), 9);
             assert_eq!(left.await.unwrap(), std::slice::from_ref(kept));
@@ -501,18 +503,18 @@ mod tests {
         archive(&*storage, anna, 1_000..2_000).await;
         let now = Some(Timestamp(2_000 * DAY_US));
 
-        assert_eq!(once(&*storage, &config, now, &mut AccountId(0)).await, 0);
+        assert_eq!(clean(&*storage, &config, now, &mut AccountId(0)).await, 0);
         assert_eq!(archived(&*storage, anna).await, 1_000);
         config.archive.retention_days = 200;
-        once(&*storage, &config, None, &mut AccountId(0)).await;
+        clean(&*storage, &config, None, &mut AccountId(0)).await;
         assert_eq!(archived(&*storage, anna).await, 1_000, "what time is it?");
-        once(&*storage, &config, now, &mut AccountId(0)).await;
+        clean(&*storage, &config, now, &mut AccountId(0)).await;
         assert_eq!(archived(&*storage, anna).await, 200);
         config.hosts[0].archive_retention_days = Some(100);
-        once(&*storage, &config, now, &mut AccountId(0)).await;
+        clean(&*storage, &config, now, &mut AccountId(0)).await;
         assert_eq!(archived(&*storage, anna).await, 100);
         config.archive.quota_messages = 10;
-        once(&*storage, &config, now, &mut AccountId(0)).await;
+        clean(&*storage, &config, now, &mut AccountId(0)).await;
         assert_eq!(archived(&*storage, anna).await, 10);
         let settings = RoomSettings {
             config: Bytes::new(),
@@ -530,14 +532,14 @@ mod tests {
         );
         let room = made.await.unwrap();
         archive(&*storage, room, 1_900..2_000).await;
-        once(&*storage, &config, now, &mut AccountId(0)).await;
+        clean(&*storage, &config, now, &mut AccountId(0)).await;
         assert_eq!(archived(&*storage, room).await, 10);
         storage.close().await;
         std::fs::remove_dir_all(&config.data_directory).unwrap();
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn what_is_stored_for_delivery_goes_once_delivered() {
+    async fn unarchived_messages_are_deleted_after_delivery() {
         let (config, storage, anna) = with_an_account("eider-paid").await;
         let mut commit = Commit::default();
         for message in 0..1_200 {
@@ -561,7 +563,7 @@ mod tests {
         }
         storage.archive_commit(commit).await.unwrap();
         let now = Some(Timestamp(2_000 * DAY_US));
-        assert_eq!(once(&*storage, &config, now, &mut AccountId(0)).await, 0);
+        assert_eq!(clean(&*storage, &config, now, &mut AccountId(0)).await, 0);
         let mut commit = Commit::default();
         let got = Watermark {
             acked_up_to: Position(1_199),
@@ -569,14 +571,20 @@ mod tests {
         };
         commit.watermarks.push((anna, got));
         storage.archive_commit(commit).await.unwrap();
-        assert_eq!(delivered(&*storage, now, &mut AccountId(0)).await, 1_199);
+        assert_eq!(
+            clean_frequent(&*storage, now, &mut AccountId(0)).await,
+            1_199
+        );
         let counts = storage.counts(&|_, _| {}).await.unwrap();
         let left = counts.iter().find(|count| count.table == "message");
         assert_eq!(left.unwrap().rows, 1);
         // A later round continues where the previous one stopped.
-        let (mut walk, mut rounds) = (AccountId(0), 0);
-        while rounds == 0 || walk != AccountId(0) {
-            assert_eq!(forget_paid(&*storage, &mut walk, 1).await.unwrap(), 0);
+        let (mut cursor, mut rounds) = (AccountId(0), 0);
+        while rounds == 0 || cursor != AccountId(0) {
+            assert_eq!(
+                delete_delivered(&*storage, &mut cursor, 1).await.unwrap(),
+                0
+            );
             rounds += 1;
         }
         assert!(rounds <= 2);

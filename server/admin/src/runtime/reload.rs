@@ -11,12 +11,10 @@ use tokio::sync::watch;
 use super::log::LogControl;
 
 /// Applies a configuration, and returns warnings.
-type Follow = Box<dyn Fn(&Config) -> Vec<String> + Send + Sync>;
+type ReloadCallback = Box<dyn Fn(&Config) -> Vec<String> + Send + Sync>;
 
-/// The outcome of a reload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reload {
-    /// What it changed.
     pub changes: Changes,
     /// Warnings that do not invalidate the configuration, such as an unreadable certificate.
     pub findings: Vec<String>,
@@ -27,7 +25,7 @@ pub struct Reloader {
     sources: Sources,
     config: watch::Sender<Arc<Config>>,
     log: LogControl,
-    before: Mutex<Vec<Follow>>,
+    before: Mutex<Vec<ReloadCallback>>,
     /// Components that were added by command. Configured ones take precedence.
     added: Mutex<Vec<ExternalComponent>>,
     /// Hosts that were added by command.
@@ -35,7 +33,7 @@ pub struct Reloader {
     /// Held from a read of those hosts until they are applied, so that an older list cannot replace a newer one.
     pub(crate) loading_hosts: tokio::sync::Mutex<()>,
     /// Serialises reloads, so that an older file cannot be installed last.
-    turn: Mutex<()>,
+    reloading: Mutex<()>,
     /// Whether federation was enabled at startup. If not, `listeners.s2s` were never opened.
     opened_s2s: bool,
 }
@@ -52,22 +50,21 @@ impl Reloader {
             added: Mutex::default(),
             hosts: Mutex::default(),
             loading_hosts: tokio::sync::Mutex::default(),
-            turn: Mutex::default(),
+            reloading: Mutex::default(),
         }
     }
 
-    /// Registers `follow`, which is called with each new configuration before it is published, and returns warnings.
-    pub fn before(&self, follow: impl Fn(&Config) -> Vec<String> + Send + Sync + 'static) {
-        self.before.lock().push(Box::new(follow));
+    /// Registers `callback`, which is called with each new configuration before it is published, and returns warnings.
+    pub fn before(&self, callback: impl Fn(&Config) -> Vec<String> + Send + Sync + 'static) {
+        self.before.lock().push(Box::new(callback));
     }
 
     /// Runs `work` with the current configuration, and blocks reloads meanwhile.
     pub fn in_turn<T>(&self, work: impl FnOnce(&Config) -> T) -> T {
-        let _turn = self.turn.lock();
+        let _guard = self.reloading.lock();
         work(&self.current())
     }
 
-    /// Subscribes to the current configuration and its changes.
     pub fn watch(&self) -> ConfigWatch {
         self.config.subscribe()
     }
@@ -80,12 +77,10 @@ impl Reloader {
         Some(config.ok()?.storage.password?.reveal().to_owned())
     }
 
-    /// Where the configuration is read from.
     pub fn sources(&self) -> &Sources {
         &self.sources
     }
 
-    /// The current configuration.
     pub fn current(&self) -> Arc<Config> {
         self.config.borrow().clone()
     }
@@ -96,7 +91,7 @@ impl Reloader {
     /// # Errors
     /// Every problem found.
     pub fn reload(&self) -> Result<Reload, Error> {
-        let _turn = self.turn.lock();
+        let _guard = self.reloading.lock();
         let new = match self.sources.load().and_then(|new| self.complete(new)) {
             Ok(new) => new,
             Err(e) => {
@@ -166,7 +161,7 @@ impl Reloader {
 
     /// Replaces the hosts that were added by command. This reads certificates, so it blocks.
     pub(crate) fn set_hosts(&self, list: StoredHostList) {
-        let _turn = self.turn.lock();
+        let _guard = self.reloading.lock();
         if *self.hosts.lock() != list {
             self.install(with_hosts((*self.current()).clone(), &list));
             *self.hosts.lock() = list;
@@ -176,8 +171,8 @@ impl Reloader {
     /// Publishes a configuration, and returns warnings.
     fn install(&self, new: Config) -> Vec<String> {
         let mut findings = Vec::new();
-        for follow in self.before.lock().iter() {
-            findings.extend(follow(&new));
+        for callback in self.before.lock().iter() {
+            findings.extend(callback(&new));
         }
         for finding in &findings {
             tracing::warn!("{finding}");
@@ -186,14 +181,13 @@ impl Reloader {
         findings
     }
 
-    /// The components that were added by command.
     pub(crate) fn added_components(&self) -> Vec<ExternalComponent> {
         self.added.lock().clone()
     }
 
     /// Replaces the components that were added by command.
     pub(crate) fn add_components(&self, all: Vec<ExternalComponent>) {
-        let _turn = self.turn.lock();
+        let _guard = self.reloading.lock();
         let mut added = self.added.lock();
         let mut config = (*self.current()).clone();
         config.components.retain(|one| !added.contains(one));
@@ -255,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_file_changes_nothing_a_good_one_all() {
+    fn an_invalid_file_is_rejected_and_a_valid_one_is_applied() {
         let path = std::env::temp_dir().join(format!("eider-reload-{}.toml", std::process::id()));
         std::fs::write(&path, "[archive]\nretention_days = 1\n").unwrap();
         let reloader = reloader_of(&path);

@@ -103,7 +103,7 @@ fn finds_what_is_wrong_with_certificates() {
 }
 
 #[test]
-fn a_valid_wildcard_is_what_is_judged() {
+fn a_valid_wildcard_wins_over_an_expired_exact_match() {
     let folder = folder("leftover");
     write(&folder, "old.pem", "a.b.example", (10, 100), true);
     write(&folder, "wild.pem", "*.b.example", (100, 200), true);
@@ -113,7 +113,7 @@ fn a_valid_wildcard_is_what_is_judged() {
 }
 
 #[test]
-fn a_key_that_all_can_read_is_found_where_they_get_to_it() {
+fn a_readable_key_is_reported_only_in_an_accessible_directory() {
     let folder = folder("open");
     write(&folder, "a.pem", "a.example", (100, 200), true);
     let set = |path: PathBuf, rights| {
@@ -132,7 +132,7 @@ fn a_key_that_all_can_read_is_found_where_they_get_to_it() {
 }
 
 #[test]
-fn the_own_authority_is_for_private_names() {
+fn the_local_ca_is_reported_only_for_public_names() {
     let folder = folder("local");
     let mut config = config(&folder, &["localhost", "chat.eider-im.org"]);
     config.tls.local_authority = true;
@@ -142,7 +142,7 @@ fn the_own_authority_is_for_private_names() {
 }
 
 #[test]
-fn a_short_life_warns_as_late_as_a_long_one() {
+fn the_expiry_warning_scales_with_the_lifetime() {
     let folder = folder("short");
     write(&folder, "a.pem", "a.example", (100, 106), true);
     let config = config(&folder, &["a.example"]);

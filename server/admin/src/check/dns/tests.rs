@@ -31,7 +31,7 @@ fn records(client: Result<Vec<Srv>, String>, addresses: &[(&str, &[&str])]) -> R
 }
 
 fn found(records: &Records) -> Vec<Finding> {
-    judge(&Config::default(), "eider-im.org", records)
+    check_records(&Config::default(), "eider-im.org", records)
 }
 
 fn ids(findings: &[Finding]) -> Vec<&str> {
@@ -62,7 +62,7 @@ fn suggested_records_lead_to_the_server_and_not_to_the_website() {
         ..Config::default()
     };
     let none = records(Ok(Vec::new()), &[]);
-    let named = judge(&config, "eider-im.org", &none);
+    let named = check_records(&config, "eider-im.org", &none);
     let mut some = records(srv("xmpp.eider-im.org", 5222), &[]);
     some.services.insert("_xmpp-server._tcp", Ok(Vec::new()));
     for findings in [named, found(&some)] {
@@ -95,15 +95,15 @@ fn finds_wrong_ports_and_targets() {
 }
 
 #[test]
-fn says_what_a_dot_means_where_clients_are_served() {
+fn a_dot_target_is_reported_if_a_listener_offers_the_service() {
     let denied = records(srv("", 0), &[("eider-im.org", BOTH)]);
     let findings = found(&denied);
     assert_eq!(ids(&findings), ["dns-srv-denied"]);
     assert!(findings[0].remedy.ends_with("5222 eider-im.org."));
-    // Without such a listener it is right.
+    // The target "." is correct if no listener offers the service.
     let mut config = Config::default();
     config.listeners.c2s.retain(|l| l.tls == TlsMode::Direct);
-    assert!(judge(&config, "eider-im.org", &denied).is_empty());
+    assert!(check_records(&config, "eider-im.org", &denied).is_empty());
 }
 
 #[test]
@@ -160,7 +160,7 @@ fn answer(question: &[u8]) -> Vec<u8> {
 async fn asks_for_services_and_addresses() {
     let server = name_server().await;
     let dns = Dns::new(Some(server)).unwrap();
-    let records = ask(&dns, "eider-im.org").await;
+    let records = look_up_records(&dns, "eider-im.org").await;
     assert_eq!(
         records.services["_xmpps-client._tcp"],
         srv("chat.example.org", 5222)

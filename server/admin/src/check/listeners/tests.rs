@@ -33,7 +33,7 @@ fn ids(findings: &[Finding]) -> Vec<&str> {
     findings.iter().map(|f| f.id).collect()
 }
 
-async fn holder() -> (TcpListener, u16) {
+async fn bind_free_port() -> (TcpListener, u16) {
     let holder = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = holder.local_addr().unwrap().port();
     (holder, port)
@@ -63,7 +63,7 @@ fn now() -> i64 {
     eider_base::clock::timestamp().0 / 1_000_000
 }
 
-async fn says(stream: &mut TcpStream, answer: &str) {
+async fn reply_with(stream: &mut TcpStream, answer: &str) {
     let mut read = [0; 512];
     let _ = stream.read(&mut read).await.unwrap();
     stream.write_all(answer.as_bytes()).await.unwrap();
@@ -71,29 +71,29 @@ async fn says(stream: &mut TcpStream, answer: &str) {
 
 #[tokio::test]
 async fn finds_a_taken_port() {
-    let (_holder, port) = holder().await;
+    let (_holder, port) = bind_free_port().await;
     let found = check(&config(port, TlsMode::Starttls), false, now()).await;
     assert_eq!(ids(&found), ["server-not-running", "port-taken"]);
     assert!(found[1].remedy.contains(&port.to_string()));
 }
 
 #[tokio::test]
-async fn finds_listeners_that_refuse_or_are_mute_or_come_to_no_tls() {
-    let (holder, port) = holder().await;
+async fn reports_refused_connections_wrong_protocols_and_failed_tls() {
+    let (holder, port) = bind_free_port().await;
     let config = config(port, TlsMode::Starttls);
     let acceptor = acceptor("starttls", "localhost");
     let serve = tokio::spawn(async move {
         let (mut mute, _) = holder.accept().await.unwrap();
-        says(&mut mute, "HTTP/1.1 400 Bad Request\r\n\r\n").await;
+        reply_with(&mut mute, "HTTP/1.1 400 Bad Request\r\n\r\n").await;
         drop(mute);
         let (mut without, _) = holder.accept().await.unwrap();
-        says(&mut without, FEATURES).await;
-        says(&mut without, PROCEED).await;
+        reply_with(&mut without, FEATURES).await;
+        reply_with(&mut without, PROCEED).await;
         drop(without);
-        let (mut well, _) = holder.accept().await.unwrap();
-        says(&mut well, FEATURES).await;
-        says(&mut well, PROCEED).await;
-        acceptor.accept(well).await.unwrap();
+        let (mut working, _) = holder.accept().await.unwrap();
+        reply_with(&mut working, FEATURES).await;
+        reply_with(&mut working, PROCEED).await;
+        acceptor.accept(working).await.unwrap();
     });
     let mut found = Vec::new();
     for _ in 0..3 {
@@ -108,8 +108,8 @@ async fn finds_listeners_that_refuse_or_are_mute_or_come_to_no_tls() {
 }
 
 #[tokio::test]
-async fn finds_what_direct_tls_shows() {
-    let (holder, port) = holder().await;
+async fn checks_the_certificate_of_a_direct_tls_listener() {
+    let (holder, port) = bind_free_port().await;
     let config = config(port, TlsMode::Direct);
     let acceptors = [
         acceptor("direct", "localhost"),

@@ -33,7 +33,7 @@ impl Export {
         match self.storage.account_by_id(id).await? {
             None => self.skip(format!("{jid} was removed during the export")),
             Some(record) => {
-                // The schema puts these first.
+                // The XEP's schema puts offline messages first.
                 self.offline_messages(out, &record, &jid).await?;
                 self.login(out, account, &record);
                 if self.reader != Reader::User {
@@ -169,7 +169,7 @@ fn lists(out: &mut Output, jid: &str, record: &LoginRecord) -> Result<(), Error>
         let list = Element::new("blocklist", ns::BLOCKING).with_children(blocked.iter().map(item));
         out.element(&list, ns::PIE);
     }
-    // An import of lists that the user has never set would add some.
+    // If the user never set privacy lists, none are exported, because an import would create them.
     let (Ok(owner), Some(_)) = (BareJid::parse(jid), &record.privacy_lists) else {
         return Ok(());
     };

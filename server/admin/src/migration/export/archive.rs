@@ -20,7 +20,7 @@ struct Message {
     stanza: Stanza,
     id: String,
     at: i64,
-    /// Whether the id is from another server. A waiting message then has a separate row in the archive.
+    /// Whether the id was imported from another server. An offline message then has a separate row in the archive.
     is_imported: bool,
 }
 
@@ -124,7 +124,7 @@ impl Export {
     }
 }
 
-/// An imported message whose sender is unknown has the occupant's address instead.
+/// The real sender of a room message. It is unknown for an imported row that has only the occupant's address.
 fn sender(row: &ArchivedRow, room: &str) -> Option<String> {
     match &row.peer_resource {
         _ if row.peer == room => None,

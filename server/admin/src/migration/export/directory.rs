@@ -21,11 +21,9 @@ const MAIN_FILE: &str = "server-data.xml";
 /// The longest file name of common file systems.
 const NAME_BYTES: usize = 255;
 
-/// What to export.
 pub enum Selection<'a> {
     /// Hosts with their accounts, rooms, shared groups and pubsub services.
     Hosts(Vec<&'a Host>),
-    /// One account.
     Account(Box<AccountSummary>),
 }
 
@@ -47,7 +45,7 @@ impl Export {
         if let Some(files) = &files {
             files.look(&*self.storage).await;
         }
-        let tree = Copier {
+        let copier = Copier {
             files,
             root: root.to_owned(),
         };
@@ -56,14 +54,14 @@ impl Export {
         match selection {
             Selection::Account(account) => {
                 let mut out = open_host(&mut main, root, &account.host).await?;
-                self.user_file(&mut out, &account, &tree).await?;
+                self.user_file(&mut out, &account, &copier).await?;
                 out.close("host");
                 out.finish().await?;
             }
             Selection::Hosts(hosts) => {
                 for host in hosts {
                     let mut out = open_host(&mut main, root, &host.name).await?;
-                    self.host(&mut out, host, &tree).await?;
+                    self.host(&mut out, host, &copier).await?;
                     out.close("host");
                     out.finish().await?;
                 }
@@ -77,7 +75,7 @@ impl Export {
         Ok(self.done)
     }
 
-    async fn host(&mut self, out: &mut Output, host: &Host, tree: &Copier) -> Result<(), Error> {
+    async fn host(&mut self, out: &mut Output, host: &Host, copier: &Copier) -> Result<(), Error> {
         let mut after = None::<String>;
         loop {
             let page = self
@@ -87,10 +85,10 @@ impl Export {
             let Some(last) = page.last() else { break };
             after = Some(last.localpart.clone());
             for account in &page {
-                self.user_file(out, account, tree).await?;
+                self.user_file(out, account, copier).await?;
             }
         }
-        self.rooms(out, &host.rooms_domain(), &tree.root).await?;
+        self.rooms(out, &host.rooms_domain(), &copier.root).await?;
         self.groups(out, &host.name).await?;
         let service = host.pubsub_domain();
         let attributes = [("xmlns", ns::EIDER_EXPORT), ("jid", service.as_str())];
@@ -105,12 +103,12 @@ impl Export {
         &mut self,
         host: &mut Output,
         account: &AccountSummary,
-        tree: &Copier,
+        copier: &Copier,
     ) -> Result<(), Error> {
         let (name, domain) = (&account.localpart, &account.host);
         if self.reader != Reader::Prosody {
-            let mut out = include(host, &tree.root, domain, name, account.id).await?;
-            self.user(&mut out, account, Some(tree)).await?;
+            let mut out = include(host, &copier.root, domain, name, account.id).await?;
+            self.user(&mut out, account, Some(copier)).await?;
             return Ok(out.finish().await?);
         }
         let file = format!("{name}@{domain}.xml");
@@ -118,8 +116,8 @@ impl Export {
             self.skip(format!("{name}@{domain} is too long for a file name"));
             return Ok(());
         }
-        let mut out = Output::file(&tree.root.join(file)).await?;
-        self.document(&mut out, account, Some(tree)).await?;
+        let mut out = Output::file(&copier.root.join(file)).await?;
+        self.document(&mut out, account, Some(copier)).await?;
         Ok(out.finish().await?)
     }
 
@@ -155,7 +153,7 @@ impl Export {
         }
     }
 
-    /// Groups that come from a directory are left to it.
+    /// Writes the host's shared groups, except those that are copied from an LDAP directory.
     async fn groups(&mut self, out: &mut Output, host: &str) -> Result<(), Error> {
         let mut last = None::<String>;
         loop {
@@ -189,8 +187,8 @@ async fn open_host(main: &mut Output, root: &Path, host: &str) -> io::Result<Out
     Ok(out)
 }
 
-/// Creates the file of an account or a room, and refers to it in its host's. If the name is too long, or would need escapes in
-/// a URI, which few importers decode, the file is named after the number.
+/// Creates the file of an account or a room, and adds an XInclude for it to the host's file. The file is named after `id` if the
+/// name is too long, or would need escapes in a URI, which few importers decode.
 async fn include(
     host: &mut Output,
     root: &Path,

@@ -37,7 +37,7 @@ impl Export {
         Ok(())
     }
 
-    /// §4.10.1.
+    /// §4.10.1: writes a node's configuration, affiliations and subscriptions.
     async fn node(
         &mut self,
         out: &mut Output,
@@ -81,7 +81,7 @@ impl Export {
         Ok(out.drain().await?)
     }
 
-    /// §4.10.2, oldest first.
+    /// §4.10.2: writes a node's items, oldest first.
     async fn items(&mut self, out: &mut Output, service: &str, node: &str) -> Result<(), Error> {
         let heads = self.storage.pubsub_item_heads(service, node, ITEMS_MAX);
         let ids: Vec<String> = heads.await?.into_iter().map(|head| head.id).collect();

@@ -21,7 +21,6 @@ enum Target {
     Channel(mpsc::Sender<Bytes>),
 }
 
-/// A document that is being written.
 pub struct Output {
     /// What has not been written yet.
     pub text: String,
@@ -49,7 +48,6 @@ impl Output {
         Output::new(Target::Channel(to))
     }
 
-    /// Appends a start tag.
     pub fn open(&mut self, name: &str, attributes: &[(&str, &str)]) {
         self.text.push('<');
         self.text.push_str(name);
@@ -59,7 +57,6 @@ impl Output {
         self.text.push('>');
     }
 
-    /// Appends an end tag.
     pub fn close(&mut self, name: &str) {
         self.text.push_str(&format!("</{name}>\n"));
     }

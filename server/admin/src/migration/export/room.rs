@@ -45,7 +45,7 @@ impl Export {
             out.element(&vcard, ns::EIDER_EXPORT);
         }
         self.settings(out, jid, room.id, settings::OF_ROOM).await?;
-        // The next server would show everybody who has sent the messages from the room's anonymous time.
+        // Senders from the time when the room was anonymous are left out, because the importing server would reveal them.
         let hidden = Position(i64::from(config.shows_jids) * config.anonymous_up_to);
         self.archive(out, room.id, jid, Some(hidden)).await?;
         out.close("room");

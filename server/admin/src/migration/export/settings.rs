@@ -1,4 +1,4 @@
-//! What an account or a room has only on Eider. An export carries each setting as JSON, and an import stores it again.
+//! The Eider-specific settings of accounts and rooms. An export writes each as JSON, and an import stores it again.
 
 use eider_base::clock;
 use eider_core::account::clients::DEVICE_PASSWORDS_MAX;
@@ -24,7 +24,6 @@ const DEVICE_PASSWORDS: &str = "device-passwords";
 const SEARCH_LISTED: &str = "search-listed";
 const HATS: &str = "hats";
 
-/// The settings of an account.
 pub const OF_ACCOUNT: &[&str] = &[
     TRUST,
     CONTACT_POLICY,
@@ -32,7 +31,6 @@ pub const OF_ACCOUNT: &[&str] = &[
     DEVICE_PASSWORDS,
     SEARCH_LISTED,
 ];
-/// The settings of a room.
 pub const OF_ROOM: &[&str] = &[HATS];
 
 const INVALID: Error = Error::Impossible("the setting's value is invalid");

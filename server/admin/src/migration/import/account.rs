@@ -18,9 +18,9 @@ use eider_xmpp::payload::vcard;
 
 use super::convert::{credentials, credentials_text, empty_private};
 use super::merge::{Key, decode, encode};
-use super::{Problem, over, pep};
+use super::{Problem, exceeds_limit, pep};
 
-/// The limit on privacy lists and their items is checked by the size of their stored form.
+/// The maximum stored size of an account's privacy lists. It stands in for the limits on the number of lists and items.
 const PRIVACY_BYTES_MAX: usize = 1 << 20;
 
 /// A roster, with the changes that are not stored yet.
@@ -32,7 +32,7 @@ struct Roster {
     remove: Vec<String>,
 }
 
-/// An account, as far as it has been read.
+/// The stored state of an account. Its roster is loaded on first use.
 pub(super) struct AccountValues {
     jid: BareJid,
     pub record: LoginRecord,
@@ -163,7 +163,7 @@ impl AccountValues {
                     .pending_put(id, &request, limits.pending_requests)
                     .await?
                 {
-                    return Err(over("pending_requests").into());
+                    return Err(exceeds_limit("pending_requests").into());
                 }
             }
             (Key::Request(from), None) => _ = storage.pending_remove(id, from).await?,
@@ -209,7 +209,7 @@ impl AccountValues {
             return Ok(());
         };
         if !roster.items.contains_key(jid) && roster.items.len() >= limits.roster_items as usize {
-            return Err(over("roster_items").into());
+            return Err(exceeds_limit("roster_items").into());
         }
         let item = roster_item(decode(text)?);
         roster.items.insert(jid.to_owned(), item.clone());
@@ -241,7 +241,7 @@ impl AccountValues {
         let (id, jids, max) = (self.record.id, [jid.to_owned()], limits.blocked_jids);
         self.record.block_list = match is_blocked {
             true if self.record.block_list.jids.len() >= max as usize => {
-                return Err(over("blocked_jids").into());
+                return Err(exceeds_limit("blocked_jids").into());
             }
             true => storage.blocking_add(id, &jids, max).await?,
             false => storage.blocking_remove(id, Some(&jids[..])).await?,
@@ -249,7 +249,7 @@ impl AccountValues {
         Ok(())
     }
 
-    /// The block list follows the default list, as it does when a client changes that.
+    /// Replaces or removes a privacy list. The block list is updated to match the default list, as when a client changes it.
     async fn put_privacy_list(
         &mut self,
         storage: &dyn Storage,

@@ -1,4 +1,4 @@
-//! Validates imported records, and turns them into the values that `account.rs`, `pep.rs` and `room.rs` read and write.
+//! Validates imported records, and converts them to the key-value pairs that `account.rs`, `pep.rs` and `room.rs` store.
 
 use eider_base::clock;
 use eider_config::Limits;
@@ -13,21 +13,22 @@ use eider_xmpp::stream::StreamContext;
 
 use super::merge::{Key, Value, encode};
 use super::owner::Owner;
-use super::{over, pep};
+use super::{exceeds_limit, pep};
 use crate::migration::export::settings;
 use crate::operations::import::ImportSkip;
 
-/// The values of one record. One without a text is absent, and `removals.rs` decides what that means.
+/// The key-value pairs of one record. `None` means that the old server has no value for the key. `removals.rs` then decides
+/// whether a previously imported value is deleted.
 pub(super) type Converted = Vec<(Key, Option<String>)>;
 
-/// A time from the old server, which cannot be in the future.
+/// Converts a timestamp from the old server. A missing or future one becomes the current time.
 pub(super) fn time(at: Option<i64>) -> Timestamp {
     let now = clock::timestamp();
     at.map_or(now, |at| Timestamp(at.clamp(0, now.0)))
 }
 
-/// Refuses a text that is sent in stanzas, if XML cannot carry it.
-pub(super) fn plain(text: &str) -> Result<&str, String> {
+/// Returns the text, or an error if it contains a character that XML does not allow.
+pub(super) fn check_xml_text(text: &str) -> Result<&str, String> {
     let is_illegal = |c: char| {
         (c < ' ' && !matches!(c, '\t' | '\n' | '\r')) || matches!(c, '\u{fffe}' | '\u{ffff}')
     };
@@ -42,7 +43,7 @@ pub(super) fn address(text: &str) -> Result<Jid, String> {
     Jid::parse(text).map_err(|error| format!("{text:?} is not a valid address: {error}"))
 }
 
-fn prepared(text: &str) -> Result<String, String> {
+fn normalised_address(text: &str) -> Result<String, String> {
     Ok(address(text)?.as_str().to_owned())
 }
 
@@ -80,7 +81,7 @@ pub(super) fn stanza(xml: &str, kind: Kind, limits: &Limits) -> Result<Stanza, S
 pub(super) fn credentials(all: &[Keys]) -> Result<Credentials, String> {
     let mut credentials = Credentials::default();
     for keys in all {
-        // Eider's own export has keys for each form of the password, one behind the other.
+        // Eider's own export concatenates up to three keys, one for each way in which clients normalise the password.
         let bytes = keys.stored_key.len();
         let fits = |forms: usize| {
             bytes.is_multiple_of(forms) && Hash::of_length(bytes / forms) == Some(keys.hash)
@@ -92,12 +93,12 @@ pub(super) fn credentials(all: &[Keys]) -> Result<Credentials, String> {
         {
             return Err("its SCRAM keys, salt or iteration count are invalid".to_owned());
         }
-        let place = match keys.hash {
+        let field = match keys.hash {
             Hash::Sha1 => &mut credentials.sha1,
             Hash::Sha256 => &mut credentials.sha256,
             Hash::Sha512 => &mut credentials.sha512,
         };
-        *place = Some(ScramKeys {
+        *field = Some(ScramKeys {
             salt: keys.salt.clone(),
             iterations: keys.iterations,
             stored_key: keys.stored_key.clone(),
@@ -149,7 +150,7 @@ fn account(owner: &Owner<'_>, account: &Account) -> Result<Converted, String> {
 
 fn contact(contact: &Contact, limits: &Limits) -> Result<(Key, Option<String>), String> {
     let mut contact = Contact {
-        jid: prepared(&contact.jid)?,
+        jid: normalised_address(&contact.jid)?,
         name: contact.name.clone().filter(|name| !name.is_empty()),
         ask: contact.ask && !contact.to,
         approved: contact.approved && !contact.from,
@@ -159,24 +160,24 @@ fn contact(contact: &Contact, limits: &Limits) -> Result<(Key, Option<String>), 
     contact.groups.sort();
     contact.groups.dedup();
     for text in contact.name.iter().chain(&contact.groups) {
-        plain(text)?;
+        check_xml_text(text)?;
     }
     if contact.groups.len() > limits.roster_groups_per_item as usize {
-        return Err(over("roster_groups_per_item"));
+        return Err(exceeds_limit("roster_groups_per_item"));
     }
     Ok((Key::Contact(contact.jid.clone()), Some(encode(&contact))))
 }
 
-/// A request whose stanza is missing or unusable is kept without its content.
-fn request(
+/// Converts a pending subscription request. If its stanza is missing or unusable, an empty presence is stored instead.
+fn subscription_request(
     owner: &Owner<'_>,
     from: &str,
     xml: Option<&str>,
 ) -> Result<(Key, Option<String>), String> {
     let (from, limits) = (address(from)?.bare(), &owner.config.limits);
     let xml = xml.filter(|xml| xml.len() <= limits.pending_request_bytes as usize);
-    let kept = xml.and_then(|xml| stanza(xml, Kind::Presence, limits).ok());
-    let presence = kept.unwrap_or_else(|| Stanza::empty(Kind::Presence));
+    let original = xml.and_then(|xml| stanza(xml, Kind::Presence, limits).ok());
+    let presence = original.unwrap_or_else(|| Stanza::empty(Kind::Presence));
     let presence = presence.rewrite().type_attr("subscribe").from(from.clone());
     let presence = presence.to(owner.jid.clone()).build();
     let text = String::from_utf8_lossy(presence.as_bytes()).into_owned();
@@ -185,7 +186,7 @@ fn request(
 
 fn vcard(xml: &str, limits: &Limits) -> Result<(Key, Option<String>), String> {
     if xml.len() > limits.vcard_bytes as usize {
-        return Err(over("vcard_bytes"));
+        return Err(exceeds_limit("vcard_bytes"));
     }
     let card = element(xml, limits)?;
     if card.is("vCard", ns::VCARD) {
@@ -195,7 +196,7 @@ fn vcard(xml: &str, limits: &Limits) -> Result<(Key, Option<String>), String> {
     }
 }
 
-/// What private XML reads as when nothing is stored.
+/// The empty element that a query for private XML returns if nothing is stored.
 pub(super) fn empty_private(namespace: &str, name: &str) -> String {
     Element::new(name.to_owned(), namespace.to_owned()).to_xml()
 }
@@ -232,7 +233,7 @@ fn preferences(
 ) -> Result<(Key, Option<String>), String> {
     let list = |jids: &[String]| {
         jids.iter()
-            .map(|jid| prepared(jid))
+            .map(|jid| normalised_address(jid))
             .collect::<Result<Vec<_>, _>>()
     };
     let text = encode(&ArchivePreferences {
@@ -246,7 +247,7 @@ fn preferences(
         never: list(never)?,
     });
     if text.len() > limits.preferences_bytes as usize {
-        Err(over("preferences_bytes"))
+        Err(exceeds_limit("preferences_bytes"))
     } else {
         Ok((Key::ArchivePreferences, Some(text)))
     }
@@ -254,7 +255,7 @@ fn preferences(
 
 fn room(owner: &Owner<'_>, room: &Room, notes: &mut Vec<String>) -> Result<Converted, String> {
     for text in room.config.values().flatten() {
-        plain(text)?;
+        check_xml_text(text)?;
     }
     let configuration = eider_muc::importing::configuration(owner.host, &room.config, notes)?;
     let mut text = None;
@@ -266,7 +267,7 @@ fn room(owner: &Owner<'_>, room: &Room, notes: &mut Vec<String>) -> Result<Conve
         let from = setter
             .as_ref()
             .map_or(owner.jid.as_str(), |jid| jid.as_str());
-        text = Some(encode(&(from, plain(&subject.text)?)));
+        text = Some(encode(&(from, check_xml_text(&subject.text)?)));
     }
     Ok(vec![
         (Key::Subject, text),
@@ -280,11 +281,11 @@ fn affiliation(given: &Affiliation) -> Result<(Key, Option<String>), String> {
     let (nick, reason) = (given.nick.as_deref(), given.reason.as_deref());
     let nick = nick
         .filter(|nick| !nick.is_empty())
-        .map(plain)
+        .map(check_xml_text)
         .transpose()?;
     let reason = reason
         .filter(|reason| !reason.is_empty())
-        .map(plain)
+        .map(check_xml_text)
         .transpose()?;
     let text = encode(&(&given.affiliation, nick, reason));
     Ok((Key::Affiliation(jid.as_str().to_owned()), Some(text)))
@@ -316,11 +317,15 @@ fn convert(
         (Record::Affiliation(given), true) => affiliation(given)?,
         (Record::Account(given), false) => return account(owner, given),
         (Record::Contact(given), false) => contact(given, limits)?,
-        (Record::Request { from, xml }, false) => request(owner, from, xml.as_deref())?,
+        (Record::Request { from, xml }, false) => {
+            subscription_request(owner, from, xml.as_deref())?
+        }
         (Record::Private { xml, .. }, false) => private(xml, limits)?,
         (Record::Node(node), false) => return pep::node_values(node, notes),
         (Record::Item(item), false) => pep::item_value(&owner.jid, item, limits)?,
-        (Record::Blocked { jid }, false) => (Key::Blocked(prepared(jid)?), Some(String::new())),
+        (Record::Blocked { jid }, false) => {
+            (Key::Blocked(normalised_address(jid)?), Some(String::new()))
+        }
         (
             Record::PrivacyList {
                 is_default, xml, ..
@@ -335,9 +340,10 @@ fn convert(
             },
             false,
         ) => preferences(default, always, never, limits)?,
-        (Record::LastActivity { at, status }, false) => {
-            (Key::LastActivity, Some(encode(&(at, plain(status)?))))
-        }
+        (Record::LastActivity { at, status }, false) => (
+            Key::LastActivity,
+            Some(encode(&(at, check_xml_text(status)?))),
+        ),
         _ => {
             return Err(format!(
                 "{} do not belong to this address",
@@ -383,12 +389,12 @@ pub(super) fn values(
     Ok(converted.into_iter().filter_map(value).collect())
 }
 
-/// The key of a record that [`values`] has refused, if a later pass could remove that value.
+/// The key of a record that [`values`] has rejected, so that its previously imported value can be protected from removal.
 pub(super) fn key_of_refused(record: &Record) -> Option<Key> {
     Some(match record {
         Record::Account(_) => Key::Disabled,
         Record::Room(_) => Key::Subject,
-        Record::Contact(given) => Key::Contact(prepared(&given.jid).ok()?),
+        Record::Contact(given) => Key::Contact(normalised_address(&given.jid).ok()?),
         Record::Affiliation(given) => {
             Key::Affiliation(address(&given.jid).ok()?.bare_str().to_owned())
         }

@@ -1,4 +1,4 @@
-//! Stores a file that was uploaded to another server, under the id that its old URL leads to.
+//! Stores a file that was uploaded to another server. Its id is derived from its old URL, so that the URL keeps working.
 
 use std::io;
 use std::path::Path;
@@ -20,7 +20,7 @@ use crate::protocol::{Failure, FailureKind};
 /// Bytes that are copied at once.
 const CHUNK_BYTES: usize = 256 * 1024;
 
-/// Quotas apply from the account's next upload on.
+/// Imported files are not checked against quotas. Those apply again at the account's next upload.
 const UNLIMITED: UploadLimits = UploadLimits {
     per_day: u32::MAX,
     bytes_max: i64::MAX as u64,
@@ -42,8 +42,8 @@ async fn copy(store: &dyn BlobStore, id: &str, path: &Path, size: u64) -> io::Re
     part.keep().await
 }
 
-/// The row of a file.
-async fn describe(
+/// Builds the database row for a file.
+async fn build_row(
     context: &Context,
     owner: &str,
     given: &record::Upload,
@@ -79,7 +79,7 @@ async fn describe(
             .await?
             .ok_or_else(|| format!("{jid} does not exist"))?,
         host: host.name.clone(),
-        name: file_name(convert::plain(&given.name)?),
+        name: file_name(convert::check_xml_text(&given.name)?),
         content_type: given.content_type.clone().filter(is_type),
         size: given.size,
         purpose,
@@ -89,7 +89,7 @@ async fn describe(
     })
 }
 
-/// The mark that keeps a later pass from bringing back a file that was deleted on Eider.
+/// Records that a file was imported, so that a later import does not bring it back after it was deleted on Eider.
 fn mark(account: AccountId, id: &str) -> ImportMark {
     ImportMark {
         key: format!("upload {id}"),
@@ -97,7 +97,7 @@ fn mark(account: AccountId, id: &str) -> ImportMark {
     }
 }
 
-/// Records a file that the store has.
+/// Writes the database row and the import mark of a file that has been copied into the store.
 async fn record(context: &Context, upload: &Upload) -> Result<(), Error> {
     let storage = context.storage();
     if storage.upload_get(&upload.id).await?.is_none() {
@@ -129,16 +129,16 @@ async fn record(context: &Context, upload: &Upload) -> Result<(), Error> {
 pub async fn file(context: &Context, request: ImportFile) -> Result<ImportOutcome, Failure> {
     let (storage, path) = (context.storage(), &request.upload.file);
     let mut outcome = ImportOutcome::default();
-    let mut upload = match describe(context, &request.owner, &request.upload).await {
+    let mut upload = match build_row(context, &request.owner, &request.upload).await {
         Ok(upload) => upload,
         Err(Problem::Storage(error)) => return Err(failure(error)),
         Err(Problem::Skip(reason)) => return Ok(outcome.skipping(reason)),
     };
-    let own = mark(upload.account, &upload.id);
+    let file_mark = mark(upload.account, &upload.id);
     if storage
-        .import_marks(NO_OWNER, std::slice::from_ref(&own.key))
+        .import_marks(NO_OWNER, std::slice::from_ref(&file_mark.key))
         .await?
-        .contains(&own)
+        .contains(&file_mark)
     {
         return Ok(outcome);
     }

@@ -1,6 +1,7 @@
 //! Decides which imported values to store. A value is replaced or removed only while Eider still has what the last import stored.
 //!
-//! A value is written before its mark. If the process dies between the two, the next attempt finds the value and adds the mark.
+//! To detect that, each imported value has a *mark*: its digest, and the last pass (run of `eider import`) that contained it. A
+//! value is written before its mark. If the process dies between the two, the next attempt finds the value and adds the mark.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -19,7 +20,7 @@ use crate::operations::import::ImportOutcome;
 const KEY_BYTES_MAX: usize = 2_500;
 const DIGEST_BYTES: usize = 16;
 
-/// What a value is about. The JSON form is stored. Items sort before their nodes, so they are removed first.
+/// Identifies a value of an account or a room. Its JSON form is stored. Items sort before their nodes, so they are removed first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Key {
     Disabled,
@@ -43,7 +44,7 @@ pub(super) enum Key {
     Configuration,
     Subject,
     Affiliation(String),
-    /// A message that waited on the old server, by its key among the imported ids.
+    /// An offline message from the old server, identified by its deduplication key.
     Offline(String),
     /// See `migration/export/settings.rs`.
     Setting(String),
@@ -76,10 +77,10 @@ pub(super) struct Value {
     /// The index of its record.
     pub index: u32,
     pub key: Key,
-    /// In a form that is equal for equal values.
+    /// The value in a canonical form, so that equal values have equal texts.
     pub text: String,
-    /// For keys that were derived from a password with a random salt, a fingerprint that changes only with the password. Its
-    /// digest follows that of the text in the mark.
+    /// For SCRAM keys that were derived with a random salt, a fingerprint that changes only with the password. The mark stores
+    /// its digest after the digest of `text`.
     pub fingerprint: Option<String>,
     /// Its time, which is stored but not compared.
     pub at: Timestamp,
@@ -114,14 +115,14 @@ fn is_as_imported(key: &Key, current: Option<&str>, imported: &[u8]) -> Result<b
     }))
 }
 
-/// Returns whether the value was written. `mark` is from its last import.
+/// Writes the value if it has changed on the old server only, and returns whether it did. `mark` is from its last import.
 async fn merge(owner: &mut Owner<'_>, value: &Value, mark: &[u8]) -> Result<bool, Problem> {
     let (text, imported) = (
         Some(value.text.as_str()),
         mark.get(..DIGEST_BYTES).unwrap_or_default(),
     );
-    // Removing an account ends its affiliations and the subscriptions to it. They are reported, because restoring them could
-    // also undo what a user has revoked.
+    // Removing an account also removed its affiliations and the subscriptions to it. With `--recreate`, these are reported rather
+    // than restored, because restoring could also undo what a user has revoked.
     let may_have_ended =
         owner.is_recreating && matches!(value.key, Key::Contact(_) | Key::Affiliation(_));
     if digest_of(text) == imported && !may_have_ended {

@@ -1,8 +1,9 @@
 //! Stores imported archives and offline messages. A message and its id are committed together, so none is stored twice.
 //!
-//! History goes to its own range of positions, below the live rows. A message that is newer than the first live row, and one that
-//! waits for an account which is in use, is appended by the archive writer instead. An offline message is a row that exists only
-//! for its debt; clients recognise it in the archive by its stanza-id.
+//! Imported history gets its own range of archive positions, below the live rows (those that Eider archived itself). Messages
+//! that are newer than the first live row, and offline messages for an account that is in use, are appended instead. An offline
+//! message is stored only as a *debt*: a row that must still be delivered, and that archive queries do not return. Clients match
+//! it with its archived copy by the stanza-id.
 
 use std::collections::{BTreeMap, HashSet};
 use std::time::{Duration, Instant};
@@ -22,37 +23,37 @@ use eider_xmpp::payload::vcard::hex;
 use eider_xmpp::payload::{delay, hints, stanza_id};
 use eider_xmpp::stanza::{Child, Kind, Stanza};
 
-use super::convert::{self, address, plain};
+use super::convert::{self, address, check_xml_text};
 use super::merge::{Key, digest_of, encode};
 use super::owner::{Owner, Values};
 use crate::operations::import::ImportOutcome;
 
 /// The limit on an old id.
 const ID_BYTES_MAX: usize = 256;
-/// While users are online, messages are stored in steps of this many, so that theirs wait for little.
+/// While users are online, messages are stored in steps of this size, so that live messages are barely delayed.
 const STEP_ROWS: usize = 32;
 /// After a step, the import pauses for this many times as long as the step has taken.
 const PAUSE_FACTOR: u32 = 3;
-/// A batch holds up the move of its slot, so its pauses must not add up to long.
+/// The longest pause. The account or room cannot move to another member during a batch, so a batch must stay short.
 const PAUSE_MAX: Duration = Duration::from_millis(15);
 
 /// A message from the old server.
-pub(super) struct Old<'a> {
+pub(super) struct OldMessage<'a> {
     index: u32,
     message: &'a Message,
     is_offline: bool,
-    /// Its key among the imported ids. Keys that are not stanza-ids start with a character that XML cannot carry.
+    /// The deduplication key. Keys that are not stanza-ids start with a character that XML forbids, so they cannot collide.
     pub key: String,
 }
 
-impl<'a> Old<'a> {
-    pub fn new(index: u32, message: &'a Message, is_offline: bool) -> Old<'a> {
+impl<'a> OldMessage<'a> {
+    pub fn new(index: u32, message: &'a Message, is_offline: bool) -> OldMessage<'a> {
         let id = old_id(message).map(str::to_owned).unwrap_or_else(|| {
             let content = format!("{} {}", message.at, message.xml);
             format!("\u{1}{}", hex(&digest_of(Some(&content))))
         });
         let key = if is_offline { format!("\u{2}{id}") } else { id };
-        Old {
+        OldMessage {
             index,
             message,
             is_offline,
@@ -63,13 +64,13 @@ impl<'a> Old<'a> {
 
 fn old_id(message: &Message) -> Option<&str> {
     let id = message.id.as_deref();
-    id.filter(|id| (1..=ID_BYTES_MAX).contains(&id.len()) && plain(id).is_ok())
+    id.filter(|id| (1..=ID_BYTES_MAX).contains(&id.len()) && check_xml_text(id).is_ok())
 }
 
-/// A message in an account's archive, its other party, and whether the account has sent it.
-fn of_account(
+/// Completes the addresses of an account's message. Returns it with the other party, and whether the account sent it.
+fn address_account_message(
     owner: &Owner<'_>,
-    old: &Old<'_>,
+    old: &OldMessage<'_>,
     stanza: Stanza,
 ) -> Result<(Stanza, Jid, bool), String> {
     let own = owner.jid.to_jid();
@@ -107,7 +108,7 @@ fn of_account(
 fn add(
     owner: &Owner<'_>,
     speakers: Option<&Speakers>,
-    old: &Old<'_>,
+    old: &OldMessage<'_>,
     at: Timestamp,
     commit: &mut Commit,
 ) -> Result<(), String> {
@@ -119,9 +120,9 @@ fn add(
             let (stanza, sender) = speakers.reflected(&stanza, sender)?;
             (stanza, sender, false)
         }
-        None => of_account(owner, old, stanza)?,
+        None => address_account_message(owner, old, stanza)?,
     };
-    // Only an offline message may keep the id in its XML, because an archived one must be found by it.
+    // An id that appears only in the XML is kept only for offline messages, because the archive could not look it up.
     let id = old_id(message).map(str::to_owned);
     let id = id.or_else(|| stanza_id::id_by(&stanza, by).filter(|_| old.is_offline));
     let id = id.map(|id| stanza_id::fragment(by, &id));
@@ -163,18 +164,18 @@ fn add(
     Ok(())
 }
 
-/// Stores those of the messages that no earlier batch had.
+/// Stores the messages that have not been imported before.
 pub(super) async fn store(
     owner: &mut Owner<'_>,
     pass: i64,
-    mut messages: Vec<Old<'_>>,
+    mut messages: Vec<OldMessage<'_>>,
     outcome: &mut ImportOutcome,
 ) -> Result<(), Error> {
     if messages.is_empty() {
         return Ok(());
     }
     let storage = owner.storage;
-    // Before the rows, so that none is left without a mark. The digest is not used.
+    // Offline messages get their import marks first, so that a crash leaves none unmarked. The digest is not used.
     let waiting = messages.iter().filter(|old| old.is_offline);
     let waiting: BTreeMap<_, _> = waiting
         .map(|old| (encode(&Key::Offline(old.key.clone())), vec![1]))
@@ -205,9 +206,9 @@ pub(super) async fn store(
     if owner.accounts.sessions.is_empty() {
         return store_new(owner, &messages, outcome).await;
     }
-    for some in messages.chunks(STEP_ROWS) {
+    for chunk in messages.chunks(STEP_ROWS) {
         let began = Instant::now();
-        store_new(owner, some, outcome).await?;
+        store_new(owner, chunk, outcome).await?;
         tokio::time::sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
     }
     Ok(())
@@ -215,7 +216,7 @@ pub(super) async fn store(
 
 async fn store_new(
     owner: &Owner<'_>,
-    messages: &[Old<'_>],
+    messages: &[OldMessage<'_>],
     outcome: &mut ImportOutcome,
 ) -> Result<(), Error> {
     let storage = owner.storage;
@@ -254,19 +255,19 @@ async fn store_new(
             .filter(|(row, _)| row.flags.debt)
             .map(|(_, pos)| pos)
             .collect();
-        // The watermark passes the history, or the first login would search all of it for debts.
+        // Raise the acknowledged position past the history, or the first login would search all of it for undelivered rows.
         let mut raised = acked_up_to;
         if !is_in_use && !owner.is_room() {
-            let owed = storage.archive_debts(owner.id, acked_up_to, 1, 0).await?;
+            let undelivered = storage.archive_debts(owner.id, acked_up_to, 1, 0).await?;
             let end = next.0 + history.rows.len() as i64;
-            if owed.complete && owed.rows.is_empty() {
+            if undelivered.complete && undelivered.rows.is_empty() {
                 raised = Position(debts.first().copied().unwrap_or(end) - 1);
             }
         }
         storage
             .import_history(owner.id, next, history, raised)
             .await?;
-        owe(owner, &debts);
+        notify_sessions(owner, &debts);
     }
     append(owner, late, acked_up_to).await
 }
@@ -292,12 +293,12 @@ async fn append(owner: &Owner<'_>, mut late: Commit, acked_up_to: Position) -> R
         .iter()
         .zip(is_debt)
         .filter(|(pos, is_debt)| *is_debt && pos.0 > 0);
-    owe(owner, &debts.map(|(pos, _)| pos.0).collect::<Vec<_>>());
+    notify_sessions(owner, &debts.map(|(pos, _)| pos.0).collect::<Vec<_>>());
     Ok(())
 }
 
-/// Makes the account's sessions, if it has any, fetch these debts.
-fn owe(owner: &Owner<'_>, positions: &[i64]) {
+/// Makes the account's sessions, if it has any, deliver the offline messages at these positions.
+fn notify_sessions(owner: &Owner<'_>, positions: &[i64]) {
     if positions.is_empty() {
         return;
     }

@@ -1,7 +1,7 @@
-//! Finds or creates the account or room of a batch.
+//! Finds or creates the *owner* of an import batch: the account or room to which its records belong.
 //!
-//! A mark that outlasts the owner records that an import has created it. So a later pass neither brings back what was removed on
-//! Eider, nor gives a history to whoever else has taken the name.
+//! A database row, the name's *mark*, records that an import created the owner, and stays after the owner is removed. So a later
+//! import neither brings back what was removed on Eider, nor gives its history to someone else who has taken the name.
 
 use eider_base::clock;
 use eider_config::{Config, Host};
@@ -24,16 +24,14 @@ use crate::migration::export::settings;
 use crate::operations::Context;
 use crate::operations::import::{ImportBatch, ImportOutcome};
 
-/// The mark of a name whose owner is about to be created. Afterwards it is the owner's id.
+/// The content of a name's mark while its owner is being created. Afterwards, the mark holds the owner's id.
 const CREATING: &[u8] = b"creating";
 
-/// The stored state of an owner.
 pub(super) enum Values {
     Account(Box<AccountValues>),
     Room(Box<RoomValues>),
 }
 
-/// The account or room of a batch.
 pub(super) struct Owner<'a> {
     pub context: &'a Context,
     pub accounts: &'a AccountChanges,
@@ -47,7 +45,6 @@ pub(super) struct Owner<'a> {
     pub is_unfinished: bool,
     /// Whether the command was given `--recreate`.
     pub is_recreating: bool,
-    /// Whether anything was written.
     pub is_changed: bool,
 }
 
@@ -95,7 +92,7 @@ async fn create(
     let (domain, name) = (jid.domain(), jid.localpart().unwrap_or_default());
     match first {
         Some(Record::Account(account)) => {
-            // A disabled account gets its keys once it is disabled.
+            // A disabled account is created without keys, so that nobody can log in before it has been disabled.
             let credentials = if account.disabled || host.is_from_source(name) {
                 Credentials::default()
             } else {
@@ -114,7 +111,7 @@ async fn create(
                 convert::time(room.created_at),
             );
             mark_name(storage, jid, CREATING).await?;
-            // The room stands in for its first owner until `Owner::finish`.
+            // A new room needs an owner affiliation. Its own address is the placeholder until `Owner::finish`.
             storage
                 .room_create(domain, name, &settings, jid.as_str(), u32::MAX, at)
                 .await?;
@@ -124,7 +121,7 @@ async fn create(
     Ok(())
 }
 
-/// The owner that an import may write to, and whether an import has created it and not yet stored a batch for it.
+/// Finds or creates the owner, and checks that the import may write to it. The returned flag is [`Owner::is_unfinished`].
 async fn claim(
     storage: &dyn Storage,
     host: &Host,
@@ -164,12 +161,12 @@ async fn claim(
     let is_unfinished = is_new || mark.as_deref() == Some(CREATING);
     let is_ours = match &values {
         _ if is_new => true,
-        // An administrator or an interrupted import has added it, and not a registration.
+        // A trusted account was added by an administrator or an interrupted import, not registered by a user.
         Values::Account(account) => {
             account.record.status.trust == Trust::Trusted
                 && (batch.recreate || is_unfinished || mark.is_none())
         }
-        Values::Room(room) => is_unfinished && room.is_imported(),
+        Values::Room(room) => is_unfinished && room.has_placeholder_owner(),
     };
     if !is_ours {
         return Err(format!("{jid} exists on Eider, and may be somebody else's; remove it, and import with --recreate").into());
@@ -264,12 +261,12 @@ impl<'a> Owner<'a> {
         if std::mem::take(&mut self.is_unfinished) {
             mark_name(storage, &self.jid, &id.0.to_be_bytes()).await?;
         }
-        // Also if an earlier batch was interrupted after the mark.
+        // Checked for every batch, because an earlier one may have been interrupted right after writing the mark.
         if let Values::Room(room) = &mut self.values
-            && room.is_imported()
+            && room.has_placeholder_owner()
         {
             self.is_changed = true;
-            room.dismiss_stand_in(storage).await?;
+            room.remove_placeholder_owner(storage).await?;
         }
         Ok(())
     }
@@ -281,7 +278,7 @@ impl<'a> Owner<'a> {
     /// The value that Eider has now.
     pub async fn get(&mut self, key: &Key) -> Result<Option<String>, Error> {
         if let Key::Setting(name) = key {
-            // Settings are the last values, and bypass the values that have been read.
+            // Settings come last in a batch and are read directly from the database, so buffered changes are written first.
             self.flush().await?;
             return settings::get(self.storage, self.jid.as_str(), self.id, name).await;
         }
@@ -312,7 +309,7 @@ impl<'a> Owner<'a> {
         }
     }
 
-    /// Stores the values that are written together.
+    /// Writes the buffered changes to the database.
     pub async fn flush(&mut self) -> Result<(), Error> {
         match &mut self.values {
             Values::Account(account) => account.flush(self.storage).await,

@@ -10,15 +10,15 @@ use eider_storage::{
 };
 use eider_xmpp::jid::BareJid;
 
-use super::convert::{Converted, address, element, plain};
+use super::convert::{Converted, address, check_xml_text, element};
 use super::merge::{Key, encode};
-use super::{Problem, over};
+use super::{Problem, exceeds_limit};
 
 const ACCESS_MODEL: &str = "pubsub#access_model";
 const SUBSCRIBED: &str = "subscribed";
 
 fn name(text: &str) -> Result<String, String> {
-    if plain(text)?.is_empty() {
+    if check_xml_text(text)?.is_empty() {
         Err("its node or id is empty".to_owned())
     } else {
         Ok(text.to_owned())
@@ -28,7 +28,8 @@ fn name(text: &str) -> Result<String, String> {
 pub(super) fn node_values(node: &Node, notes: &mut Vec<String>) -> Result<Converted, String> {
     let (name, mut config) = (name(&node.node)?, NodeConfig::default());
     for (var, values) in &node.config {
-        let values: Result<Vec<&str>, _> = values.iter().map(|value| plain(value)).collect();
+        let values: Result<Vec<&str>, _> =
+            values.iter().map(|value| check_xml_text(value)).collect();
         let next = values
             .ok()
             .and_then(|values| config.submit(&[(var.as_str(), values)]).ok());
@@ -36,7 +37,7 @@ pub(super) fn node_values(node: &Node, notes: &mut Vec<String>) -> Result<Conver
             Some(next) => config = next,
             None if var == ACCESS_MODEL => {
                 notes.push("its access model is unknown, so only the owner can read it".to_owned());
-                // Members could read it too.
+                // Affiliations and subscribers are dropped too, because the whitelist model would let members read the node.
                 let private = Node {
                     node: name,
                     config: node
@@ -86,7 +87,9 @@ pub(super) fn item_value(
 ) -> Result<(Key, Option<String>), String> {
     let payload = match item.xml.trim().len() {
         0 => String::new(),
-        bytes if bytes > limits.pep_item_bytes as usize => return Err(over("pep_item_bytes")),
+        bytes if bytes > limits.pep_item_bytes as usize => {
+            return Err(exceeds_limit("pep_item_bytes"));
+        }
         _ => element(&item.xml, limits)?.to_xml(),
     };
     let publisher = item.publisher.as_ref().and_then(|jid| address(jid).ok());
@@ -137,7 +140,7 @@ fn config_of(node: &PubsubNode) -> NodeConfig {
     serde_json::from_slice(&node.config).unwrap_or_default()
 }
 
-fn kept(config: &NodeConfig, limits: &Limits) -> PubsubKeep {
+fn retention(config: &NodeConfig, limits: &Limits) -> PubsubKeep {
     PubsubKeep {
         items: u32::from(config.persist_items) * config.max_items.or_max(limits.pep_items),
         seconds: match config.item_expire {
@@ -148,7 +151,7 @@ fn kept(config: &NodeConfig, limits: &Limits) -> PubsubKeep {
 }
 
 /// The node of this name. A missing one is created with `config`.
-async fn ensure(
+async fn find_or_create_node(
     storage: &dyn Storage,
     limits: &Limits,
     (service, node): (&str, &str),
@@ -166,7 +169,7 @@ async fn ensure(
         Err(error) => return Err(error.into()),
     }
     let found = storage.pubsub_node(service, node).await?;
-    found.ok_or_else(|| over("pep_nodes").into())
+    found.ok_or_else(|| exceeds_limit("pep_nodes").into())
 }
 
 async fn put_node(
@@ -190,10 +193,10 @@ async fn put_node(
         }
         return Ok(());
     };
-    let node = ensure(storage, limits, (service, name), text).await?;
+    let node = find_or_create_node(storage, limits, (service, name), text).await?;
     if node.config != text.as_bytes() {
         let (keep, along) = (
-            kept(&super::merge::decode(text)?, limits),
+            retention(&super::merge::decode(text)?, limits),
             PubsubAlong::default(),
         );
         storage
@@ -214,9 +217,9 @@ async fn publish(
         max_items: Amount::Max,
         ..NodeConfig::default()
     };
-    let node = ensure(storage, limits, (service, name), &encode(&owner_only)).await?;
+    let node = find_or_create_node(storage, limits, (service, name), &encode(&owner_only)).await?;
     let terms = PubsubTerms {
-        keep: kept(&config_of(&node), limits),
+        keep: retention(&config_of(&node), limits),
         version: node.version,
         service_bytes: limits.pep_bytes,
         replaces_others: true,

@@ -1,10 +1,11 @@
-//! Removes the imported values that a later pass lacks, or lists them for a dry run.
+//! Removes previously imported values that the old server no longer has, or lists them for a dry run. Each imported value has a
+//! *mark* with its digest and the last pass (run of `eider import`) that contained it. A mark from another pass is *stale*.
 
 use eider_import::{Kind, Record};
 use eider_storage::{Error, ImportMark, Timestamp};
 
 use super::merge::{Key, decode, digest_of, encode};
-use super::messages::Old;
+use super::messages::OldMessage;
 use super::owner::Owner;
 use super::{Problem, convert};
 use crate::operations::Context;
@@ -13,7 +14,7 @@ use crate::protocol::Failure;
 
 /// Marks that are read at once, and the limit on the values that an answer lists.
 const PAGE_MARKS: u32 = 100;
-/// No run has this number, so all marks are stale for it.
+/// No pass has this number, so querying with it returns all marks as stale.
 const NO_PASS: i64 = -1;
 
 /// Describes a value in the report. `None` for those that an import never removes.
@@ -43,7 +44,7 @@ fn label(key: &Key) -> Option<String> {
     })
 }
 
-/// The value of a mark, unless it is never removed or has been changed on Eider.
+/// Describes the marked value if it may be removed. Some kinds never are, and neither is a value that was changed on Eider.
 async fn removable(
     owner: &mut Owner<'_>,
     key: &Key,
@@ -60,7 +61,7 @@ async fn removable(
     Ok(Some(ImportedValue { key, kind, label }))
 }
 
-/// Returns false if the value has to stay.
+/// Removes a value. Returns false if it has to stay.
 async fn remove(owner: &mut Owner<'_>, key: &Key) -> Result<bool, Error> {
     if let Key::Offline(id) = key {
         owner.is_changed = true;
@@ -129,7 +130,7 @@ pub(super) async fn remove_stale(
 /// The keys that an import of this record would mark as found.
 fn keys_of(owner: &Owner<'_>, record: &Record) -> Vec<Key> {
     if let Record::Offline(message) = record {
-        return vec![Key::Offline(Old::new(0, message, true).key)];
+        return vec![Key::Offline(OldMessage::new(0, message, true).key)];
     }
     match convert::values(owner, 0, record, &mut Vec::new()) {
         Ok(values) => values.into_iter().map(|value| value.key).collect(),

@@ -17,7 +17,6 @@ use super::convert::{self, address};
 use super::owner::{Owner, Values};
 use super::room::RoomValues;
 
-/// A message that retracts another.
 struct Retraction {
     /// The old stanza-id of the other message.
     target: String,
@@ -62,19 +61,20 @@ impl Retraction {
         })
     }
 
-    /// What replaces a row, if this may retract it.
+    /// The tombstone that replaces `row`, or `None` if the sender may not retract that message.
     fn tombstone(&self, owner: &Owner<'_>, row: ArchivedRow) -> Option<Tombstone> {
-        let said = Stanza::parse_stored(row.bytes).ok()?;
+        let original = Stanza::parse_stored(row.bytes).ok()?;
         let is_own = self.sender.as_ref() == Some(&row.peer)
-            || occupant_id(&said).is_some_and(|id| Some(id) == occupant_id(&self.stanza));
+            || occupant_id(&original).is_some_and(|id| Some(id) == occupant_id(&self.stanza));
         if !is_own && !self.is_moderation {
             return None;
         }
-        let left = importing::retracted(&said, &owner.jid, self.stanza.id().as_deref(), self.at)?;
+        let replacement =
+            importing::retracted(&original, &owner.jid, self.stanza.id().as_deref(), self.at)?;
         Some(Tombstone {
             owner: owner.id,
             pos: row.pos,
-            bytes: left.into_bytes(),
+            bytes: replacement.into_bytes(),
         })
     }
 }
@@ -105,7 +105,7 @@ pub(super) async fn apply(owner: &mut Owner<'_>, records: &[Record]) -> Result<(
     };
     let mut retractions = Vec::new();
     for record in records {
-        // Few messages have to be parsed again.
+        // The substring test avoids parsing most messages again.
         if let Record::Archived(message) = record
             && message.xml.contains(":message-retract:")
         {

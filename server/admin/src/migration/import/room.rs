@@ -45,8 +45,8 @@ impl RoomValues {
         }
     }
 
-    /// Whether an import has just created it. Only then is it its own owner.
-    pub fn is_imported(&self) -> bool {
+    /// Whether the room still lists its own address as its owner, which an import uses as a placeholder while creating it.
+    pub fn has_placeholder_owner(&self) -> bool {
         self.affiliation(self.jid.as_str()) != NONE
     }
 
@@ -56,8 +56,8 @@ impl RoomValues {
         found.map_or(NONE, |one| one.affiliation.as_str())
     }
 
-    /// Removes the room's own affiliation.
-    pub async fn dismiss_stand_in(&mut self, storage: &dyn Storage) -> Result<(), Error> {
+    /// Removes the placeholder affiliation of the room's own address.
+    pub async fn remove_placeholder_owner(&mut self, storage: &dyn Storage) -> Result<(), Error> {
         let own = self.jid.clone();
         self.affiliate(own.as_str(), (NONE.to_owned(), None, None));
         self.flush(storage).await

@@ -10,7 +10,6 @@ use super::convert::address;
 use super::owner::Owner;
 use crate::erasure::lookup::ErasedAccounts;
 
-/// The checks for the messages of one batch.
 pub(super) struct Unwanted<'a> {
     erased: &'a ErasedAccounts,
     /// Loaded only if an id looks like one of this server's.

@@ -9,13 +9,13 @@ use eider_config::Alerts;
 
 use super::report::{LimitUse, Measured};
 
-/// The most subjects of one condition, and the most limits, that a member reports. These are the worst ones.
+/// A member reports at most this many limits, and subjects (such as hosts or hooks) per condition. The worst are kept.
 const SUBJECTS_MAX: usize = 100;
 
 /// Readings of one counter, the oldest first.
 type Readings = VecDeque<(Instant, f64)>;
 
-/// Remembers counters for the length of the window.
+/// Remembers the readings of counters for `alerts.window_seconds`, to compute their increase.
 #[derive(Default)]
 pub struct Meter(HashMap<(&'static str, String), Readings>);
 

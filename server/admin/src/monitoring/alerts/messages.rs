@@ -112,7 +112,7 @@ async fn send_stored(live: &Live, config: &Config, to: &str, text: &str) -> bool
     }
 }
 
-/// Returns whether it reached a session. It needs no query, and no knowledge of the account's home.
+/// Sends a headline to the recipient's sessions on any member, without the database. Returns whether it reached a session.
 async fn send_headline(live: &Live, to: &str, text: &str) -> bool {
     let peers = &live.accounts.sessions.peers;
     if live.notices.tell(to, text) {

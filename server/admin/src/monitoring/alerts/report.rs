@@ -1,4 +1,4 @@
-//! The result of a member's latest evaluation, which operations and the keeper read.
+//! The result of a cluster member's latest evaluation of the alert conditions.
 
 use eider_base::metrics::conditions::Urgency;
 use parking_lot::Mutex;
@@ -42,7 +42,6 @@ pub struct LimitUse {
 /// The number that a condition watches, for one subject on one member.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Measured {
-    /// The name of the condition.
     pub name: String,
     /// See [`Alert::subject`].
     pub subject: String,

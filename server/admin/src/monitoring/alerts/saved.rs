@@ -1,4 +1,4 @@
-//! Keeps the alerts that have begun, so that a restart or a new keeper neither announces them again nor forgets their end.
+//! Persists the active alerts, so that a restart or a failover neither announces them again nor fails to announce their end.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -17,7 +17,7 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// A tracker, and the place where its alerts are saved.
 pub struct Saved {
     pub tracker: Tracker,
-    /// `None` stands for the database. A member's own alerts are in a file, which goes when its machine does.
+    /// `None` means the database. Alerts about one member are in a local file, so that they disappear with its machine.
     file: Option<PathBuf>,
     is_loaded: bool,
     /// Whether an alert has begun or ended since they were last saved.

@@ -29,7 +29,6 @@ pub struct Change {
     pub alert: Alert,
 }
 
-/// The time of an evaluation.
 pub struct Moment {
     pub instant: Instant,
     /// As in [`Alert::since`].

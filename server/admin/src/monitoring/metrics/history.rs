@@ -19,9 +19,9 @@ use crate::protocol::{Failure, FailureKind};
 
 /// The most rows read for one request: 30 days of 25 members.
 const ROWS_MAX: u32 = 18_000;
-/// How long the last hour waits for the database, which only adds the members and processes that have stopped.
+/// The database timeout for charts of the last hour. It is short, because stored rows only add processes that have stopped.
 const RECENT_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a longer period waits for it.
+/// The database timeout for longer periods.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// The newest sample is shown only after this time, when all members have taken it.
 const SETTLE_SECONDS: i64 = 2;
@@ -108,7 +108,7 @@ pub async fn history(
     })
 }
 
-/// The finest steps that are kept for so long.
+/// The period of the last `seconds`, at the finest resolution that is retained for that long.
 fn period(now: i64, seconds: u32) -> Period {
     let sample = i64::from(SAMPLE_SECONDS);
     let (until, step) = match seconds {

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The name of a limit, its use and its value.
+/// The name of a limit, the amount in use, and the maximum.
 type Usage = (String, u64, u64);
 
 async fn read(storage: &dyn Storage, config: &Config) -> Result<Vec<Usage>, Error> {

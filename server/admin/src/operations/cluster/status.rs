@@ -1,4 +1,4 @@
-//! The replies to `eider cluster` commands: the status of a cluster and its members, and the homes of names.
+//! The replies to `eider cluster` commands: the status of a cluster, and which member serves (is the home of) an address.
 
 use serde::{Deserialize, Serialize};
 

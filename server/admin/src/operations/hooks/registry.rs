@@ -252,7 +252,7 @@ pub(crate) async fn add(context: &Context, new: HookAdd) -> Result<HookAdded, Fa
         all.push(added);
         Ok(())
     });
-    spread(context, stored.await).await?;
+    propagate(context, stored.await).await?;
     tracing::info!(name, "hook added by command");
     Ok(HookAdded { name, secret })
 }
@@ -266,18 +266,18 @@ pub(crate) async fn remove(
     let removed = hooks.change(context.storage(), |all| {
         let is_configured =
             host.is_none() && context.config.hooks.iter().any(|hook| hook.name == name);
-        // The name of a configured hook does not stand for the hook of a host that has chosen it too.
+        // If a configured hook and a host's added hook have the same name, the name alone means the configured one.
         let is_meant = |one: &Added| {
             host.is_none_or(|host| one.hosts == [host]) && (!is_configured || one.hosts.is_empty())
         };
-        let places = Vec::from_iter((0..all.len()).filter(|at| is_meant(&all[*at])));
+        let indexes = Vec::from_iter((0..all.len()).filter(|at| is_meant(&all[*at])));
         let names = Vec::from_iter(
-            places
+            indexes
                 .iter()
                 .map(|at| Name::new(&all[*at].name, &all[*at].hosts)),
         );
         match namespace::find(&names, name)? {
-            Some(at) => Ok(all.remove(places[at]).queue),
+            Some(at) => Ok(all.remove(indexes[at]).queue),
             None if is_configured => {
                 let what = format!("the hook {name} is defined in the configuration");
                 Err(Failure::new(FailureKind::Usage, what)
@@ -286,7 +286,7 @@ pub(crate) async fn remove(
             None => Err(missing(name)),
         }
     });
-    let queue = spread(context, removed.await).await?;
+    let queue = propagate(context, removed.await).await?;
     discard(context.storage(), &queue).await;
     tracing::info!(name, "hook removed by command");
     Ok(())
@@ -307,9 +307,9 @@ pub(crate) async fn erase_host(context: &Context, host: &str) -> Result<(), Fail
     Ok(())
 }
 
-/// Makes the other members read the list after a change. This member does so if the database has not confirmed the write, which
-/// may have been stored nevertheless.
-async fn spread<T>(context: &Context, changed: Result<T, Failure>) -> Result<T, Failure> {
+/// Makes the other members reload the hooks after a change. After a database error, this member reloads them instead, because the
+/// write may have been committed nevertheless.
+async fn propagate<T>(context: &Context, changed: Result<T, Failure>) -> Result<T, Failure> {
     if changed
         .as_ref()
         .is_err_and(|failure| failure.kind == FailureKind::Database)

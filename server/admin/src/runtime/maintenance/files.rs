@@ -14,7 +14,7 @@ use futures_util::{StreamExt as _, stream};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::{PAUSE, Steadiness};
+use super::{ClockMonitor, PAUSE};
 
 /// How often expired files are deleted. It is short, so that the files of a removed account disappear soon.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -31,7 +31,6 @@ const DAY_SECONDS: u64 = 24 * 60 * 60;
 /// The grace period for a missing file: a file gets its final name only after its row is marked as stored.
 const HOUR_SECONDS: u64 = 60 * 60;
 
-/// An error of the database or of the file store.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error(transparent)]
@@ -49,18 +48,20 @@ pub async fn run(
     config: ConfigWatch,
     stop: CancellationToken,
 ) {
-    let mut steadiness = Steadiness::new(clock::timestamp(), Instant::now());
+    let mut monitor = ClockMonitor::new(clock::timestamp(), Instant::now());
     let (mut batch, mut compared) = (0, Instant::now());
     loop {
         let work = async {
             let time = clock::timestamp();
-            let now = steadiness.is_steady(time, Instant::now()).then_some(time);
+            let now = monitor.is_steady(time, Instant::now()).then_some(time);
             let Some(store) = files.store() else { return };
             if let Backend::Bucket(bucket) = store.backend() {
                 let quota = config.borrow().uploads.quota_bytes;
                 log_result(
                     "registering direct uploads",
-                    take_up(&*storage, bucket, quota).await.map(|()| 0),
+                    register_direct_uploads(&*storage, bucket, quota)
+                        .await
+                        .map(|()| 0),
                 );
             }
             log_result(
@@ -70,7 +71,7 @@ pub async fn run(
             if let Some(now) = now.filter(|_| compared.elapsed() >= COMPARE_INTERVAL) {
                 log_result(
                     "reconciling uploaded files with the database",
-                    compare(&*storage, store, batch, now).await,
+                    reconcile(&*storage, store, batch, now).await,
                 );
                 (batch, compared) = (
                     if batch == LAST_PREFIX { 0 } else { batch + 1 },
@@ -98,7 +99,11 @@ fn log_result(what: &str, done: Result<usize, Error>) {
 }
 
 /// Registers direct uploads that nobody has downloaded yet, so that they count towards their accounts' quotas.
-async fn take_up(storage: &dyn Storage, bucket: &Bucket, quota: u64) -> Result<(), Error> {
+async fn register_direct_uploads(
+    storage: &dyn Storage,
+    bucket: &Bucket,
+    quota: u64,
+) -> Result<(), Error> {
     let arrivals = stream::iter(bucket.arrivals().await?);
     let taken = arrivals.map(async |id| direct_uploads::take_up(bucket, storage, &id, quota).await);
     let mut taken = std::pin::pin!(taken.buffer_unordered(ARRIVALS_AT_ONCE));
@@ -134,21 +139,21 @@ pub(crate) async fn remove_ended(
 }
 
 /// Among the ids with this prefix, deletes files that have no row and are over a day old, and marks rows whose file is missing.
-async fn compare(
+async fn reconcile(
     storage: &dyn Storage,
     store: &dyn BlobStore,
     batch: u8,
     now: Timestamp,
 ) -> Result<usize, Error> {
-    let beginning = format!("{batch:02x}");
+    let prefix = format!("{batch:02x}");
     // List the files first, so that a concurrent upload cannot appear as a file without a row.
-    let files = store.list(&beginning).await?;
-    let rows = storage.upload_ids(&beginning).await?;
-    let there: HashSet<&str> = files.iter().map(|(id, _)| id.as_str()).collect();
+    let files = store.list(&prefix).await?;
+    let rows = storage.upload_ids(&prefix).await?;
+    let in_store: HashSet<&str> = files.iter().map(|(id, _)| id.as_str()).collect();
     let known: HashSet<&str> = rows.iter().map(|(id, _)| id.as_str()).collect();
     let hour_before = now.minus_seconds(HOUR_SECONDS);
     let lost = rows.iter().filter(|(id, stored_at)| {
-        stored_at.is_some_and(|at| at < hour_before) && !there.contains(id.as_str())
+        stored_at.is_some_and(|at| at < hour_before) && !in_store.contains(id.as_str())
     });
     let lost: Vec<String> = lost.map(|(id, _)| id.clone()).collect();
     if !lost.is_empty() {
@@ -187,7 +192,7 @@ mod tests {
     };
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn files_and_rows_go_together() {
+    async fn expired_and_orphaned_files_and_rows_are_deleted() {
         let (config, storage, anna) = with_an_account("eider-files").await;
         let path = config.data_directory.join("uploads");
         let folder = Folder::new(path.clone());
@@ -232,8 +237,8 @@ mod tests {
             "what time is it?"
         );
         assert_eq!(remove_ended(s, store, Some(at(30))).await.unwrap(), 1);
-        assert_eq!(compare(s, store, 0xab, at(30)).await.unwrap(), 0);
-        assert_eq!(compare(s, store, 0xaa, at(30)).await.unwrap(), 3);
+        assert_eq!(reconcile(s, store, 0xab, at(30)).await.unwrap(), 0);
+        assert_eq!(reconcile(s, store, 0xaa, at(30)).await.unwrap(), 3);
         let mut left = folder.list("aa").await.unwrap();
         left.sort();
         let left: Vec<_> = left.iter().map(|(id, _)| id.as_str()).collect();
