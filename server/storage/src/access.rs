@@ -36,12 +36,12 @@ pub trait AdminAccess {
         limit: u32,
     ) -> Result<Vec<ApiToken>, Error>;
 
-    /// Deletes a token, and returns whether it existed. With `host`, only if it is for that host alone. The tokens whose
-    /// `created_by` is `token NAME` are deleted with it, and so are theirs.
+    /// Deletes a token, and returns whether it existed. With `host`, the token must be for that host alone. Tokens that were
+    /// created with it (their `created_by` is `token NAME`) are deleted too, recursively.
     async fn token_remove(&self, host: Option<&str>, name: &str) -> Result<bool, Error>;
 
-    /// Deletes the grants that name an account which is being removed: the tokens that it has created and theirs, unused
-    /// invitations for its name, and its right to create the rooms again that it has destroyed. Returns the tokens' names.
+    /// Revokes the rights tied to the name of an account that is being removed: the tokens that it created (recursively), unused
+    /// invitations for its name, and its right to recreate rooms that it destroyed. Returns the tokens' names.
     async fn access_revoke(&self, host: &str, localpart: &str) -> Result<Vec<String>, Error>;
 
     /// Records that a console session has ended, and forgets those that had expired by `now`.
@@ -63,7 +63,8 @@ pub(crate) const REVOKE_TOKENS: &str = "WITH RECURSIVE family (name) AS (
     DELETE FROM api_token WHERE name IN (SELECT name FROM family) RETURNING name";
 pub(crate) const REVOKE_INVITATIONS: &str =
     "DELETE FROM invitation WHERE host = $1 AND localpart = $2 AND state = 0";
-/// The parameter is a space and the address. Without its time the value grants nothing, but an erasure still finds it.
+/// Removes the time from the `UNTIL JID` records of who destroyed a room. `$1` is a space and the JID. Without the time, a record
+/// no longer allows recreating the room, but an erasure of the account can still find it.
 pub(crate) const REVOKE_ROOM_NAMES: &str =
     "UPDATE meta SET value = $1 WHERE key > 'room_destroyed_by/' AND key < 'room_destroyed_by0'
      AND substr(value, length(value) + 1 - length($1)) = $1";

@@ -49,10 +49,10 @@ pub enum DisabledBy {
 /// Which limits apply to an account's stanzas to non-contacts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum Trust {
-    /// None.
+    /// No limits apply.
     #[default]
     Trusted,
-    /// Those for new accounts, until the configured time has passed since this moment. Then those for ordinary accounts.
+    /// The limits for new accounts apply for a configured period from this time, and those for ordinary accounts afterwards.
     NewSince(Timestamp),
 }
 
@@ -131,7 +131,7 @@ macro_rules! status_columns {
 }
 pub(crate) use status_columns;
 
-/// The values of those columns.
+/// The raw values of the columns in `status_columns!`.
 pub(crate) struct StatusRow {
     pub source: i16,
     pub subject: Option<String>,

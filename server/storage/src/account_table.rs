@@ -13,7 +13,7 @@ use crate::postgres::connection::{MUST_OWN, Setup};
 use crate::postgres::pool::Pool;
 use crate::{Error, PostgresConfig};
 
-/// How many steps of SQLite's virtual machine run between two looks at the clock.
+/// How many steps of SQLite's virtual machine run between two checks of the deadline.
 const STEPS_PER_CHECK: i32 = 1_000;
 
 /// The values of a row, by the names of their columns.
@@ -22,7 +22,7 @@ pub type AccountRow = Map<String, Value>;
 /// A query with the parameters `$1` (the user name) and, optionally, `$2` (the host).
 pub struct AccountTable {
     engine: Engine,
-    /// Two rows are enough to tell that a name is ambiguous.
+    /// The operator's query, limited to two rows, which are enough to detect an ambiguous name.
     query: String,
 }
 
@@ -47,7 +47,7 @@ impl AccountTable {
         let setup = Setup::new(&config, url, timeout, false)?;
         Ok(AccountTable {
             engine: Engine::Postgres(Pool::new("source", setup, connections, timeout)),
-            query: limited("to_jsonb(eider_row)::text", query),
+            query: limit_to_two_rows("to_jsonb(eider_row)::text", query),
         })
     }
 
@@ -55,7 +55,7 @@ impl AccountTable {
     pub fn sqlite(path: &Path, query: &str, timeout: Duration) -> AccountTable {
         AccountTable {
             engine: Engine::Sqlite(path.to_owned(), timeout),
-            query: limited("*", query),
+            query: limit_to_two_rows("*", query),
         }
     }
 
@@ -69,7 +69,7 @@ impl AccountTable {
             Engine::Postgres(pool) => {
                 let rows = from_postgres(pool, query, values).await;
                 rows.map_err(|error| match error {
-                    // That advice is for the server's own database.
+                    // The hint about ownership applies only to Eider's own database.
                     Error::Other(text) => text.replace(MUST_OWN, ""),
                     other => other.to_string(),
                 })
@@ -87,7 +87,7 @@ impl AccountTable {
     }
 }
 
-fn limited(columns: &str, query: &str) -> String {
+fn limit_to_two_rows(columns: &str, query: &str) -> String {
     let query = query.trim_end().trim_end_matches(';');
     format!("SELECT {columns} FROM (\n{query}\n) AS eider_row LIMIT 2")
 }

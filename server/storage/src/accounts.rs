@@ -86,7 +86,7 @@ pub trait Accounts: Sync {
             .await
     }
 
-    /// The same with a given origin. The result is `Full` if the host has `accounts_max` accounts already.
+    /// Creates an account with the given origin. Returns `Full` if the host already has `accounts_max` accounts.
     async fn account_create_within(
         &self,
         name: (&str, &str),
@@ -104,7 +104,7 @@ pub trait Accounts: Sync {
         localpart: &str,
     ) -> Result<Option<LoginRecord>, Error>;
 
-    /// The same by id, for the account cache.
+    /// Like `account_login`, but finds the account by its id.
     async fn account_by_id(&self, id: AccountId) -> Result<Option<LoginRecord>, Error>;
 
     /// Reads only the id, for delivery to an offline account.
@@ -139,8 +139,8 @@ pub trait Accounts: Sync {
     /// [`crate::Maintenance::sweep`] finishes it.
     async fn account_remove(&self, id: AccountId, events: &[HookEvent]) -> Result<bool, Error>;
 
-    /// Accounts of a host in localpart order after `after`, those whose localpart contains `search` (plain text), at
-    /// most `limit`.
+    /// Lists at most `limit` accounts of a host in localpart order, starting after `after`. With `search`, the localpart must
+    /// contain that text.
     async fn account_list(
         &self,
         host: &str,
@@ -155,7 +155,7 @@ pub trait Accounts: Sync {
         self.account_select(host, after, &filter, limit).await
     }
 
-    /// The same with any filter.
+    /// Like `account_list`, with any filter.
     async fn account_select(
         &self,
         host: &str,
@@ -164,7 +164,6 @@ pub trait Accounts: Sync {
         limit: u32,
     ) -> Result<Vec<AccountSummary>, Error>;
 
-    /// One account for the console.
     async fn account_show(
         &self,
         host: &str,

@@ -1,11 +1,13 @@
 //! XEP-0313: the message archive and delivery debts. XEP-0431: full-text search.
 //!
-//! Each owner has a row for a message, which refers to the shared bytes or has a packed copy ([`Commit::is_compact`]). The
-//! positions of an owner's rows increase without gaps in commit order, and are the rows' keys. An `(owner, position)` pair is
-//! never reused, even after deletions. The server derives the public stanza-id from it.
+//! An *owner* is an account or a room. Each owner of a message has one row, which refers to the shared stanza or contains a
+//! compressed copy ([`Commit::is_compact`]). The positions of an owner's rows increase without gaps in commit order, and are the
+//! rows' keys. An `(owner, position)` pair is never reused, even after deletions. The server derives the public stanza-id from
+//! it.
 //!
-//! A *debt* is a row with [`RowFlags::debt`] that is neither below the account's [`Watermark`] nor in one of its ranges. Rows
-//! that are not archived exist only for their debt, and are deleted by [`Archive::archive_forget_paid`].
+//! A *debt* is a message that must still be delivered to its owner: a row with [`RowFlags::debt`] that the account's
+//! [`Watermark`], its record of acknowledged positions, does not cover. A debt is *paid* once it is acknowledged. Rows that are
+//! not archived exist only for delivery, and [`Archive::archive_forget_paid`] deletes them afterwards.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -32,7 +34,7 @@ pub enum MessageKind {
 pub struct RowFlags {
     /// Visible to archive queries.
     pub archived: bool,
-    /// Owed to the owner's resources until acknowledged.
+    /// The message must be delivered to the owner's clients until one acknowledges it.
     pub debt: bool,
     /// The owner sent it.
     pub outgoing: bool,
@@ -95,13 +97,13 @@ pub struct PosRange {
     pub last: Position,
 }
 
-/// What the account's resources have acknowledged.
+/// The archive positions that an account's clients have acknowledged.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Watermark {
     /// No row up to here is a debt.
     pub acked_up_to: Position,
-    /// Acknowledged ranges above, ascending and apart; at most [`Watermark::RANGES_MAX`] are kept, later ones are forgotten
-    /// (what is forgotten may be delivered again, nothing is lost).
+    /// Acknowledged ranges above `acked_up_to`, sorted and disjoint. Only the first [`Watermark::RANGES_MAX`] are stored.
+    /// Messages in the others may be delivered again, but none is lost.
     pub acked_above: Vec<PosRange>,
 }
 
@@ -136,7 +138,7 @@ pub struct Tombstone {
     pub bytes: Bytes,
 }
 
-/// One transaction: all or nothing.
+/// A batch of changes that is stored in one transaction.
 #[derive(Debug, Clone, Default)]
 pub struct Commit {
     pub messages: Vec<NewMessage>,
@@ -159,8 +161,8 @@ pub struct Commit {
     pub hook_events: Vec<HookEvent>,
     /// For imported messages, the old id of each row; otherwise empty. An id that its owner already has fails the commit.
     pub imported_ids: Vec<String>,
-    /// Whether PostgreSQL stores compact rows, which have their packed stanza and their words in themselves. Versions before
-    /// schema 32 cannot read them. It has no effect on SQLite, or on imported history.
+    /// Whether PostgreSQL stores compact rows, which contain their own compressed stanza and search words. Versions before schema
+    /// 32 cannot read them. It has no effect on SQLite, or on imported history.
     pub is_compact: bool,
 }
 
@@ -196,14 +198,14 @@ pub enum CommitError {
     Unknown(Unknown),
 }
 
-/// Which rows of an archive are meant (XEP-0313 §4.1). All given conditions hold together.
+/// Selects rows of an archive (XEP-0313 §4.1). A row must meet every condition that is set.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ArchiveFilter {
     /// Bare JID of the other side and, where the query named a full JID, its resource.
     pub with: Option<(String, Option<String>)>,
-    /// Not before.
+    /// The earliest time, inclusive.
     pub start: Option<Timestamp>,
-    /// Not after.
+    /// The latest time, inclusive.
     pub end: Option<Timestamp>,
     /// `after-id`: above this position.
     pub after: Option<Position>,
@@ -256,7 +258,7 @@ pub struct ArchivePage {
     pub rows: Vec<ArchivedRow>,
     /// No more rows in the page's direction.
     pub complete: bool,
-    /// Rows that match the filter, anchor aside; `None`: more than `count_max`, or not asked for.
+    /// The number of rows that match the filter on all pages. `None` if it exceeds `count_max` or was not requested.
     pub count: Option<u64>,
 }
 
@@ -277,7 +279,7 @@ pub struct DebtPage {
     pub rows: Vec<ArchivedRow>,
     /// `rows` has every debt from the start of the page up to this position. The next page begins after it.
     pub up_to: Position,
-    /// The owner had no row above `up_to`. What is committed later lies above it.
+    /// Whether the owner had no row above `up_to`. Later commits get higher positions.
     pub complete: bool,
 }
 
@@ -288,7 +290,7 @@ pub struct DebtTotal {
     pub bytes: u64,
 }
 
-/// Size of what is owed: rows that archive queries see, and rows that exist only for their debt.
+/// The totals of an account's undelivered messages, separately for archived rows and for rows stored only for delivery.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct DebtTotals {
     pub archived: DebtTotal,
@@ -305,7 +307,7 @@ impl DebtTotals {
         }
     }
 
-    /// The same, mutable.
+    /// Like `of`, but returns a mutable reference.
     pub fn of_mut(&mut self, archived: bool) -> &mut DebtTotal {
         if archived {
             &mut self.archived
@@ -315,7 +317,7 @@ impl DebtTotals {
     }
 }
 
-/// A row the account sent, for recognising one sent again.
+/// A message that the account sent, read to detect a resend.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SentRow {
     pub pos: Position,
@@ -338,7 +340,7 @@ pub struct Keep {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Retained {
     pub rows_deleted: u64,
-    /// Call again.
+    /// Whether more rows may remain to be deleted.
     pub more: bool,
 }
 
@@ -350,7 +352,6 @@ pub struct Forgotten {
     pub next: Option<AccountId>,
 }
 
-/// The archive.
 #[async_trait]
 pub trait Archive {
     /// Stores a whole batch durably in one transaction; returns each row's position, in the order of [`Commit::rows`].
@@ -365,8 +366,8 @@ pub trait Archive {
     /// or reject it). After `Unavailable`, call again later. The outcome is kept until it has been returned once.
     async fn archive_resolve(&self, unknown: &Unknown) -> Result<Option<Vec<Position>>, Error>;
 
-    /// Debts after `after` in order, at most `limit` and, beyond the first, at most `bytes_max` together, among the next
-    /// [`DEBT_SCAN_ROWS_MAX`] rows. Read from what is durable now.
+    /// Reads up to `limit` debts after `after` in order, scanning at most [`DEBT_SCAN_ROWS_MAX`] committed rows. Their total size
+    /// is at most `bytes_max`, except that the first is always returned.
     async fn archive_debts(
         &self,
         owner: AccountId,
@@ -375,20 +376,20 @@ pub trait Archive {
         bytes_max: u64,
     ) -> Result<DebtPage, Error>;
 
-    /// How much is owed, counting at most `rows_max` of both kinds among that many and [`DEBT_SCAN_ROWS_MAX`] rows.
+    /// Adds up the owner's debts. It counts at most `rows_max` debts, and scans at most [`DEBT_SCAN_ROWS_MAX`] more rows than
+    /// that.
     async fn archive_debt_total(
         &self,
         owner: AccountId,
         rows_max: u32,
     ) -> Result<DebtTotals, Error>;
 
-    /// The stored watermark.
     async fn archive_watermark(&self, owner: AccountId) -> Result<Watermark, Error>;
 
     /// The newest position ever given to the owner; 0: none.
     async fn archive_last_position(&self, owner: AccountId) -> Result<Position, Error>;
 
-    /// The newest position that retention has deleted; 0: none. All that was committed above it is there.
+    /// The newest position that retention has deleted, or 0. Every row committed above it still exists.
     async fn archive_floor(&self, owner: AccountId) -> Result<Position, Error>;
 
     /// One page of archived rows.
@@ -425,13 +426,12 @@ pub trait Archive {
         limit: u32,
     ) -> Result<Retained, Error>;
 
-    /// Deletes rows that existed only for their debt and are at or below their account's watermark: of accounts from
-    /// `from` on, at most `limit` rows in this step. Their messages go with their last owner, at once or with
-    /// [`Maintenance::sweep`](crate::Maintenance::sweep).
+    /// Deletes up to `limit` unarchived rows at or below their account's watermark, starting with the account `from`. A shared
+    /// stanza is deleted with its last row, at once or by [`Maintenance::sweep`](crate::Maintenance::sweep).
     async fn archive_forget_paid(&self, from: AccountId, limit: u32) -> Result<Forgotten, Error>;
 
-    /// Rows the account sent below the position `before`, newest first, at most `limit` and, beyond the first, at most
-    /// `bytes_max` together, none from before `not_before`.
+    /// Reads up to `limit` messages that the account sent since `not_before` and below the position `before`, newest first. Their
+    /// total size is at most `bytes_max`, except that the first is always returned.
     async fn archive_recent_sent(
         &self,
         owner: AccountId,

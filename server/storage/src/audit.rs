@@ -19,7 +19,7 @@ pub struct AuditEntry {
     pub operation: String,
     /// JSON.
     pub arguments: String,
-    /// `None` until it is known.
+    /// `None` until the operation has finished.
     pub outcome: Option<String>,
     pub detail: Option<String>,
 }

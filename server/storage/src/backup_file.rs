@@ -34,7 +34,7 @@ pub(crate) fn check_complete(path: &Path) -> Result<(), Error> {
     Ok(())
 }
 
-/// Removes what it wrote unless it was finished.
+/// A backup in progress. Dropping it before [`BackupFile::finish`] deletes the temporary file.
 #[derive(Debug)]
 pub struct BackupFile {
     part: PathBuf,

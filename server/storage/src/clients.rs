@@ -21,14 +21,13 @@ pub struct ClientRecord {
     pub keys_fingerprint: i64,
     /// When the newest token expires. The token itself is derived from this time and a secret.
     pub token_expiry: Option<Timestamp>,
-    /// The same for the token before it, which is valid until the newest one is used.
+    /// When the previous token expires. That token stays valid until the newest one is used.
     pub previous_expiry: Option<Timestamp>,
 }
 
 /// Storage of the clients of accounts.
 #[async_trait]
 pub trait Clients {
-    /// One client of an account.
     async fn client_get(&self, account: AccountId, id: &str)
     -> Result<Option<ClientRecord>, Error>;
 

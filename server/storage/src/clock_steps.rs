@@ -4,7 +4,7 @@
 //! index on time, however: a search by time works on positions, and needs time to increase with position. That holds except
 //! between the two times of a backward step, where each row must be examined. Only these two times are stored for a step.
 
-use crate::heads::SetBack;
+use crate::heads::BackwardStep;
 use crate::{Error, Timestamp, codec};
 
 /// Where steps are kept in `meta`.
@@ -41,26 +41,26 @@ impl ClockSteps {
     }
 
     /// Records a backward step. Returns false if a known range already covers it.
-    pub(crate) fn add(&mut self, step: SetBack) -> bool {
-        let SetBack { from, to } = step;
+    pub(crate) fn add(&mut self, step: BackwardStep) -> bool {
+        let BackwardStep { from, to } = step;
         if self.0.iter().any(|known| known.0 <= to && from <= known.1) {
             return false;
         }
         self.0.push((to, from));
         self.0.sort_unstable();
-        let mut apart: Vec<(i64, i64)> = Vec::with_capacity(self.0.len());
+        let mut merged: Vec<(i64, i64)> = Vec::with_capacity(self.0.len());
         for step in self.0.drain(..) {
-            match apart.last_mut() {
+            match merged.last_mut() {
                 Some(last) if step.0 <= last.1 => last.1 = last.1.max(step.1),
-                _ => apart.push(step),
+                _ => merged.push(step),
             }
         }
-        if apart.len() > STEPS_MAX {
-            let gap = |at: &usize| apart[*at].0 - apart[*at - 1].1;
-            let nearest = (1..apart.len()).min_by_key(gap).unwrap_or(1);
-            apart[nearest - 1].1 = apart.remove(nearest).1;
+        if merged.len() > STEPS_MAX {
+            let gap = |at: &usize| merged[*at].0 - merged[*at - 1].1;
+            let nearest = (1..merged.len()).min_by_key(gap).unwrap_or(1);
+            merged[nearest - 1].1 = merged.remove(nearest).1;
         }
-        self.0 = apart;
+        self.0 = merged;
         true
     }
 
@@ -80,7 +80,7 @@ mod tests {
     fn steps(steps: &[(i64, i64)]) -> ClockSteps {
         let mut all = ClockSteps::default();
         for (from, to) in steps {
-            assert!(all.add(SetBack {
+            assert!(all.add(BackwardStep {
                 from: *from,
                 to: *to
             }));
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn only_between_the_times_of_a_step_others_are_searched_for() {
+    fn search_bounds_widen_only_inside_a_step() {
         let steps = steps(&[(100, 50), (20, 10)]);
         let around = |at| around(&steps, at);
         assert_eq!(
@@ -108,9 +108,9 @@ mod tests {
     }
 
     #[test]
-    fn steps_that_meet_are_one_and_come_back_from_storage() {
+    fn adjacent_steps_merge_and_round_trip() {
         let mut steps = steps(&[(100, 50), (20, 10), (50, 30)]);
-        assert!(!steps.add(SetBack { from: 90, to: 40 }));
+        assert!(!steps.add(BackwardStep { from: 90, to: 40 }));
         assert_eq!(steps.0, [(10, 20), (30, 100)]);
         assert_eq!(ClockSteps::decode(Some(&steps.encode())).unwrap(), steps);
         assert_eq!(ClockSteps::decode(None).unwrap(), ClockSteps::default());
@@ -118,10 +118,10 @@ mod tests {
     }
 
     #[test]
-    fn they_are_bounded() {
+    fn the_number_of_steps_is_limited() {
         let mut steps = ClockSteps::default();
         for step in 0..1_000 {
-            steps.add(SetBack {
+            steps.add(BackwardStep {
                 from: step * 10 + 5,
                 to: step * 10,
             });

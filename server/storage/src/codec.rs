@@ -107,20 +107,20 @@ pub(crate) fn decode_watermark(acked_up_to: i64, ranges: &[u8]) -> Result<Waterm
 /// row thus updates the watermark without another write.
 pub(crate) fn encode_flags(row: &OwnerRow, pos: Position) -> i16 {
     let known = row.acked_up_to > Position(0);
-    let behind = known.then(|| i16::try_from(pos.0 - row.acked_up_to.0).ok());
-    let behind = behind
+    let distance = known.then(|| i16::try_from(pos.0 - row.acked_up_to.0).ok());
+    let distance = distance
         .flatten()
-        .filter(|behind| (1..1 << 12).contains(behind));
-    row.flags.bits() | behind.unwrap_or(0) << 3
+        .filter(|distance| (1..1 << 12).contains(distance));
+    row.flags.bits() | distance.unwrap_or(0) << 3
 }
 
 /// SQL for the watermark encoded in the newest row of `o.owner` (see [`encode_flags`]), or NULL.
-macro_rules! told_by_newest_row {
+macro_rules! newest_row_watermark {
     () => {
         "(SELECT n.pos - nullif(n.flags >> 3, 0) FROM archive n WHERE n.owner = o.owner ORDER BY n.pos DESC LIMIT 1)"
     };
 }
-pub(crate) use told_by_newest_row;
+pub(crate) use newest_row_watermark;
 
 pub(crate) fn encode_strings(strings: &[String]) -> String {
     serde_json::to_string(strings).expect("strings have a JSON form")
@@ -224,7 +224,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn credentials_come_back() {
+    fn credentials_round_trip() {
         let keys = |n: u8| ScramKeys {
             salt: vec![n; 16],
             iterations: 10_000 + u32::from(n),
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn watermarks_come_back() {
+    fn watermarks_round_trip() {
         let range = |first, last| PosRange {
             first: Position(first),
             last: Position(last),

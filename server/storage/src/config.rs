@@ -28,9 +28,9 @@ pub enum Synchronous {
 pub struct SqliteConfig {
     /// The database file; its directory must exist. `-wal` and `-shm` files lie beside it.
     pub path: PathBuf,
-    /// Threads with a connection of their own that answer logins and every small read.
+    /// The number of reader threads, each with its own connection, for logins and other small reads.
     pub login_readers: usize,
-    /// The same for pages of the archive, so that slow ones stop no login.
+    /// The number of separate reader threads for archive queries, so that slow queries cannot delay logins.
     pub archive_readers: usize,
     /// Durability of a commit.
     pub synchronous: Synchronous,
@@ -51,14 +51,14 @@ impl SqliteConfig {
     }
 }
 
-/// Settings of the PostgreSQL engine. Connections: all pools together plus one writer and, where
-/// `reader_url` is set, `archive_connections` on the reader instead of the primary.
+/// Settings of the PostgreSQL engine. It opens the connections of all pools, plus one for the archive writer. If `reader_url` is
+/// set, archive queries use that replica instead of the primary.
 #[derive(Clone)]
 pub struct PostgresConfig {
     /// `postgres://user:password@host:port/database`, a direct connection (the archive's writer holds a session lock,
     /// which a pooler in transaction mode would lose).
     pub url: String,
-    /// The password, where `url` has none, for the reader too.
+    /// The password to use if `url` or `reader_url` contains none.
     pub password: Option<Password>,
     /// A read replica for archive pages; debts are always read from the primary.
     pub reader_url: Option<String>,
@@ -75,13 +75,13 @@ pub struct PostgresConfig {
     /// Overrides `synchronous_commit` per connection. `None` raises anything weaker than `on` to `on`; tests that must
     /// see loss set `Some("off")`.
     pub synchronous_commit: Option<String>,
-    /// The member's run in a cluster, or `None` for a standalone server. Members share the database, which refuses writes from a
-    /// run that was declared dead ([`Members::kill`](crate::Members::kill)).
+    /// Identifies this process as a cluster member (see [`Run`]), or `None` for a standalone server. Members share the database,
+    /// which refuses writes from a run that was declared dead ([`Members::kill`](crate::Members::kill)).
     pub run: Option<Run>,
 }
 
 impl std::fmt::Debug for PostgresConfig {
-    /// Without the addresses: they hold passwords.
+    /// Omits the URLs, which may contain passwords.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("PostgresConfig")
             .field("login_connections", &self.login_connections)
@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_shown_holds_no_password() {
+    fn debug_output_has_no_password() {
         let mut config = PostgresConfig::new("postgres://eider:secret@db/eider");
         config.reader_url = Some("postgres://eider:secret@reader/eider".into());
         assert!(!format!("{:?}", Config::Postgres(config)).contains("secret"));

@@ -25,18 +25,17 @@ pub(crate) const MARK: &str = "copied_from";
 const HISTORY: &str = "metric_history";
 const ERASURES: &str = "erasure";
 
-/// Versions whose tables are those of [`TABLES`], as far as they had them.
-const READABLE: std::ops::RangeInclusive<i64> = 2..=postgres_migrate::NEWEST;
+/// The schema versions that a copy can read: their tables are a subset of [`TABLES`].
+const READABLE_SCHEMAS: std::ops::RangeInclusive<i64> = 2..=postgres_migrate::NEWEST;
 const _: () = assert!(postgres_migrate::NEWEST == sqlite_migrate::NEWEST);
 
 /// How far a restore advances archive positions and roster versions, so that values issued to clients after the backup are not
-/// reused. Positions are then set to the current time in microseconds, where those on PostgreSQL continue, unless a clock that
-/// was ahead has put them beyond it.
-const SKIPPED: i64 = 1 << 32;
+/// reused. Positions are then set to the current time in microseconds, as on PostgreSQL, unless they are already higher because a
+/// clock was ahead.
+const ADVANCE: i64 = 1 << 32;
 
-/// Copies everything from one database to another, which must be empty or hold a part of this very copy. No server may
-/// use either. Returns what is in the target, after comparing counts and checksums of every table; rows that the target
-/// cannot take are named there.
+/// Copies a database into another, which must be empty or hold an unfinished copy of the same source. No server may use either.
+/// Compares the row count and checksum of every table, and returns them with the rows that the target rejected.
 pub async fn copy(
     from: &Config,
     to: &Config,
@@ -63,7 +62,7 @@ async fn fill(
     Ok(counts)
 }
 
-/// Fills an empty database from the file of a backup. Archives and rosters go on far above what the backup knows.
+/// Fills an empty database from a backup file. Archive positions and roster versions then continue far above the backup's.
 pub async fn restore(
     backup: &Path,
     to: &Config,
@@ -79,13 +78,13 @@ pub async fn restore(
     };
     let skip = [
         format!(
-            "UPDATE archive_owner SET pos_floor = {SKIPPED} + CASE WHEN pos_floor > acked_up_to THEN pos_floor ELSE acked_up_to END"
+            "UPDATE archive_owner SET pos_floor = {ADVANCE} + CASE WHEN pos_floor > acked_up_to THEN pos_floor ELSE acked_up_to END"
         ),
         format!(
-            "UPDATE account SET roster_version = roster_version + {SKIPPED}, roster_floor = roster_version + {SKIPPED}"
+            "UPDATE account SET roster_version = roster_version + {ADVANCE}, roster_floor = roster_version + {ADVANCE}"
         ),
         // A value that is already higher was set by a clock that was ahead.
-        format!("UPDATE archive_owner SET pos_floor = {now} WHERE pos_floor < {now} + {SKIPPED}"),
+        format!("UPDATE archive_owner SET pos_floor = {now} WHERE pos_floor < {now} + {ADVANCE}"),
     ];
     let from = Config::Sqlite(SqliteConfig::new(backup));
     fill(&from, to, progress, &skip).await
@@ -99,7 +98,7 @@ pub async fn check_restorable(to: &Config) -> Result<(), Error> {
     check_target(&mut Side::target(to).await?, None).await
 }
 
-/// A backup: everything that `source` sees in its snapshot, into a new file that is on the disk when this returns.
+/// Writes the snapshot of `source` to a new backup file, which is flushed to disk when this returns.
 pub(crate) async fn to_file(
     source: &mut Lease,
     target: &Path,
@@ -144,7 +143,7 @@ async fn postgres_next(
     Ok(Some(rows).filter(|rows| !rows.is_empty()))
 }
 
-/// How the mark names a database; without a password.
+/// The name of a source database as it is recorded under [`MARK`]. It omits the URL's user and password.
 fn name(config: &Config) -> String {
     match config {
         Config::Sqlite(sqlite) => format!("sqlite {}", sqlite.path.display()),
@@ -158,7 +157,7 @@ fn name(config: &Config) -> String {
     }
 }
 
-/// One end of a copy.
+/// The source or the target of a copy.
 enum Side {
     /// `None` only while its work is under way on another thread.
     Sqlite(Option<Connection>),
@@ -166,7 +165,7 @@ enum Side {
 }
 
 /// Runs blocking work on the side's connection.
-async fn on<T: Send + 'static>(
+async fn blocking<T: Send + 'static>(
     side: &mut Option<Connection>,
     work: impl FnOnce(&Connection) -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
@@ -189,7 +188,7 @@ impl Side {
         match config {
             Config::Sqlite(sqlite) => {
                 let connection = open_to_read(&sqlite.path)?;
-                if !READABLE.contains(&sqlite_migrate::version(&connection)?) {
+                if !READABLE_SCHEMAS.contains(&sqlite_migrate::version(&connection)?) {
                     return Err(Error::Other(
                         "the file has a schema that this version cannot read; use the version of Eider that created it".into(),
                     ));
@@ -200,8 +199,8 @@ impl Side {
                 Ok(Side::Sqlite(Some(connection)))
             }
             Config::Postgres(postgres) => {
-                let mut lease = Postgres::console_alone(postgres).await?;
-                if !READABLE.contains(&postgres_migrate::version(&mut lease).await?) {
+                let mut lease = Postgres::console_exclusive(postgres).await?;
+                if !READABLE_SCHEMAS.contains(&postgres_migrate::version(&mut lease).await?) {
                     return Err(Error::Other(
                         "the database has a schema that this version cannot read; use the version of Eider that \
                          created it".into(),
@@ -221,7 +220,7 @@ impl Side {
                 Ok(Side::Sqlite(Some(connection)))
             }
             Config::Postgres(postgres) => {
-                let mut lease = Postgres::console_alone(postgres).await?;
+                let mut lease = Postgres::console_exclusive(postgres).await?;
                 postgres_migrate::run(&mut lease).await?;
                 Ok(Side::Postgres(lease))
             }
@@ -235,7 +234,7 @@ impl Side {
     ) -> Result<Vec<Vec<Cell>>, Error> {
         match self {
             Side::Sqlite(side) => {
-                on(side, move |c| {
+                blocking(side, move |c| {
                     sqlite_tables::batch(c, table, after.as_deref())
                 })
                 .await
@@ -246,18 +245,20 @@ impl Side {
 
     async fn last_key(&mut self, table: &'static Table) -> Result<Option<Vec<Cell>>, Error> {
         match self {
-            Side::Sqlite(side) => on(side, move |c| sqlite_tables::last_key(c, table)).await,
+            Side::Sqlite(side) => blocking(side, move |c| sqlite_tables::last_key(c, table)).await,
             Side::Postgres(lease) => postgres_tables::last_key(lease, table).await,
         }
     }
 
     async fn write(&mut self, table: &'static Table, rows: Vec<Vec<Cell>>) -> Result<(), Error> {
         match self {
-            Side::Sqlite(side) => on(side, move |c| sqlite_tables::write(c, table, &rows)).await,
+            Side::Sqlite(side) => {
+                blocking(side, move |c| sqlite_tables::write(c, table, &rows)).await
+            }
             Side::Postgres(lease) => {
                 lease.begin().await?;
-                let hurried = sqlx::query("SET LOCAL synchronous_commit = off");
-                let result = match lease.execute(hurried).await {
+                let async_commit = sqlx::query("SET LOCAL synchronous_commit = off");
+                let result = match lease.execute(async_commit).await {
                     Ok(_) => postgres_tables::write(lease, table, &rows).await,
                     Err(error) => Err(error),
                 };
@@ -268,7 +269,7 @@ impl Side {
 
     async fn sequences(&mut self) -> Result<Vec<i64>, Error> {
         match self {
-            Side::Sqlite(side) => on(side, sqlite_tables::sequences).await,
+            Side::Sqlite(side) => blocking(side, sqlite_tables::sequences).await,
             Side::Postgres(lease) => postgres_tables::sequences(lease).await,
         }
     }
@@ -276,7 +277,7 @@ impl Side {
     async fn set_sequences(&mut self, greatest: Vec<i64>) -> Result<(), Error> {
         match self {
             Side::Sqlite(side) => {
-                on(side, move |c| sqlite_tables::set_sequences(c, &greatest)).await
+                blocking(side, move |c| sqlite_tables::set_sequences(c, &greatest)).await
             }
             Side::Postgres(lease) => postgres_tables::set_sequences(lease, &greatest).await,
         }
@@ -284,7 +285,7 @@ impl Side {
 
     async fn row_total(&mut self) -> Result<u64, Error> {
         match self {
-            Side::Sqlite(side) => on(side, sqlite_tables::row_total).await,
+            Side::Sqlite(side) => blocking(side, sqlite_tables::row_total).await,
             Side::Postgres(lease) => postgres_tables::row_total(lease).await,
         }
     }
@@ -311,7 +312,7 @@ impl Side {
         self.write(&TABLES[0], vec![mark_row(mark)]).await
     }
 
-    /// Removes the mark, and does the rest, in one transaction.
+    /// Runs the statements in `rest` and removes the unfinished-copy mark, in one transaction.
     async fn finish_copy(&mut self, rest: &[String]) -> Result<(), Error> {
         let unmark = format!("DELETE FROM meta WHERE key = '{MARK}'");
         let statements: Vec<_> = rest.iter().cloned().chain([unmark]).collect();
@@ -322,7 +323,7 @@ impl Side {
         match self {
             Side::Sqlite(side) => {
                 let all = format!("BEGIN; {}; COMMIT", statements.join("; "));
-                on(side, move |c| {
+                blocking(side, move |c| {
                     c.execute_batch(&all).map_err(crate::sqlite::error)
                 })
                 .await
@@ -341,7 +342,7 @@ impl Side {
         }
     }
 
-    /// Leaves one file without a log beside it.
+    /// Merges SQLite's write-ahead log into the database, so that a single file remains.
     fn close(self) -> Result<(), Error> {
         match self {
             Side::Sqlite(Some(connection)) => connection
@@ -441,12 +442,12 @@ async fn run(
     target.end_bulk_load().await?;
     let sequences = source.sequences().await?;
     target.set_sequences(sequences).await?;
-    let there = left_out.without(read);
-    let here = without_mark(target.counts(&meter).await?, from);
-    if there != here {
-        let wrong: Vec<_> = there
+    let expected = left_out.subtract_from(read);
+    let actual = without_mark(target.counts(&meter).await?, from);
+    if expected != actual {
+        let wrong: Vec<_> = expected
             .iter()
-            .zip(&here)
+            .zip(&actual)
             .filter(|(a, b)| a != b)
             .map(|(a, _)| a.table.as_str())
             .collect();
@@ -455,7 +456,7 @@ async fn run(
             wrong.join(", ")
         )));
     }
-    Ok(left_out.named(here))
+    Ok(left_out.add_names_to(actual))
 }
 
 /// Copies the rows that the target lacks. Returns the count of all rows in the source.
@@ -466,7 +467,7 @@ async fn copy_table(
     left_out: &mut LeftOut,
     meter: &Meter<'_>,
 ) -> Result<TableCount, Error> {
-    // The server's own values are few and may be there already: they are written again.
+    // `meta` is small and may already have rows in the target, so it is always copied in full.
     let written = match table.name {
         "meta" => None,
         _ => target.last_key(table).await?,
@@ -476,8 +477,8 @@ async fn copy_table(
     while let Some(last) = rows.last().cloned() {
         add_rows(&mut count, &rows);
         // Rows that an interrupted run has copied are checked too, to find those that it skipped.
-        let doubtful = match target {
-            Side::Postgres(_) => left_out.sift(table, &mut rows),
+        let risky_rows = match target {
+            Side::Postgres(_) => left_out.take_risky_rows(table, &mut rows),
             Side::Sqlite(_) => Vec::new(),
         };
         if let Some(key) = &written {
@@ -494,7 +495,7 @@ async fn copy_table(
         stored?;
         rows = next?;
         // Written last: an interrupted copy resumes after the greatest key, and rechecks only these rows.
-        left_out.write(source, target, table, doubtful).await?;
+        left_out.write(source, target, table, risky_rows).await?;
         meter.report(table.name, count.rows);
     }
     Ok(count)

@@ -1,7 +1,7 @@
 //! Splits a PostgreSQL connection URL that lists several hosts, in libpq's syntax.
 
-/// Parameters of which each server has its own.
-const LISTS: [&str; 3] = ["host", "hostaddr", "port"];
+/// The parameters that can have a comma-separated value for each server.
+const LIST_PARAMETERS: [&str; 3] = ["host", "hostaddr", "port"];
 
 /// The address of each server that `dsn` names: `postgres://u@a,b:5433/db` is `postgres://u@a/db` and `postgres://u@b:5433/db`.
 ///
@@ -12,10 +12,10 @@ pub fn split_dsn(dsn: &str) -> Result<Vec<String>, &'static str> {
         return Ok(vec![dsn.to_owned()]);
     };
     let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
-    let (authority, behind) = rest.split_at(end);
+    let (authority, tail) = rest.split_at(end);
     let at = authority.rfind('@').map_or(0, |at| at + 1);
     let (user, addresses) = authority.split_at(at);
-    let (path, query) = behind.split_once('?').unwrap_or((behind, ""));
+    let (path, query) = tail.split_once('?').unwrap_or((tail, ""));
 
     let addresses: Vec<_> = addresses.split(',').collect();
     let mut count = addresses.len();
@@ -27,7 +27,7 @@ pub fn split_dsn(dsn: &str) -> Result<Vec<String>, &'static str> {
             continue;
         }
         let value = value.replace("%2C", ",").replace("%2c", ",");
-        let values: Vec<_> = if LISTS.contains(&key) {
+        let values: Vec<_> = if LIST_PARAMETERS.contains(&key) {
             value.split(',').map(str::to_owned).collect()
         } else {
             vec![value]
@@ -66,7 +66,7 @@ mod tests {
 
     #[test]
     fn each_server_has_its_address() {
-        for (dsn, each) in [
+        for (dsn, expected) in [
             (
                 "postgres://u:a,b@a:1,[::1]:2,c/db?target_session_attrs=read-write&sslmode=require",
                 &[
@@ -96,12 +96,12 @@ mod tests {
             ("postgres://", &["postgres://"]),
             ("no address", &["no address"]),
         ] {
-            assert_eq!(split_dsn(dsn).unwrap(), each, "{dsn}");
+            assert_eq!(split_dsn(dsn).unwrap(), expected, "{dsn}");
         }
     }
 
     #[test]
-    fn what_names_no_server_is_refused() {
+    fn invalid_host_lists_are_refused() {
         for (dsn, what) in [
             ("postgres://u:hunter2@a,/db", "empty entry"),
             ("postgres://u:hunter2@a,:5432/db", "empty entry"),
@@ -110,8 +110,11 @@ mod tests {
                 "numbers of hosts and ports",
             ),
         ] {
-            let told = split_dsn(dsn).unwrap_err();
-            assert!(told.contains(what) && !told.contains("hunter2"), "{told}");
+            let error = split_dsn(dsn).unwrap_err();
+            assert!(
+                error.contains(what) && !error.contains("hunter2"),
+                "{error}"
+            );
         }
     }
 }

@@ -4,10 +4,11 @@ use async_trait::async_trait;
 
 use crate::{AccountId, Error, Position};
 
-/// The server encodes the entries of the list. They contain no names.
+/// Storage of the erasure list, whose entries the server encodes without any names. An entry is *due* while its account may still
+/// exist and has to be erased, for example after a restore.
 #[async_trait]
 pub trait Erasures {
-    /// Adds the entries that are not listed yet, and returns their number. `is_due` means that their accounts may still exist.
+    /// Adds the entries that are not listed yet, and returns their number.
     async fn erasure_add(&self, entries: &[String], is_due: bool) -> Result<u64, Error>;
 
     /// At most `limit` entries after `after`, in order: all of them, or only those that are due.
@@ -30,8 +31,8 @@ pub trait Erasures {
         up_to: Position,
     ) -> Result<(), Error>;
 
-    /// Deletes the server's own records of a bare JID that do not go with its account. This reads several tables without an
-    /// index.
+    /// Deletes the server's own records of a bare JID that are not deleted together with its account. This reads several tables
+    /// without an index.
     async fn erasure_forget(&self, account: &str) -> Result<(), Error>;
 }
 

@@ -1,4 +1,5 @@
-//! Shared groups, whose members are contacts of each other, and the accounts to which a change has yet to be applied.
+//! Shared groups: sets of accounts that are automatically each other's contacts. A change to a group is applied to each member's
+//! roster and rooms afterwards. An account is *due* while it has such a change pending.
 
 use async_trait::async_trait;
 
@@ -12,7 +13,7 @@ pub struct SharedGroup {
     pub from_directory: bool,
     /// The permanent id of its entry in the directory.
     pub entry_id: Option<String>,
-    /// The address and the key of its room.
+    /// The JID and the id of the group's room.
     pub room: Option<(String, AccountId)>,
     /// Localparts, in order.
     pub members: Vec<String>,
@@ -93,11 +94,11 @@ pub(crate) const LIST: &str = select_groups!(
 pub(crate) const OF_ACCOUNT: &str = select_groups!(
     "SELECT s.* FROM group_member o JOIN shared_group s ON s.host = o.host AND s.name = o.name WHERE o.account = $1"
 );
-pub(crate) const MAKE_DUE: &str = "INSERT INTO group_account (account)
+pub(crate) const MARK_MEMBERS_PENDING: &str = "INSERT INTO group_account (account)
     SELECT account FROM group_member WHERE host = $1 AND name = $2 AND account IS NOT NULL ORDER BY account
     ON CONFLICT (account) DO UPDATE SET changed = group_account.changed + 1";
 pub(crate) const REMOVE: [&str; 3] = [
-    MAKE_DUE,
+    MARK_MEMBERS_PENDING,
     "DELETE FROM group_member WHERE host = $1 AND name = $2",
     "DELETE FROM shared_group WHERE host = $1 AND name = $2",
 ];

@@ -1,17 +1,18 @@
-//! A cache of each owner's newest archive position and time. The single writer maintains it, so that a commit needs no read.
+//! A cache of the *head* of each archive: the position and time of its newest row. The single writer maintains the cache, so that
+//! a commit needs no read.
 
 use std::collections::HashMap;
 use std::time::Instant;
 
 use crate::{AccountId, Position, Timestamp};
 
-/// Owners held; the least recently used are forgotten and read again when needed.
+/// The maximum number of cached heads. The least recently used are evicted, and read again when needed.
 const OWNERS_MAX: usize = 200_000;
 
 /// If the clock is set back by less than this many microseconds, rows keep the previous time instead.
 const CLOCK_TOLERANCE_US: i64 = 60_000_000;
 /// The start of 2026. A clock that shows an earlier time has not been set yet, so the newest known time is used.
-const UNSET_US: i64 = 1_767_225_600_000_000;
+const EARLIEST_VALID_US: i64 = 1_767_225_600_000_000;
 
 /// An owner's newest row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,20 +26,20 @@ pub(crate) struct Head {
 pub(crate) struct Heads {
     recent: HashMap<AccountId, Head>,
     older: HashMap<AccountId, Head>,
-    set_back: Option<SetBack>,
-    /// When PostgreSQL was last known to have the record that there are compact rows.
+    backward_step: Option<BackwardStep>,
+    /// When the writer last ensured that PostgreSQL has the record that compact rows exist.
     pub compact_noted_at: Option<Instant>,
 }
 
-/// The clock was set back: from the latest of some rows' times to the earliest that followed.
+/// A backward step of the clock: `from` is the latest row time before the step, and `to` the earliest after it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct SetBack {
+pub(crate) struct BackwardStep {
     pub from: i64,
     pub to: i64,
 }
 
 impl Heads {
-    /// The owner's head, if held.
+    /// The owner's head, if it is cached.
     fn find(&mut self, owner: AccountId) -> Option<&mut Head> {
         if !self.recent.contains_key(&owner)
             && let Some(head) = self.older.remove(&owner)
@@ -59,7 +60,7 @@ impl Heads {
         self.recent.insert(owner, head);
     }
 
-    /// The next position and the time to store for a row received at `at`; `None`: the owner is not held.
+    /// The next position and the time to store for a row received at `at`; `None` if the owner is not cached.
     pub(crate) fn advance(
         &mut self,
         owner: AccountId,
@@ -68,17 +69,18 @@ impl Heads {
         let head = self.find(owner)?;
         head.pos += 1;
         let before = std::mem::replace(&mut head.at, at.0);
-        let is_set_back = at.0 < before.saturating_sub(CLOCK_TOLERANCE_US) && at.0 >= UNSET_US;
+        let is_set_back =
+            at.0 < before.saturating_sub(CLOCK_TOLERANCE_US) && at.0 >= EARLIEST_VALID_US;
         if !is_set_back {
             head.at = at.0.max(before);
         }
         let place = (Position(head.pos), Timestamp(head.at));
         if is_set_back {
-            let known = self.set_back.unwrap_or(SetBack {
+            let known = self.backward_step.unwrap_or(BackwardStep {
                 from: before,
                 to: at.0,
             });
-            self.set_back = Some(SetBack {
+            self.backward_step = Some(BackwardStep {
                 from: known.from.max(before),
                 to: known.to.min(at.0),
             });
@@ -87,8 +89,8 @@ impl Heads {
     }
 
     /// Takes the backward clock step since the last call, if any. It must be recorded before the rows are stored.
-    pub(crate) fn take_set_back(&mut self) -> Option<SetBack> {
-        self.set_back.take()
+    pub(crate) fn take_backward_step(&mut self) -> Option<BackwardStep> {
+        self.backward_step.take()
     }
 
     pub(crate) fn forget(&mut self, owner: AccountId) {
@@ -100,7 +102,7 @@ impl Heads {
     pub(crate) fn clear(&mut self) {
         self.recent.clear();
         self.older.clear();
-        self.set_back = None;
+        self.backward_step = None;
         self.compact_noted_at = None;
     }
 }
@@ -126,7 +128,10 @@ mod tests {
 
     #[test]
     fn a_clock_that_was_set_back_is_followed_and_noted() {
-        let (mut heads, now) = (Heads::default(), UNSET_US + 1_000 * CLOCK_TOLERANCE_US);
+        let (mut heads, now) = (
+            Heads::default(),
+            EARLIEST_VALID_US + 1_000 * CLOCK_TOLERANCE_US,
+        );
         for owner in 1..=2 {
             heads.insert(
                 AccountId(owner),
@@ -149,9 +154,9 @@ mod tests {
         assert_eq!(time(1, 0), Some(now + 1), "not set yet");
         let to = now - 2 * CLOCK_TOLERANCE_US;
         assert_eq!((time(1, to), time(2, to + 5)), (Some(to), Some(to + 5)));
-        let set_back = SetBack { from: now + 2, to };
-        assert_eq!(heads.take_set_back(), Some(set_back));
-        assert_eq!(heads.take_set_back(), None);
+        let backward_step = BackwardStep { from: now + 2, to };
+        assert_eq!(heads.take_backward_step(), Some(backward_step));
+        assert_eq!(heads.take_backward_step(), None);
     }
 
     #[test]

@@ -7,13 +7,12 @@ use crate::{Error, Timestamp};
 /// A request with an idempotency key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attempt {
-    /// Whose key it is.
+    /// The API caller that the key belongs to.
     pub caller: String,
     /// A hash of the key.
     pub id: Vec<u8>,
     /// A hash of the operation and its arguments.
     pub request: Vec<u8>,
-    /// When it arrived.
     pub started_at: Timestamp,
 }
 
@@ -22,7 +21,6 @@ pub struct Attempt {
 pub struct EarlierAttempt {
     /// Its [`Attempt::request`].
     pub request: Vec<u8>,
-    /// When it arrived.
     pub started_at: Timestamp,
     /// `None` while it is running, or if its process has died.
     pub response: Option<Vec<u8>>,

@@ -1,4 +1,5 @@
-//! What an import from another server records: the old ids of messages, and a digest of everything else that it has stored.
+//! Records of an import from another server: the original ids of messages, and a digest (a *mark*) of every other imported value.
+//! An import can be repeated, and each run is a *pass*. The marks show a later pass what has changed.
 
 use async_trait::async_trait;
 
@@ -7,7 +8,7 @@ use crate::{AccountId, Commit, Error, Position, Timestamp};
 impl Position {
     /// The first position of imported history. Live rows on SQLite start at 1, and never get this far.
     pub const FIRST_IMPORTED: Position = Position(1 << 49);
-    /// The last one. Live rows on PostgreSQL start at the time in microseconds, which is above it.
+    /// The last position of imported history. Live rows on PostgreSQL start at the time in microseconds, which is above it.
     pub const LAST_IMPORTED: Position = Position(1 << 50);
 
     /// Whether it is in the range of imported history.
@@ -39,7 +40,7 @@ pub struct ImportPlace {
 /// The records of imports. They are removed with their owner.
 #[async_trait]
 pub trait Imports {
-    /// Those of these marks that exist.
+    /// The owner's marks with these keys. Keys without a mark are skipped.
     async fn import_marks(
         &self,
         owner: AccountId,
@@ -63,7 +64,8 @@ pub trait Imports {
         marks: &[ImportMark],
     ) -> Result<(), Error>;
 
-    /// Where history continues. The first call moves the owner's next live position above the range of imported history.
+    /// Returns where the next imported message goes. The first call moves the owner's next live position above the range of
+    /// imported history.
     async fn import_place(&self, owner: AccountId) -> Result<ImportPlace, Error>;
 
     /// Stores the messages, rows and [`Commit::imported_ids`] of one owner from the position `first` on, with the times that
@@ -76,7 +78,7 @@ pub trait Imports {
         acked_up_to: Position,
     ) -> Result<(), Error>;
 
-    /// The positions of those of these ids that were imported, also if their rows have been deleted since.
+    /// The positions of the imported messages with these original ids, even if their rows have been deleted since.
     async fn import_positions(
         &self,
         owner: AccountId,
@@ -87,9 +89,9 @@ pub trait Imports {
     async fn import_withdraw(&self, owner: AccountId, id: &str) -> Result<(), Error>;
 }
 
-pub(crate) const MOVED_ON: Error = Error::Conflict("the imported history has changed");
+pub(crate) const HISTORY_CHANGED: Error = Error::Conflict("the imported history has changed");
 
-/// The place of each row of a history that starts at `first`.
+/// The position and time of each row of `history`, numbered from `first`.
 pub(crate) fn places(first: Position, history: &Commit) -> Vec<Option<(Position, Timestamp)>> {
     let rows = history.rows.iter().zip(first.0..);
     rows.map(|(row, pos)| Some((Position(pos), row.at)))

@@ -31,7 +31,6 @@ impl InvitationKind {
 pub struct InvitationRecord {
     /// A hash of the token.
     pub id: String,
-    /// The kind of invitation.
     pub kind: InvitationKind,
     /// The host of the account that it creates or resets.
     pub host: String,
@@ -41,16 +40,13 @@ pub struct InvitationRecord {
     pub account: Option<AccountId>,
     /// The bare JID of the inviter, who becomes a contact of the invitee.
     pub inviter: Option<String>,
-    /// When it was created.
     pub created_at: Timestamp,
-    /// When it expires.
     pub expires_at: Timestamp,
 }
 
 /// A used invitation whose inviter and invitee are not contacts yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PendingContact {
-    /// The invitation's id.
     pub id: String,
     /// The inviter's bare JID.
     pub inviter: String,

@@ -1,4 +1,5 @@
-//! Records the outcome of commits whose callers stopped waiting, so that they can query it later.
+//! Records the outcome of commits whose callers stopped waiting. Such a caller gets a *ticket*, a number with which it can query
+//! the outcome later.
 
 use std::collections::HashMap;
 
@@ -8,64 +9,64 @@ use crate::{Error, Position};
 const TICKETS_MAX: usize = 4096;
 
 #[derive(Debug, Clone)]
-enum Fate {
+enum Outcome {
     Pending,
     Committed(Vec<Position>),
-    Absent,
+    NotStored,
 }
 
 /// The outcomes of commits, by ticket.
 #[derive(Debug, Default)]
 pub(crate) struct CommitLedger {
-    fates: HashMap<u64, Fate>,
+    outcomes: HashMap<u64, Outcome>,
 }
 
 impl CommitLedger {
-    /// A commit's caller is about to be told "unknown".
+    /// Registers a commit as pending, before its caller receives `CommitError::Unknown`.
     pub(crate) fn open(&mut self, ticket: u64) {
-        if self.fates.len() >= TICKETS_MAX {
+        if self.outcomes.len() >= TICKETS_MAX {
             let oldest = self
-                .fates
+                .outcomes
                 .iter()
-                .filter(|(_, f)| !matches!(f, Fate::Pending))
+                .filter(|(_, f)| !matches!(f, Outcome::Pending))
                 .map(|(t, _)| *t)
                 .min();
             if let Some(oldest) = oldest {
-                self.fates.remove(&oldest);
+                self.outcomes.remove(&oldest);
             }
         }
-        self.fates.insert(ticket, Fate::Pending);
+        self.outcomes.insert(ticket, Outcome::Pending);
     }
 
-    /// The caller learnt the outcome after all.
+    /// Removes a ticket whose caller received the outcome directly.
     pub(crate) fn forget(&mut self, ticket: u64) {
-        self.fates.remove(&ticket);
+        self.outcomes.remove(&ticket);
     }
 
-    /// `None`: surely not stored.
+    /// Records the outcome of a commit: its rows' positions, or `None` if it was certainly not stored.
     pub(crate) fn settle(&mut self, ticket: u64, stored: Option<Vec<Position>>) {
-        if let Some(fate) = self.fates.get_mut(&ticket) {
-            *fate = stored.map_or(Fate::Absent, Fate::Committed);
+        if let Some(outcome) = self.outcomes.get_mut(&ticket) {
+            *outcome = stored.map_or(Outcome::NotStored, Outcome::Committed);
         }
     }
 
-    /// The answer of `archive_resolve`.
+    /// Removes and returns the outcome for `archive_resolve`. Fails with `Unavailable` while the commit is pending.
     pub(crate) fn ask(&mut self, ticket: u64) -> Result<Option<Vec<Position>>, Error> {
-        match self.fates.get(&ticket) {
+        match self.outcomes.get(&ticket) {
             None => {
                 return Err(Error::Other(
                     "the outcome of this commit has already been retrieved".into(),
                 ));
             }
-            Some(Fate::Pending) => {
+            Some(Outcome::Pending) => {
                 return Err(Error::Unavailable(
                     "the commit's outcome is not known yet".into(),
                 ));
             }
             Some(_) => {}
         }
-        match self.fates.remove(&ticket) {
-            Some(Fate::Committed(positions)) => Ok(Some(positions)),
+        match self.outcomes.remove(&ticket) {
+            Some(Outcome::Committed(positions)) => Ok(Some(positions)),
             _ => Ok(None),
         }
     }

@@ -9,8 +9,9 @@ use crate::{AccountId, Error, Timestamp};
 /// The most steps of removing archives that share one transaction of a sweep. A small archive takes two.
 pub(crate) const SWEEP_REMOVAL_STEPS: u32 = 32;
 
-/// The statements of both engines that delete some expired reservations of room names and strangers. `$1` is a day ago, and
-/// strangers are kept for six more days. These run last instead of in every step, because reservations have no index by time.
+/// Statements for both engines that delete a batch of expired room name reservations and of records about non-contacts
+/// (`stranger`). `$1` is the time a day ago; the latter are kept six days longer. They run only at the end of a sweep, because
+/// reservations have no index by time.
 pub(crate) const SWEEP_EXPIRED: [&str; 3] = [
     "DELETE FROM meta WHERE key IN
      (SELECT 'room_destroyed_by/' || name || '@' || service FROM room_gone WHERE until < $1 ORDER BY service, name LIMIT 500)",
@@ -25,7 +26,7 @@ pub(crate) const SWEEP_EXPIRED: [&str; 3] = [
 pub struct Description {
     /// `sqlite` or `postgres`.
     pub engine: &'static str,
-    /// The engine's version as it calls itself.
+    /// The version string that the engine reports.
     pub version: String,
     pub encoding: String,
     /// The newest migration that has run.
@@ -57,10 +58,9 @@ pub struct Description {
     pub findings: Vec<Finding>,
 }
 
-/// Something wrong with the database, in words for the operator.
+/// A problem with the database, described for the operator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// What is wrong.
     pub problem: String,
     /// What users would notice.
     pub effect: String,
@@ -87,7 +87,7 @@ pub struct TableCount {
     pub table: String,
     pub rows: u64,
     pub checksum: u64,
-    /// What a copy left out because its target cannot take it: each row's name, and why.
+    /// The rows that the target of a copy rejected, each described with the reason.
     pub left_out: Vec<String>,
 }
 
@@ -104,7 +104,7 @@ pub type Progress<'a> = &'a (dyn Fn(&str, u64) + Send + Sync);
 /// Server-wide values and operations on the whole database.
 #[async_trait]
 pub trait Maintenance {
-    /// A value of the server itself.
+    /// Reads a server-wide value from the key-value table `meta`.
     async fn meta_get(&self, key: &str) -> Result<Option<Vec<u8>>, Error>;
 
     /// Stores `value` unless the key exists, and returns the stored value. The first caller thus creates a secret for all.
@@ -128,7 +128,7 @@ pub trait Maintenance {
     /// The database as `eider check` reports it.
     async fn describe(&self) -> Result<Description, Error>;
 
-    /// Pools now, for the metrics.
+    /// The current state of the connection pools, for metrics.
     fn pools(&self) -> Vec<PoolState>;
 
     /// Claims the database for this process, at startup and whenever a cluster member gains slots. Cached archive state is then
@@ -146,20 +146,19 @@ pub trait Maintenance {
     /// Takes the cluster's maintenance lock. Returns `None` if another member holds it.
     async fn upkeep_turn(&self) -> Result<Option<UpkeepTurn>, Error>;
 
-    /// Creates what the next weeks need (PostgreSQL: the archive's partitions of this month and the next).
-    /// To be called at the start and daily.
+    /// On PostgreSQL, creates the archive's partitions for this month and the next. Call it at startup and daily.
     async fn prepare_ahead(&self, now: Timestamp) -> Result<(), Error>;
 
-    /// Deletes some of what removed accounts, rooms and nodes have left, and of the resend keys and reservations of room names
-    /// that are older than `resend_keys_before`, and of expired strangers. Returns the number of deleted rows, which is 0 only if
-    /// nothing is left.
+    /// Deletes a batch of obsolete rows: the data of removed accounts, rooms and nodes, resend keys and room name reservations
+    /// older than `resend_keys_before`, and expired records about non-contacts. Returns their number, which is 0 only if none are
+    /// left.
     async fn sweep(&self, resend_keys_before: Timestamp) -> Result<u64, Error>;
 
-    /// Every account's key after `after`, for walks in bounded steps.
+    /// Up to `limit` account ids after `after`, for iterating over all accounts in batches.
     async fn account_ids(&self, after: AccountId, limit: u32) -> Result<Vec<AccountId>, Error>;
 
-    /// Writes a consistent copy while the server runs: on SQLite a database file, on PostgreSQL a logical dump.
-    /// The file must not exist. Returns what is in it, read back from it.
+    /// Writes a consistent copy while the server runs: on SQLite a database file, on PostgreSQL a logical dump. The file must not
+    /// exist. Returns the row counts and checksums, read back from the file.
     async fn backup(&self, target: &Path, progress: Progress<'_>)
     -> Result<Vec<TableCount>, Error>;
 

@@ -1,19 +1,19 @@
-//! The history of the members' metrics, from which charts are drawn.
+//! The history of each cluster member's metrics, for charts.
 
 use async_trait::async_trait;
 
 use crate::{Error, Timestamp};
 
-/// The metrics of one member during one step.
+/// The metrics of one member during one sampling interval (a step).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MetricRow {
-    /// The resolution that it belongs to.
+    /// The length of a step, which is the resolution of this row.
     pub step_seconds: u32,
     /// When its measurements began. If the member started during the step, that is later than the step's start.
     pub at: Timestamp,
     /// The member's id; empty for a single server.
     pub member: String,
-    /// How long they lasted.
+    /// The duration that the measurements cover.
     pub seconds: u32,
     /// A JSON object with the value of each series.
     pub content: String,

@@ -13,7 +13,7 @@ impl MissingKeys {
         MissingKeys::from_present(all.map(Option::is_some))
     }
 
-    /// The same for an account that has the keys marked in `present`. An account without a password lacks nothing.
+    /// The missing hashes of an account that has the keys marked in `present`. An account without a password lacks nothing.
     pub fn from_present(present: [bool; 3]) -> MissingKeys {
         let [sha1, sha256, sha512] = present.map(|is_present| i16::from(!is_present));
         if present.contains(&true) {

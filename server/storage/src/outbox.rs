@@ -34,7 +34,7 @@ pub struct OutboxCleared {
     pub up_to: i64,
 }
 
-/// A message that waits.
+/// A queued message, as read from the outbox.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OutboxKept {
     pub seq: i64,
@@ -46,7 +46,7 @@ pub struct OutboxKept {
 /// Messages for other servers.
 #[async_trait]
 pub trait Outbox: Archive + Sync {
-    /// Pairs that have messages waiting: our domain and theirs.
+    /// The pairs of local and remote domain that have queued messages.
     async fn outbox_pairs(&self) -> Result<Vec<(String, String)>, Error>;
 
     /// The queued messages of a pair after the number `after`, in order: at most `limit`, with a total size of at most

@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn any_bytes_come_back() {
+    fn any_bytes_round_trip() {
         let long = format!("<a>{}</a><b c='{}'/>", "QUJD".repeat(600), "'@".repeat(300));
         let mut inputs = vec![long.into_bytes(), (0..=u8::MAX).collect()];
         for at in 0..STANZA.len() {

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-type Again = dyn Fn() -> Option<String> + Send + Sync;
+type Reload = dyn Fn() -> Option<String> + Send + Sync;
 
 /// A cached password, and the function that reloads it. Clones share the cache.
 #[derive(Clone)]
 pub struct Password {
     known: Arc<Mutex<String>>,
-    again: Arc<Again>,
+    reload: Arc<Reload>,
 }
 
 impl fmt::Debug for Password {
@@ -21,14 +21,14 @@ impl fmt::Debug for Password {
 }
 
 impl Password {
-    /// Creates a password that `again` reloads. That function may be slow.
+    /// Creates a password that `reload` reloads. That function may be slow.
     pub fn new(
         known: impl Into<String>,
-        again: impl Fn() -> Option<String> + Send + Sync + 'static,
+        reload: impl Fn() -> Option<String> + Send + Sync + 'static,
     ) -> Password {
         Password {
             known: Arc::new(Mutex::new(known.into())),
-            again: Arc::new(again),
+            reload: Arc::new(reload),
         }
     }
 
@@ -38,13 +38,13 @@ impl Password {
     }
 
     /// A replacement for a password that the database has refused, or `None` if there is none yet.
-    pub(crate) async fn other_than(&self, refused: &str) -> Option<String> {
+    pub(crate) async fn replacement_for(&self, refused: &str) -> Option<String> {
         let known = self.known();
         if known != refused {
             return Some(known);
         }
-        let again = self.again.clone();
-        let read = tokio::task::spawn_blocking(move || again()).await;
+        let reload = self.reload.clone();
+        let read = tokio::task::spawn_blocking(move || reload()).await;
         let read = read.ok().flatten().filter(|read| read != refused)?;
         tracing::info!("the database password has changed");
         self.known.lock().clone_from(&read);

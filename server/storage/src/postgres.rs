@@ -72,7 +72,7 @@ pub(crate) struct Postgres {
     login: Arc<Pool>,
     /// Pages of the archive, which may be slow.
     archive: Arc<Pool>,
-    /// The same on a read replica.
+    /// The pool for archive queries on a read replica.
     replica: Option<Arc<Replica>>,
     /// Long operations: counts, dumps and checks.
     console: Arc<Pool>,
@@ -89,22 +89,22 @@ impl Postgres {
         }
         let setup = |timeout| {
             let setup = Setup::new(config, &config.url, timeout, true)?;
-            Ok::<_, Error>(setup.of(membership.clone()))
+            Ok::<_, Error>(setup.with_membership(membership.clone()))
         };
         let quick = setup(deadline)?;
-        let long = setup(Duration::ZERO)?.beside(&quick);
+        let long = setup(Duration::ZERO)?.sharing_hosts_with(&quick);
         let console = Pool::new(
             "console",
             long.clone(),
             config.console_connections,
             deadline,
         );
-        // It may rewrite whole tables, or wait for another server that does.
+        // A migration may rewrite whole tables, or wait for another server's migration.
         let until = Instant::now() + maintenance::CONSOLE_DEADLINE;
         let mut lease = console.acquire_until(until).await?;
         let writer = Writer::start(quick.clone(), deadline);
         // Report that another server uses the database before changing or locking its tables.
-        if migrate::is_due(&mut lease).await? {
+        if migrate::is_outdated(&mut lease).await? {
             writer.claim().await?;
         }
         migrate::run(&mut lease).await?;
@@ -134,7 +134,7 @@ impl Postgres {
         })
     }
 
-    /// A connection of its own for work that takes hours.
+    /// Opens a dedicated connection for work that may take hours.
     pub(crate) async fn console(config: &PostgresConfig) -> Result<Lease, Error> {
         let setup = Setup::new(config, &config.url, Duration::ZERO, true)?;
         let pool = Pool::new("console", setup, 1, config.deadline);
@@ -142,15 +142,15 @@ impl Postgres {
             .await
     }
 
-    /// The same for a copy. It holds the writer's lock, so that no server can write meanwhile.
-    pub(crate) async fn console_alone(config: &PostgresConfig) -> Result<Lease, Error> {
+    /// Opens a dedicated connection for a copy. It holds the writer's lock, so that no server can write meanwhile.
+    pub(crate) async fn console_exclusive(config: &PostgresConfig) -> Result<Lease, Error> {
         let mut lease = Self::console(config).await?;
         let began = Instant::now();
         while lock::take(lease.connection(), lock::DATABASE)
             .await?
             .is_none()
         {
-            // A command that was ended a moment ago may still have it.
+            // A command that has just exited may still hold the lock.
             if began.elapsed() >= config.deadline
                 && let Some(holder) = lock::holder(lease.connection(), lock::DATABASE).await?
             {
@@ -161,18 +161,18 @@ impl Postgres {
         Ok(lease)
     }
 
-    /// One statement that reads.
+    /// Runs a read-only statement, and returns all rows.
     async fn all(&self, statement: Statement<'_>) -> Result<Vec<PgRow>, Error> {
         self.login.acquire().await?.all(statement).await
     }
 
-    /// One statement that reads at most one row.
+    /// Runs a read-only statement that returns at most one row.
     async fn optional(&self, statement: Statement<'_>) -> Result<Option<PgRow>, Error> {
         self.login.acquire().await?.optional(statement).await
     }
 
     /// Fails if another server has the writer's lock. Only the archive writer holds that lock, but other writes must stop too.
-    fn check_ours(&self) -> Result<(), Error> {
+    fn check_not_taken_over(&self) -> Result<(), Error> {
         let taken = |holder| format!("another server has taken the database ({holder})");
         match self.writer.taken_by() {
             Some(holder) => Err(Error::Unavailable(taken(holder))),
@@ -182,7 +182,7 @@ impl Postgres {
 
     /// Runs one statement that writes, and returns its rows.
     async fn write(&self, statement: Statement<'_>) -> Result<Vec<PgRow>, Error> {
-        self.check_ours()?;
+        self.check_not_taken_over()?;
         self.login.acquire().await?.write(statement).await
     }
 
@@ -191,13 +191,13 @@ impl Postgres {
         self.begin_on(&self.login).await
     }
 
-    /// The same for maintenance, which may take longer.
+    /// Begins a transaction on the console pool, for maintenance that may take longer.
     async fn begin_upkeep(&self) -> Result<Lease, Error> {
         self.begin_on(&self.console).await
     }
 
     async fn begin_on(&self, pool: &Arc<Pool>) -> Result<Lease, Error> {
-        self.check_ours()?;
+        self.check_not_taken_over()?;
         let mut lease = pool.acquire().await?;
         lease.begin().await?;
         Ok(lease)
@@ -215,7 +215,7 @@ where
     row.try_get(index).map_err(error)
 }
 
-/// A column of 0 and 1.
+/// Reads a column that stores a boolean as 0 or 1.
 fn flag(row: &PgRow, index: usize) -> Result<bool, Error> {
     Ok(get::<i16>(row, index)? != 0)
 }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{AccountId, Error};
 
-/// XEP-0441 §2.
+/// Which messages are archived by default (XEP-0441 §2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ArchiveDefault {
@@ -41,7 +41,7 @@ pub struct VCard {
     pub photo_hash: String,
 }
 
-/// What a user sets.
+/// Storage of user preferences.
 #[async_trait]
 pub trait Preferences {
     /// Writes the archive preferences; they are read with the account.
@@ -51,7 +51,6 @@ pub trait Preferences {
         preferences: &ArchivePreferences,
     ) -> Result<(), Error>;
 
-    /// The block list.
     async fn blocking_list(&self, account: AccountId) -> Result<BlockList, Error>;
 
     /// Adds JIDs; returns the new list. `Conflict` if it would exceed `blocked_max` or the account is gone.
@@ -100,7 +99,6 @@ pub trait Preferences {
         bytes_max: u64,
     ) -> Result<(), Error>;
 
-    /// The vCard.
     async fn vcard_get(&self, account: AccountId) -> Result<Option<VCard>, Error>;
 
     /// Replaces the vCard; `None` removes it.

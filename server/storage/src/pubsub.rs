@@ -11,10 +11,10 @@ use crate::{Error, PubsubMove, Timestamp};
 /// A pubsub node and its configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PubsubNode {
-    /// Its number, which no other node gets.
+    /// Unique, and never reused.
     pub id: i64,
     pub node: String,
-    /// The engine's configuration, its own versioned JSON.
+    /// The configuration, in the pubsub service's versioned JSON format.
     pub config: Bytes,
     /// Raised by each change of the configuration.
     pub version: i64,
@@ -45,7 +45,7 @@ pub struct PubsubItemHead {
     pub at: Timestamp,
 }
 
-/// A JID's relation to a node: a subscription or an affiliation, with the engine's own data.
+/// A JID's subscription to a node, or its affiliation with the node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PubsubRelation {
     pub node: String,
@@ -54,7 +54,7 @@ pub struct PubsubRelation {
     pub subid: String,
     /// State or affiliation as XEP-0060 spells it (`subscribed`, `pending`, `owner`, `publisher` …).
     pub state: String,
-    /// Options, the engine's own versioned JSON; empty: none.
+    /// The options in the pubsub service's versioned JSON format, or empty.
     pub options: Bytes,
     /// When it expires.
     pub ends_at: Option<Timestamp>,
@@ -84,7 +84,7 @@ pub struct PubsubTerms {
     /// The retention limits in this version of the configuration. A later change of the configuration applies its own.
     pub keep: PubsubKeep,
     pub version: i64,
-    /// Bytes of all items of the service; `u64::MAX`: they are not added up.
+    /// The limit on the total size of the service's items. `u64::MAX` skips the check.
     pub service_bytes: u64,
     /// Whether the item may replace one from another publisher.
     pub replaces_others: bool,
@@ -108,12 +108,12 @@ impl fmt::Debug for PubsubNews {
     }
 }
 
-/// What changes together with a node's configuration.
+/// Additional changes that are stored in the same transaction as a node's configuration.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct PubsubAlong<'a> {
     /// The notification for the node's subscribers.
     pub news: Option<&'a [u8]>,
-    /// Nodes that come into collections, and leave them.
+    /// The nodes that join or leave collections.
     pub moves: &'a [PubsubMove],
 }
 
@@ -133,8 +133,8 @@ pub trait Pubsub {
         now: Timestamp,
     ) -> Result<(), Error>;
 
-    /// The same with a first owner. Returns `Full` if that owner has already created `nodes_max` nodes of the service, including
-    /// transferred nodes and those whose deletion is unfinished.
+    /// Creates a node with its first owner. Returns `Full` if that owner has already created `nodes_max` nodes of the service,
+    /// including transferred nodes and those whose deletion is unfinished.
     async fn pubsub_create_for(
         &self,
         service: &str,
@@ -145,7 +145,6 @@ pub trait Pubsub {
         now: Timestamp,
     ) -> Result<(), Error>;
 
-    /// A node.
     async fn pubsub_node(&self, service: &str, node: &str) -> Result<Option<PubsubNode>, Error>;
 
     /// Nodes of a service in name order after `after`, at most `limit`.
@@ -156,7 +155,7 @@ pub trait Pubsub {
         limit: u32,
     ) -> Result<Vec<PubsubNode>, Error>;
 
-    /// The name of the node with this number.
+    /// The name of the node with this id.
     async fn pubsub_name(&self, service: &str, node: i64) -> Result<Option<String>, Error>;
 
     /// Replaces the configuration, applies its retention limits, and returns the ids of the deleted items. A full notification
@@ -182,9 +181,9 @@ pub trait Pubsub {
         news: Option<&[u8]>,
     ) -> Result<bool, Error>;
 
-    /// Stores an item (an equal id is replaced and becomes the newest) and trims to what the node keeps in the same
-    /// transaction. `None`: no such node. `Full` if the service's items would grow beyond `service_bytes`. `Conflict` if the id
-    /// is that of another publisher's item, which stays.
+    /// Stores an item and applies the node's retention limits, in one transaction. An item with the same id is replaced. Returns
+    /// `None` if the node does not exist, `Full` if the service would exceed `service_bytes`, and `Conflict` if the id belongs to
+    /// another publisher's item that may not be replaced.
     async fn pubsub_publish(
         &self,
         service: &str,
@@ -200,7 +199,7 @@ pub trait Pubsub {
     /// Bytes of all items of a service.
     async fn pubsub_bytes(&self, service: &str) -> Result<u64, Error>;
 
-    /// Nodes that keep their items for a time, in the order of their numbers above `after`, at most `limit`.
+    /// Up to `limit` ids above `after`, in order, of nodes whose items have a maximum age.
     async fn pubsub_expiring(&self, after: i64, limit: u32) -> Result<Vec<i64>, Error>;
 
     /// Deletes up to `limit` expired items of a node, oldest first, and returns their number.
@@ -260,8 +259,8 @@ pub trait Pubsub {
         news: Option<&[u8]>,
     ) -> Result<u64, Error>;
 
-    /// Adds a subscription (keyed by node, jid, subid). `Conflict`: no such node, or it is there; `Full`: the node has
-    /// `subscriptions_max` already.
+    /// Adds a subscription, keyed by node, JID and subid. Returns `Conflict` if it exists or the node does not, and `Full` if the
+    /// node already has `subscriptions_max`.
     async fn pubsub_subscribe(
         &self,
         service: &str,
@@ -279,7 +278,7 @@ pub trait Pubsub {
         state: &str,
     ) -> Result<bool, Error>;
 
-    /// Deletes subscriptions whose time is over, at most `limit`; returns how many.
+    /// Deletes up to `limit` expired subscriptions, and returns their number.
     async fn pubsub_end_subscriptions(&self, now: Timestamp, limit: u32) -> Result<u64, Error>;
 
     /// Subscriptions of an account and its resources, as [`Pubsub::pubsub_subscriptions`].
@@ -307,7 +306,8 @@ pub trait Pubsub {
         jid: Option<&str>,
     ) -> Result<Vec<PubsubRelation>, Error>;
 
-    /// Sets affiliations, all or none; state `none` removes one. `Conflict`: no such node, or its last owner would go.
+    /// Sets affiliations atomically; the state `none` removes one. Returns `Conflict` if the node is gone or would lose its last
+    /// owner.
     async fn pubsub_affiliate(
         &self,
         service: &str,

@@ -9,10 +9,10 @@ pub const COLLECTIONS_ABOVE_MAX: u32 = 5;
 /// The maximum number of nodes in a collection, whose configuration lists them all.
 pub const COLLECTION_NODES_MAX: u32 = 250;
 
-/// A node that comes into a collection, or leaves one.
+/// A change of a node's parent collection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PubsubMove {
-    /// Its number.
+    /// The node's id.
     pub node: i64,
     /// The old parent, and the notification for its subscribers.
     pub from: Option<(i64, Vec<u8>)>,
@@ -20,10 +20,10 @@ pub struct PubsubMove {
     pub to: Option<(i64, Vec<u8>)>,
 }
 
-/// Nodes go by their numbers, as in [`crate::PubsubEvents`]. What changes the tree is [`crate::Pubsub::pubsub_configure`].
+/// Reads the tree of collections by node id. [`crate::Pubsub::pubsub_configure`] changes it.
 #[async_trait]
 pub trait PubsubCollections {
-    /// The collections above a node, the nearest first: number and name.
+    /// The id and name of each ancestor of a node, the nearest first.
     async fn pubsub_above(&self, node: i64) -> Result<Vec<(i64, String)>, Error>;
 
     /// The children of a collection, in name order.

@@ -13,7 +13,7 @@ const WAITING_MAX: i64 = 1_000;
 const WAITING_BYTES_MAX: i64 = 8 * 1024 * 1024;
 
 /// Returns `Full` if a node's pending events have reached a limit.
-pub(crate) fn check_waiting((events, bytes): (i64, i64)) -> Result<(), Error> {
+pub(crate) fn check_pending_limits((events, bytes): (i64, i64)) -> Result<(), Error> {
     if events < WAITING_MAX && bytes < WAITING_BYTES_MAX {
         Ok(())
     } else {
@@ -28,13 +28,12 @@ pub(crate) fn check_waiting((events, bytes): (i64, i64)) -> Result<(), Error> {
 pub struct PubsubEvent {
     /// Its sequence number within the node.
     pub seq: i64,
-    /// As subscribers get it, without `to`; empty: see [`crate::Pubsub`].
+    /// The notification without `to`. If it is empty, nothing is sent, but each subscription is rechecked.
     pub message: Bytes,
     /// The progress that was stored with [`PubsubEvents::pubsub_told`]. Empty at first.
     pub told: String,
-    /// The node's service; where the node was deleted, its number follows behind a slash, so that no request finds it.
+    /// The node's service. For a deleted node, a slash and the node's id are appended, so that no request finds it.
     pub service: String,
-    /// The node.
     pub node: PubsubNode,
     /// The node's affiliations, as bare JID and state, in the order of the JIDs.
     pub affiliations: Vec<(String, String)>,
@@ -43,20 +42,19 @@ pub struct PubsubEvent {
 /// A node with pending notifications.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PubsubUntold {
-    /// The node's number.
+    /// The node's id.
     pub id: i64,
     /// The domain of its service, also if the node was deleted.
     pub service: String,
-    /// Its name.
+    /// The node's name.
     pub node: String,
 }
 
-/// Storage of pending pubsub notifications. Nodes are identified by number, because a deleted node may share its name with a new
-/// one.
+/// Storage of pending pubsub notifications. Nodes are identified by id, because a deleted node may share its name with a new one.
 #[async_trait]
 pub trait PubsubEvents {
-    /// Nodes with events in the order of their numbers above `after`, at most `limit`. A node that reuses a deleted node's name
-    /// waits until that node's notifications are sent.
+    /// Up to `limit` nodes with pending events, in id order after `after`. A node that reuses a deleted node's name waits until
+    /// that node's notifications are sent.
     async fn pubsub_untold(&self, after: i64, limit: u32) -> Result<Vec<PubsubUntold>, Error>;
 
     /// The oldest event of a node.

@@ -1,4 +1,5 @@
-//! XEP-0357: the devices that accounts have registered for push notifications, and markers for notifications that are due.
+//! XEP-0357: the devices that accounts have registered for push notifications. A *marker* ([`PushDue`]) records that a
+//! notification may still have to be sent to a device, so that a crash does not lose it.
 
 use async_trait::async_trait;
 

@@ -14,9 +14,8 @@ pub struct Report {
     pub at: Timestamp,
     /// A bare JID, or the domain of the server that has forwarded it.
     pub reporter: String,
-    /// The reported address.
     pub reported: String,
-    /// As XEP-0377 names it, `urn:xmpp:reporting:spam`.
+    /// The reason's URI from XEP-0377, for example `urn:xmpp:reporting:spam`.
     pub reason: String,
     /// The reporter's comment, which may be empty.
     pub text: String,
@@ -51,7 +50,7 @@ pub enum ReportMark {
 /// Storage of the spam and abuse reports that administrators can list.
 #[async_trait]
 pub trait Reports {
-    /// Keeps a report; of its host the newest `reports_max` stay. Received reports are counted separately.
+    /// Stores a report, and keeps only the host's newest `reports_max`. Reports from other servers are counted separately.
     async fn report_add(
         &self,
         report: &Report,
@@ -69,7 +68,6 @@ pub trait Reports {
         limit: u32,
     ) -> Result<Vec<Report>, Error>;
 
-    /// A report by its id.
     async fn report_get(&self, id: &str) -> Result<Option<Report>, Error>;
 
     /// Records when a report was forwarded or closed.

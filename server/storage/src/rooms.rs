@@ -8,7 +8,7 @@ use crate::{AccountId, Error, Position, Timestamp};
 /// What a room's owners have set, and its subject.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RoomSettings {
-    /// The room's own versioned JSON.
+    /// The configuration, in the group chat service's versioned JSON format.
     pub config: Bytes,
     /// The message that set the subject; empty: there was none.
     pub subject: Bytes,
@@ -18,10 +18,9 @@ pub struct RoomSettings {
     pub persistent: bool,
 }
 
-/// A room.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RoomRecord {
-    /// Its number, in one space with those of accounts: it owns an archive as they do.
+    /// Rooms and accounts share one id space, because both own archives.
     pub id: AccountId,
     /// The localpart of its address.
     pub name: String,
@@ -34,7 +33,7 @@ pub struct RoomRecord {
 pub struct RoomAffiliation {
     /// A bare JID, or a domain.
     pub jid: String,
-    /// As XEP-0045 spells it; `none` takes the relation away.
+    /// The affiliation's name in XEP-0045. `none` removes it.
     pub affiliation: String,
     /// The reserved nickname.
     pub nick: Option<String>,
@@ -44,7 +43,7 @@ pub struct RoomAffiliation {
 }
 
 impl RoomAffiliation {
-    /// Whether there is anything to be kept.
+    /// Whether there is neither an affiliation nor a hat, so that no row is needed.
     pub(crate) fn is_none(&self) -> bool {
         self.affiliation == "none" && self.hats.is_empty()
     }
@@ -56,7 +55,7 @@ pub struct RoomOccupant {
     /// Its full JID.
     pub jid: String,
     pub nick: String,
-    /// As XEP-0045 spells it.
+    /// The role's name in XEP-0045.
     pub role: String,
     /// The presence it sent last.
     pub presence: Bytes,
@@ -103,7 +102,7 @@ impl RoomGone {
 /// The result of looking up a room.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RoomFound {
-    /// A room, its affiliations in the order of JIDs, and who was inside.
+    /// A room, its affiliations in JID order, and its saved occupants.
     Room(RoomRecord, Vec<RoomAffiliation>, Vec<RoomOccupant>),
     /// It was destroyed.
     Gone(RoomGone),
@@ -149,7 +148,7 @@ pub trait Rooms {
         affiliations: &[RoomAffiliation],
     ) -> Result<(), Error>;
 
-    /// XEP-0054: the card of a room, with its picture.
+    /// XEP-0054: the room's vCard, including its avatar.
     async fn room_vcard(&self, room: AccountId) -> Result<Option<String>, Error>;
 
     /// Replaces the vCard together with the settings. Returns `Conflict` if the room no longer exists.
@@ -192,5 +191,4 @@ pub trait Rooms {
     async fn room_list_sole(&self, service: &str, jid: &str) -> Result<Vec<RoomRecord>, Error>;
 }
 
-/// The same on both engines.
 pub(crate) const NO_ROOM: Error = Error::Conflict("the room no longer exists");

@@ -16,7 +16,6 @@ pub enum Subscription {
     Both,
 }
 
-/// One contact.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RosterItem {
     /// Bare or, rarely, full JID, prepared.
@@ -45,7 +44,8 @@ pub struct SharedContact {
     /// Those of `groups` in which the user had put the contact already.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub own_groups: Vec<String>,
-    /// Whether the account saw the contact's presence, and the reverse, before. `None` if the contact was not in the roster.
+    /// Whether the user had a subscription `to` and `from` the contact before the groups applied. `None` if the contact was not
+    /// in the roster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<(bool, bool)>,
 }
@@ -74,7 +74,7 @@ impl RosterChange {
     }
 }
 
-/// What must hold for a write to happen: rosters are changed by several tasks (each session, each contact's stanza).
+/// The precondition of a write. Several tasks change a roster concurrently, on behalf of sessions and of contacts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Expect {
     /// Write unconditionally.
@@ -95,7 +95,7 @@ pub struct PendingRequest {
     pub at: Timestamp,
 }
 
-/// Rosters.
+/// Storage of rosters and pending subscription requests.
 #[async_trait]
 pub trait Roster {
     /// The whole roster in one statement.
@@ -136,7 +136,7 @@ pub trait Roster {
         remove: &[String],
     ) -> Result<i64, Error>;
 
-    /// Keeps a request, one per sender (a later one replaces). False: `pending_max` others wait already.
+    /// Stores a request, replacing any from the same sender. Returns false if `pending_max` other requests are pending.
     async fn pending_put(
         &self,
         account: AccountId,
@@ -167,7 +167,7 @@ pub(crate) fn decode_shared(json: Option<&str>) -> Result<Option<SharedContact>,
     decoded.map_err(|_| crate::codec::corrupt("invalid shared groups of a contact"))
 }
 
-/// The conflict where `expect` does not hold for what is there.
+/// Returns `Conflict` unless the stored item meets the precondition `expect`.
 pub(crate) fn check_expectation(expect: Expect, current: Option<&RosterItem>) -> Result<(), Error> {
     let holds = match (expect, current) {
         (Expect::Any, _) | (Expect::Absent, None) => true,

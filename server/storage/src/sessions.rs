@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use crate::{AccountId, Error, Timestamp, Watermark};
 
-/// One session; what is in it is the server's own versioned format.
+/// A saved session. Its `state` is in the server's versioned format.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SavedSession {
     /// The stream-management id (XEP-0198 §3), unpredictable.
@@ -22,42 +22,41 @@ pub struct SessionRecord {
     /// The account and the resource form the key.
     pub account: AccountId,
     pub resource: String,
-    /// The account's JID, which may be another one's by the time this is read.
+    /// The account's JID. By the time the record is read, it may belong to a new account.
     pub bare: String,
     /// The recipients of its directed presence, including rooms.
     pub directed: Vec<String>,
 }
 
 impl SessionRecord {
-    /// The key behind which a page begins.
+    /// The key after which a page starts.
     pub(crate) fn key(after: Option<&SessionRecord>) -> (i64, String) {
-        after.map_or((i64::MIN, String::new()), |one| {
-            (one.account.0, one.resource.clone())
+        after.map_or((i64::MIN, String::new()), |record| {
+            (record.account.0, record.resource.clone())
         })
     }
 }
 
-/// Saved sessions.
 #[async_trait]
 pub trait SavedSessions {
     /// Saves all in one transaction; an equal id is replaced. A session whose account is gone is left out.
     async fn sessions_save(&self, sessions: &[SavedSession]) -> Result<(), Error>;
 
-    /// The ids of all, each with the bare JID of its account.
+    /// The id of each saved session, with the bare JID of its account.
     async fn sessions_saved(&self) -> Result<Vec<(String, String)>, Error>;
 
     /// Deletes and returns these sessions in one transaction, so that each is taken only once. Each comes with its account's
     /// watermark.
     async fn sessions_take(&self, ids: &[String]) -> Result<Vec<(SavedSession, Watermark)>, Error>;
 
-    /// Writes some records and removes others, in one transaction; each is named once.
+    /// Writes the records in `kept` and deletes those in `removed`, in one transaction. Each key may occur only once.
     async fn session_records_set(
         &self,
         kept: &[SessionRecord],
         removed: &[SessionRecord],
     ) -> Result<(), Error>;
 
-    /// At most `limit` records in the order of their keys, beginning behind one of them.
+    /// At most `limit` records in key order, starting after `after`.
     async fn session_records(
         &self,
         after: Option<&SessionRecord>,

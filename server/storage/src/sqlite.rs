@@ -99,7 +99,7 @@ impl Sqlite {
         self.login.run(work)
     }
 
-    /// The same for a page of the archive.
+    /// Like `read`, but on the threads for archive queries.
     fn read_page<T, F>(&self, work: F) -> Outcome<'_, T>
     where
         T: Send + 'static,
@@ -177,7 +177,7 @@ pub(crate) fn error(error: rusqlite::Error) -> Error {
     }
 }
 
-/// The same at startup, where a permission error on the file or its directory is permanent.
+/// Classifies an error at startup, where a permission error on the file or its directory is permanent.
 pub(crate) fn open_error(failure: rusqlite::Error) -> Error {
     use rusqlite::ErrorCode as Code;
     match failure.sqlite_error_code() {
@@ -186,7 +186,7 @@ pub(crate) fn open_error(failure: rusqlite::Error) -> Error {
     }
 }
 
-/// Rows changed by a cached statement.
+/// Executes a cached statement, and returns the number of changed rows.
 pub(crate) fn execute(
     connection: &Connection,
     sql: &str,
@@ -229,7 +229,7 @@ fn all<T>(
         .map_err(error)
 }
 
-/// Bytes of a column that may be NULL, empty then.
+/// Reads a blob column, treating NULL as empty.
 fn blob(row: &rusqlite::Row<'_>, index: usize) -> rusqlite::Result<Vec<u8>> {
     Ok(row.get::<_, Option<Vec<u8>>>(index)?.unwrap_or_default())
 }
@@ -242,7 +242,7 @@ mod tests {
     use crate::Accounts;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn pages_that_hold_every_connection_stop_no_login() {
+    async fn slow_archive_queries_do_not_block_logins() {
         let name = format!("eider-sqlite-pools-{}.sqlite", std::process::id());
         let path = std::env::temp_dir().join(name);
         let config = SqliteConfig::new(&path);

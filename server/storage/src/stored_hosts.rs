@@ -84,7 +84,8 @@ pub(crate) fn revoke_statements(host: &str, find: &str) -> [String; 3] {
     ]
 }
 
-/// The statements of [`StoredHosts::host_erase_step`], for an engine's parameters and its function that finds a substring.
+/// The statements of [`StoredHosts::host_erase_step`]. `host` and `limit` are the engine's placeholders, and `find` names its SQL
+/// function that locates a substring.
 pub(crate) fn erase_statements(host: &str, limit: &str, find: &str) -> [String; 12] {
     let parent = |domain: &str| format!("substr({domain}, {find}({domain}, '.') + 1)");
     let (of_service, of_key) = (
@@ -139,7 +140,8 @@ pub(crate) fn erase_statements(host: &str, limit: &str, find: &str) -> [String; 
     ]
 }
 
-/// The query of [`StoredHosts::host_services`], likewise. Services with an `@` are the PEP services of accounts.
+/// The query of [`StoredHosts::host_services`], with the arguments of [`erase_statements`]. Services with an `@` are the PEP
+/// services of accounts.
 pub(crate) fn services_query(host: &str, limit: &str, find: &str) -> String {
     let is_below =
         format!("{find}(service, '@') = 0 AND substr(service, {find}(service, '.') + 1) = {host}");

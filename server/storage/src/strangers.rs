@@ -1,16 +1,17 @@
-//! Counts the strangers that accounts without full trust write to. The counts are in the database, so that they hold for a whole
-//! cluster and across restarts, and so that an administrator can find the people whom a spammer has reached.
+//! Spam limits: counts the *strangers* (recipients who are not contacts) that accounts without full trust write to. The counts
+//! are in the database, so that they apply to a whole cluster, survive restarts, and show an administrator whom a spammer has
+//! reached.
 
 use async_trait::async_trait;
 
 use crate::{AccountId, Error, Timestamp};
 
-/// The time for which a stranger counts.
+/// How long a stranger counts towards the limits.
 const WINDOW_SECONDS: u64 = 86_400;
 /// The time for which a stranger is remembered.
-const KEPT_SECONDS: u64 = 7 * 86_400;
+const RETENTION_SECONDS: u64 = 7 * 86_400;
 /// The precision of an account's `limited_at`.
-const MARK_SECONDS: u64 = 60;
+const LIMITED_AT_SECONDS: u64 = 60;
 
 /// The values of the column `state`.
 const REFUSED: i64 = 0;
@@ -42,13 +43,14 @@ pub struct Approach {
 pub enum Approached {
     /// Allowed, and counted as one more stranger.
     First,
-    /// Allowed.
+    /// Allowed, without counting another stranger.
     Again,
     /// Refused by `strangers_max`.
     TooManyStrangers,
     /// Refused by `messages_max`.
     TooManyMessages,
-    /// Refused by `shared_max`. The attempt still counts for the account, so that each account of a wave reaches its own limit.
+    /// Refused by `shared_max`. The attempt still counts for the account, so that each account of a spam wave reaches its own
+    /// limit.
     SharedLimit,
 }
 
@@ -60,7 +62,6 @@ pub struct StrangerShare {
     pub strangers: i64,
 }
 
-/// The strangers of accounts.
 #[async_trait]
 pub trait Strangers {
     /// Decides on an approach and counts it. An account that exceeds `strangers_max` with text gets its `limited_at` set.
@@ -111,7 +112,7 @@ pub(crate) const PUT: &str =
 pub(crate) const ADD_MESSAGE: &str =
     "UPDATE stranger SET messages = messages + 1 WHERE account = $1 AND jid = $2";
 /// Parameters: account, now.
-pub(crate) const MARK: &str = "UPDATE account SET limited_at = $2 WHERE id = $1";
+pub(crate) const SET_LIMITED_AT: &str = "UPDATE account SET limited_at = $2 WHERE id = $1";
 /// Run before an account is removed; parameter: the account. Unless it was disabled, its strangers still count for its host,
 /// without their addresses. Otherwise a spammer could free the shared limit by removing each account after use.
 pub(crate) const ON_REMOVAL: [&str; 2] = [
@@ -137,7 +138,7 @@ pub(crate) fn window_start(now: Timestamp) -> i64 {
     now.minus_seconds(WINDOW_SECONDS).0
 }
 
-/// What the database knows about an approach.
+/// The stored counts that decide whether an [`Approach`] is allowed.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Counts {
     /// The `state` and `messages` of this stranger's row, if it is from the last day.
@@ -149,7 +150,7 @@ pub(crate) struct Counts {
     pub limited_at: Option<i64>,
 }
 
-/// What a decision writes.
+/// The database change that a decision requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Write {
     Nothing,
@@ -159,7 +160,7 @@ pub(crate) enum Write {
         messages: i64,
     },
     AddMessage,
-    Mark,
+    SetLimitedAt,
 }
 
 impl Approach {
@@ -168,10 +169,10 @@ impl Approach {
     }
 
     pub(crate) fn expired(&self) -> i64 {
-        self.now.minus_seconds(KEPT_SECONDS).0
+        self.now.minus_seconds(RETENTION_SECONDS).0
     }
 
-    /// Engines call this twice: first without a lock, which is enough if there is nothing to write.
+    /// Applies the limits. Engines call this first without a lock, and again under a lock if something must be written.
     pub(crate) fn decide(&self, counts: Option<Counts>) -> (Approached, Write) {
         let Some(counts) = counts else {
             return (Approached::TooManyStrangers, Write::Nothing);
@@ -190,9 +191,9 @@ impl Approach {
             };
         }
         if counts.state.is_none() && is_full(counts.of_account, self.strangers_max) {
-            let is_marked = counts.limited_at > Some(self.now.minus_seconds(MARK_SECONDS).0);
+            let is_marked = counts.limited_at > Some(self.now.minus_seconds(LIMITED_AT_SECONDS).0);
             let mark = if self.has_text && !is_marked {
-                Write::Mark
+                Write::SetLimitedAt
             } else {
                 Write::Nothing
             };

@@ -13,7 +13,7 @@ pub(crate) enum ColumnType {
     Bytes,
 }
 
-/// A table in the order in which its rows can be written: what others refer to comes first.
+/// A table's name and columns. [`TABLES`] lists each table before those that refer to it.
 #[derive(Debug)]
 pub(crate) struct Table {
     pub name: &'static str,
@@ -40,8 +40,8 @@ pub(crate) const BATCH_ROWS: usize = 2000;
 /// The size at which a batch ends, because stanzas may be large. The last row may exceed it.
 pub(crate) const BATCH_BYTES: usize = 8 << 20;
 
-/// Bytes of all texts in one key that clients choose. An entry of PostgreSQL's indexes has at most 2704 bytes; the bound is
-/// the same on both engines, so that each takes what the other has.
+/// The maximum total size of the client-chosen texts in one key. A PostgreSQL index entry holds at most 2704 bytes. SQLite has
+/// the same limit, so that its data can be copied to PostgreSQL.
 pub(crate) const KEY_BYTES_MAX: usize = 2600;
 
 /// Returns `TooLong` if these texts together do not fit into an index entry.
@@ -64,8 +64,8 @@ pub(crate) fn names(table: &Table) -> String {
         .join(", ")
 }
 
-/// Columns that were added to a table, and what an older version's rows have in their place.
-const ADDED: &[(&str, &str, &str)] = &[
+/// Columns that migrations added: the table, the column, and the SQL value to read from an older schema instead.
+const ADDED_COLUMNS: &[(&str, &str, &str)] = &[
     ("abuse_report", "consent", "0"),
     ("abuse_report", "received", "0"),
     ("abuse_report", "evidence", "''"),
@@ -90,14 +90,14 @@ const ADDED: &[(&str, &str, &str)] = &[
 ];
 
 /// The SELECT list for a table that has only the given columns, as in an older schema. `bytes` is the engine's binary type.
-pub(crate) fn names_among(table: &Table, there: &[String], bytes: &str) -> String {
+pub(crate) fn select_list(table: &Table, existing: &[String], bytes: &str) -> String {
     let column = |(name, kind): &(&str, ColumnType)| {
-        let mut added = ADDED.iter();
+        let mut added = ADDED_COLUMNS.iter();
         let added = added.find(|(of, column, _)| of == &table.name && column == name);
         match added {
-            Some((.., instead)) if !there.iter().any(|one| one == name) => match kind {
-                ColumnType::Bytes => format!("CAST({instead} AS {bytes}) AS {name}"),
-                _ => format!("{instead} AS {name}"),
+            Some((.., fallback)) if !existing.iter().any(|one| one == name) => match kind {
+                ColumnType::Bytes => format!("CAST({fallback} AS {bytes}) AS {name}"),
+                _ => format!("{fallback} AS {name}"),
             },
             _ => (*name).to_owned(),
         }
@@ -118,8 +118,8 @@ pub(crate) fn key_names(table: &Table) -> String {
 }
 
 /// Whether PostgreSQL may refuse this row: for a key that was stored before keys had a bound, or a NUL in a text.
-pub(crate) fn is_doubtful(table: &Table, row: &[Cell]) -> bool {
-    // A node has its names beside its key.
+pub(crate) fn may_be_rejected(table: &Table, row: &[Cell]) -> bool {
+    // A node's service and name are indexed too, although they are not in its primary key.
     let indexed = if table.name == "pubsub_node" {
         3
     } else {
@@ -136,7 +136,7 @@ pub(crate) fn is_doubtful(table: &Table, row: &[Cell]) -> bool {
     texts(&row[..indexed]) > KEY_BYTES_MAX || row.iter().any(nul)
 }
 
-/// Bytes of a row's texts and bytes.
+/// The total size of a row's text and binary values.
 pub(crate) fn row_bytes(cells: &[Cell]) -> usize {
     let size = |cell: &Cell| match cell {
         Cell::Null | Cell::Integer(_) => 0,

@@ -107,9 +107,9 @@ pub trait Transfers {
     -> Result<u64, Error>;
 }
 
-/// What the database has about a transfer that is about to be stored.
+/// The state of a transfer and its quota counters before an update.
 pub(crate) struct Stored {
-    /// The bytes that its record holds, and whether that has an outcome.
+    /// The bytes charged to the transfer so far, and whether it has ended. `None` if it has no record.
     pub record: Option<(i64, bool)>,
     /// The name, the bytes and the number of transfers of each of its counters that exists.
     pub usage: Vec<(String, i64, i64)>,
@@ -117,7 +117,7 @@ pub(crate) struct Stored {
 
 /// The changes to write.
 pub(crate) struct Charge {
-    /// The bytes that the record now holds.
+    /// The new total of bytes charged to the transfer.
     pub total: i64,
     /// The bytes and the transfers to add to each counter.
     pub more: (i64, i64),
@@ -130,7 +130,7 @@ impl Transfer {
         [(account, host), (host, host), ("", "")]
     }
 
-    /// Decides what [`Transfers::transfer_store`] writes. The error is its answer if it writes nothing.
+    /// Decides what [`Transfers::transfer_store`] writes. `Err` holds the result to return without writing.
     pub(crate) fn charge(&self, asked: Reservation, stored: &Stored) -> Result<Charge, Allowance> {
         let usage = |name: &str| {
             let found = stored.usage.iter().find(|row| row.0 == name);

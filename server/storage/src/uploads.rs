@@ -33,7 +33,7 @@ pub struct Upload {
     pub size: u64,
     pub purpose: UploadPurpose,
     pub made_at: Timestamp,
-    /// `None`: the file has not come, or is gone.
+    /// `None` if the file has not been uploaded yet, or was deleted.
     pub stored_at: Option<Timestamp>,
     pub expires_at: Timestamp,
 }
@@ -59,7 +59,7 @@ pub enum Reserved {
     NotBefore(Timestamp),
 }
 
-/// Files of users.
+/// Storage of upload slots and file records.
 #[async_trait]
 pub trait Uploads {
     /// Reserves an upload slot. Returns `Full` if evicting older files cannot free enough space or the host's quota would be
@@ -73,7 +73,6 @@ pub trait Uploads {
     /// The total size of a host's files at `now`, including those that may still arrive.
     async fn upload_host_bytes(&self, host: &str, now: Timestamp) -> Result<u64, Error>;
 
-    /// A file by its id.
     async fn upload_get(&self, id: &str) -> Result<Option<Upload>, Error>;
 
     /// Records that a file has arrived, and its type if the slot had none. The account's oldest evictable files expire if the
@@ -119,19 +118,21 @@ pub(crate) const DAY: i64 = 24 * 60 * 60 * 1_000_000;
 /// The number of obsolete rows deleted in one step.
 pub(crate) const STEP_ROWS: u32 = 1000;
 
-/// Checks the account's quotas. Without this file, `bound` bytes cannot be evicted now, and `lasting` bytes never can.
-pub(crate) fn check_room(
+/// Checks the account's quotas. Without this file, `unevictable` bytes cannot be evicted now, and `lasting` bytes never can.
+pub(crate) fn check_account_quota(
     upload: &Upload,
     limits: UploadLimits,
-    bound: i64,
+    unevictable: i64,
     lasting: i64,
 ) -> Result<(), Error> {
-    let with = |bytes: i64| bytes.unsigned_abs().saturating_add(upload.size);
-    let lasts = matches!(
+    let with_upload = |bytes: i64| bytes.unsigned_abs().saturating_add(upload.size);
+    let is_lasting = matches!(
         upload.purpose,
         UploadPurpose::Profile | UploadPurpose::Permanent
     );
-    if with(bound) > limits.bytes_max || (lasts && with(lasting) > limits.lasting_bytes_max) {
+    if with_upload(unevictable) > limits.bytes_max
+        || (is_lasting && with_upload(lasting) > limits.lasting_bytes_max)
+    {
         return Err(Error::Full("files of the account"));
     }
     Ok(())

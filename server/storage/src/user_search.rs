@@ -4,7 +4,7 @@ use async_trait::async_trait;
 
 use crate::{AccountId, Error};
 
-/// What the index has about an account.
+/// An account's entry in the search index.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SearchEntry {
     /// The values that a result shows.

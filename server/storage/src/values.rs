@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// An account's key. Given once, never used again for another account, also after its removal.
+/// An account's id. It is never reused, even after the account is removed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct AccountId(pub i64);
 
@@ -29,7 +29,7 @@ impl fmt::Display for AccountId {
 pub struct Timestamp(pub i64);
 
 impl Timestamp {
-    /// The time `seconds` earlier, never below the epoch's own range.
+    /// The time `seconds` earlier. It saturates instead of overflowing.
     pub fn minus_seconds(self, seconds: u64) -> Timestamp {
         let micros = i64::try_from(seconds)
             .unwrap_or(i64::MAX)
@@ -51,12 +51,12 @@ impl Timestamp {
     }
 }
 
-/// One life of a member of a cluster, from its start until it has ended or was declared dead.
+/// One process lifetime of a cluster member, from its start until it exits or is declared dead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Run {
-    /// The cluster's UUID: another cluster gives the same numbers.
+    /// The cluster's UUID. Incarnation numbers are unique only within a cluster.
     pub cluster: [u8; 16],
-    /// Its number, which the cluster never gives again.
+    /// The number of this run, which the cluster never reuses.
     pub incarnation: u64,
 }
 

@@ -1,4 +1,5 @@
-//! Splits text into words for full-text search. Both engines index and search exactly these words, so their results agree.
+//! Splits text into words for full-text search. Both engines index and search exactly these words, so their results agree. A
+//! *run* is a sequence of letters and digits: one word in most scripts, but a whole phrase in scripts without spaces.
 //!
 //! A combining mark belongs to the letter before it: `ệ` is one, two or three code points depending on the keyboard, and Thai
 //! tone marks distinguish words. Earlier versions split words at marks, so a search also looks for the words that they would
@@ -9,7 +10,8 @@ use std::borrow::Cow;
 use unicode_normalization::char::is_combining_mark;
 use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfc_quick};
 
-/// Words kept of one text, and their bytes: PostgreSQL indexes 1 MiB of them at most, their owners included.
+/// The limits on the number and total size of a text's words. PostgreSQL indexes at most 1 MiB, including the owners'
+/// pseudo-words.
 const WORDS_MAX: usize = 4000;
 const BYTES_MAX: usize = 960 << 10;
 /// The maximum characters kept of a word, and of a run in a script without spaces.
@@ -26,8 +28,9 @@ fn is_unspaced(letter: char) -> bool {
         | '\u{f900}'..='\u{faff}' | '\u{ff66}'..='\u{ffdc}' | '\u{20000}'..='\u{3ffff}')
 }
 
-/// Whether it is in a run. Scripts with spaces are split at marks that are no letters, which finds them all the same.
-fn is_of_run(letter: char) -> bool {
+/// Whether a character belongs to a run. In scripts with spaces, a non-letter mark splits a word, but it splits search terms in
+/// the same way.
+fn is_run_char(letter: char) -> bool {
     letter.is_alphanumeric() || (is_unspaced(letter) && is_combining_mark(letter))
 }
 
@@ -68,16 +71,16 @@ fn runs(text: &str, belongs: fn(char) -> bool) -> impl Iterator<Item = String> {
     runs.filter(|run| !run.is_empty()).map(run).take(WORDS_MAX)
 }
 
-fn each_once<T: Ord>(mut words: Vec<T>) -> Vec<T> {
+fn sorted_unique<T: Ord>(mut words: Vec<T>) -> Vec<T> {
     words.sort_unstable();
     words.dedup();
     words
 }
 
-/// What is indexed of a text: its runs, and the words of other scripts within those that have no spaces.
+/// The words to index for a text: its runs, and any words of other scripts that are embedded in an unspaced run.
 pub(crate) fn words(text: &str) -> Vec<String> {
     let mut words = Vec::new();
-    for run in runs(&composed(text), is_of_run) {
+    for run in runs(&composed(text), is_run_char) {
         if has_unspaced(&run) {
             words.push(MARKED.to_owned());
             let others = run.split(is_unspaced).filter(|word| !word.is_empty());
@@ -90,7 +93,7 @@ pub(crate) fn words(text: &str) -> Vec<String> {
         bytes += word.len();
         bytes <= BYTES_MAX
     });
-    each_once(words)
+    sorted_unique(words)
 }
 
 /// The [`words`] of a text, separated by spaces. For ASCII it allocates nothing per word.
@@ -101,41 +104,41 @@ pub(crate) fn joined_words(text: &str) -> String {
     let text = text.to_ascii_lowercase();
     let runs = text.split(|c: char| !c.is_ascii_alphanumeric());
     let runs = runs.filter(|run| !run.is_empty()).take(WORDS_MAX);
-    each_once(
+    sorted_unique(
         runs.map(|run| &run[..run.len().min(WORD_CHARS_MAX)])
             .collect(),
     )
     .join(" ")
 }
 
-/// What a search asks for: all of it has to be there.
+/// The terms of a search, all of which must match.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Wanted {
-    /// Words that the index knows.
+pub(crate) struct SearchTerms {
+    /// Whole words, which are looked up in the index.
     pub words: Vec<String>,
-    /// Parts of runs without spaces, in which no index knows where a word begins.
+    /// Terms in scripts without spaces. They are matched as substrings, because the word boundaries are unknown.
     pub parts: Vec<String>,
     /// Whether this applies only to texts indexed without [`MARKED`].
     pub is_unmarked: bool,
 }
 
-impl Wanted {
+impl SearchTerms {
     /// The alternative searches for a text: in the current index format, and in that of earlier versions.
-    pub(crate) fn new(text: &str) -> Vec<Wanted> {
-        let today = Wanted::of(runs(&composed(text), is_of_run));
-        let mut earlier = Wanted::of(runs(text, char::is_alphanumeric));
-        if today == earlier {
-            return vec![today];
+    pub(crate) fn new(text: &str) -> Vec<SearchTerms> {
+        let current = SearchTerms::of(runs(&composed(text), is_run_char));
+        let mut earlier = SearchTerms::of(runs(text, char::is_alphanumeric));
+        if current == earlier {
+            return vec![current];
         }
         earlier.is_unmarked = true;
-        vec![today, earlier]
+        vec![current, earlier]
     }
 
-    fn of(runs: impl Iterator<Item = String>) -> Wanted {
+    fn of(runs: impl Iterator<Item = String>) -> SearchTerms {
         let (parts, words) = runs.partition(|run| has_unspaced(run));
-        Wanted {
-            words: each_once(words),
-            parts: each_once(parts),
+        SearchTerms {
+            words: sorted_unique(words),
+            parts: sorted_unique(parts),
             is_unmarked: false,
         }
     }
@@ -150,18 +153,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_of_other_scripts_are_found_in_what_has_no_spaces() {
+    fn words_embedded_in_unspaced_text_are_found() {
         assert_eq!(words("Hello, WORLD hello"), ["hello", "world"]);
         assert_eq!(
             words("我买了iPhone手机"),
             [MARKED, "iphone", "我买了iphone手机"]
         );
-        let wanted = Wanted {
+        let wanted = SearchTerms {
             words: vec!["iphone".to_owned()],
             parts: vec!["手机".to_owned()],
             is_unmarked: false,
         };
-        assert_eq!(Wanted::new("手机 iPhone, 手机"), [wanted]);
+        assert_eq!(SearchTerms::new("手机 iPhone, 手机"), [wanted]);
     }
 
     #[test]
@@ -180,14 +183,14 @@ mod tests {
             assert_eq!(words(typed), ["vi\u{1ec7}t"]);
         }
         assert_eq!(words("ข้าว, ขาว"), [MARKED, "ขาว", "ข้าว"]);
-        let ways = Wanted::new("ข้าว");
-        let parts = ways.iter().map(|wanted| wanted.parts.join(" "));
+        let alternatives = SearchTerms::new("ข้าว");
+        let parts = alternatives.iter().map(|wanted| wanted.parts.join(" "));
         assert_eq!(parts.collect::<Vec<_>>(), ["ข้าว", "ข าว"]);
-        assert_eq!(Wanted::new("größe हिन्दी").len(), 1);
+        assert_eq!(SearchTerms::new("größe हिन्दी").len(), 1);
     }
 
     #[test]
-    fn an_index_takes_whatever_a_text_has() {
+    fn words_stay_within_the_index_limits() {
         for letter in ["X", "É"] {
             let kept = letter.to_lowercase().repeat(WORD_CHARS_MAX);
             assert_eq!(words(&letter.repeat(WORD_CHARS_MAX + 1)), [kept]);

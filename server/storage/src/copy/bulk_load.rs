@@ -1,9 +1,9 @@
-//! Makes the target of a copy fast to fill. Its mark keeps servers away until all of this is undone.
+//! Speeds up writing to the target of a copy. The unfinished-copy mark keeps servers from opening the target meanwhile.
 //!
-//! Rows arrive in key order, so other indexes would be written all over. Building them at the end only takes a sort. Commits do
-//! not wait for the disk: a crash loses the last batches as a whole, and the copy continues before them.
+//! Rows arrive in primary key order, so secondary indexes would need random writes. They are built at the end instead, by
+//! sorting. Commits do not wait for the disk: a crash loses only whole batches, which the resumed copy writes again.
 
-use super::{Side, on};
+use super::{Side, blocking};
 use crate::Error;
 use crate::sqlite::error;
 
@@ -16,7 +16,7 @@ const POSTGRES_INDEXES: &[(&str, &str)] = &[
 ];
 
 impl Side {
-    fn late_indexes(&self) -> &'static [(&'static str, &'static str)] {
+    fn deferred_indexes(&self) -> &'static [(&'static str, &'static str)] {
         match self {
             Side::Sqlite(_) => SQLITE_INDEXES,
             Side::Postgres(_) => POSTGRES_INDEXES,
@@ -25,19 +25,19 @@ impl Side {
 
     pub(super) async fn begin_bulk_load(&mut self) -> Result<(), Error> {
         let mut statements = Vec::new();
-        for (name, _) in self.late_indexes() {
+        for (name, _) in self.deferred_indexes() {
             statements.push(format!("DROP INDEX IF EXISTS {name}"));
         }
         self.transaction(statements).await?;
         match self {
             Side::Sqlite(side) => {
-                on(side, |c| {
+                blocking(side, |c| {
                     c.execute_batch("PRAGMA synchronous = NORMAL")
                         .map_err(error)
                 })
                 .await
             }
-            // Each batch says so for its own transaction, because the connection may be a pooler's.
+            // Each batch turns off `synchronous_commit` for its own transaction, because a pooler may share the connection.
             Side::Postgres(_) => Ok(()),
         }
     }
@@ -46,19 +46,20 @@ impl Side {
     pub(super) async fn end_bulk_load(&mut self) -> Result<(), Error> {
         let mut statements = Vec::new();
         match self {
-            Side::Sqlite(side) => on(side, sort_on_disk).await?,
+            Side::Sqlite(side) => blocking(side, sort_on_disk).await?,
             Side::Postgres(_) => {
                 statements.push("SET LOCAL maintenance_work_mem = '128MB'".to_owned())
             }
         }
-        for (name, definition) in self.late_indexes() {
+        for (name, definition) in self.deferred_indexes() {
             statements.push(format!("CREATE INDEX IF NOT EXISTS {name} ON {definition}"));
         }
         self.transaction(statements).await
     }
 }
 
-/// A sort in memory would grow with the archive. The database's directory is used, because a container may have no other.
+/// Makes SQLite sort in temporary files, because a large archive may not fit in memory. They go in the database's directory,
+/// which may be the only writable one in a container.
 fn sort_on_disk(connection: &rusqlite::Connection) -> Result<(), Error> {
     let file = connection.path().map(std::path::Path::new);
     if let Some(directory) = file.and_then(|file| file.parent()?.to_str()) {

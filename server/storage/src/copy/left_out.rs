@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, HashSet};
 
 use super::Side;
 use crate::postgres::tables as postgres_tables;
-use crate::tables::{Cell, TABLES, Table, is_doubtful, row_digest};
+use crate::tables::{Cell, TABLES, Table, may_be_rejected, row_digest};
 use crate::{Error, TableCount};
 
 /// The maximum characters of a text in a row's description.
 const SHOWN_CHARS: usize = 60;
 
 #[derive(Debug, Default)]
-struct Missing {
+struct SkippedRows {
     rows: u64,
     checksum: u64,
     names: Vec<String>,
@@ -19,34 +19,39 @@ struct Missing {
 
 #[derive(Debug, Default)]
 pub(super) struct LeftOut {
-    tables: BTreeMap<&'static str, Missing>,
+    tables: BTreeMap<&'static str, SkippedRows>,
     /// The skipped pubsub nodes. Rows that refer to them must be skipped too.
     nodes: HashSet<i64>,
 }
 
 impl LeftOut {
     /// Drops the rows whose node was skipped, and takes out and returns those that the target may reject.
-    pub(super) fn sift(&mut self, table: &Table, rows: &mut Vec<Vec<Cell>>) -> Vec<Vec<Cell>> {
+    pub(super) fn take_risky_rows(
+        &mut self,
+        table: &Table,
+        rows: &mut Vec<Vec<Cell>>,
+    ) -> Vec<Vec<Cell>> {
         rows.retain(|row| {
-            let lost = self.has_lost_its_node(table, row);
+            let lost = self.refers_to_skipped_node(table, row);
             if lost {
                 self.add(table, row, None);
             }
             !lost
         });
-        rows.extract_if(.., |row| is_doubtful(table, row)).collect()
+        rows.extract_if(.., |row| may_be_rejected(table, row))
+            .collect()
     }
 
-    /// Writes each doubtful row separately, or records why the target rejects it.
+    /// Writes the rows that the target may reject one at a time, and records the reason for each rejection.
     pub(super) async fn write(
         &mut self,
         source: &mut Side,
         target: &mut Side,
         table: &'static Table,
-        doubtful: Vec<Vec<Cell>>,
+        risky_rows: Vec<Vec<Cell>>,
     ) -> Result<(), Error> {
-        for row in doubtful {
-            if let Some(reason) = refusal(target, table, &row).await? {
+        for row in risky_rows {
+            if let Some(reason) = try_write(target, table, &row).await? {
                 if let (Cell::Integer(id), "pubsub_node") = (&row[0], table.name) {
                     self.nodes.insert(*id);
                 }
@@ -57,7 +62,7 @@ impl LeftOut {
         Ok(())
     }
 
-    fn has_lost_its_node(&self, table: &Table, row: &[Cell]) -> bool {
+    fn refers_to_skipped_node(&self, table: &Table, row: &[Cell]) -> bool {
         let mut cells = table.columns.iter().zip(row);
         cells.any(|((name, _), cell)| {
             matches!(*name, "node" | "collection")
@@ -73,7 +78,7 @@ impl LeftOut {
     }
 
     /// Subtracts the skipped rows from the source's counts.
-    pub(super) fn without(&self, mut counts: Vec<TableCount>) -> Vec<TableCount> {
+    pub(super) fn subtract_from(&self, mut counts: Vec<TableCount>) -> Vec<TableCount> {
         for count in &mut counts {
             if let Some(missing) = self.tables.get(count.table.as_str()) {
                 count.rows -= missing.rows;
@@ -84,7 +89,7 @@ impl LeftOut {
     }
 
     /// The counts, with the names of what was left out.
-    pub(super) fn named(mut self, mut counts: Vec<TableCount>) -> Vec<TableCount> {
+    pub(super) fn add_names_to(mut self, mut counts: Vec<TableCount>) -> Vec<TableCount> {
         for count in &mut counts {
             if let Some(missing) = self.tables.remove(count.table.as_str()) {
                 count.left_out = missing.names;
@@ -95,7 +100,7 @@ impl LeftOut {
 }
 
 /// Writes a row unless it exists. Returns the reason if the target rejects it.
-async fn refusal(
+async fn try_write(
     target: &mut Side,
     table: &'static Table,
     row: &[Cell],

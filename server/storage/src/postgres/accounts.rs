@@ -9,7 +9,7 @@ use super::{Postgres, flag, get, hooks, ids, scalar};
 use crate::account_status::{StatusRow, StatusValue, status_columns};
 use crate::codec::{
     decode_archive_preferences, decode_credentials, decode_strings, decode_watermark,
-    encode_credentials, told_by_newest_row,
+    encode_credentials, newest_row_watermark,
 };
 use crate::{
     AccountFilter, AccountId, AccountOrigin, AccountStatus, AccountSummary, Accounts, BlockList,
@@ -27,7 +27,7 @@ macro_rules! login {
         concat!(
             "SELECT a.id, a.disabled, a.credentials, a.roster_version, a.archive_preferences, a.blocked_version,
              a.blocked, a.last_at, a.last_status, greatest(o.acked_up_to, ",
-            told_by_newest_row!(),
+            newest_row_watermark!(),
             "), o.acked_above, (SELECT count(*) FROM pending_request p WHERE p.account = a.id),
              EXISTS (SELECT 1 FROM push_registration r WHERE r.account = a.id), ",
             status_columns!(),
@@ -360,26 +360,26 @@ async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {
 
 /// Deletes a part of a removed account's archive. Returns 0 once nothing is left and its removal mark is deleted.
 pub(super) async fn remove_step(lease: &mut Lease, id: AccountId) -> Result<u64, Error> {
-    let (mut gone, _) = delete_rows(lease, id, "true", 0, &[], REMOVE_STEP_ROWS).await?;
+    let (mut deleted, _) = delete_rows(lease, id, "true", 0, &[], REMOVE_STEP_ROWS).await?;
     for sql in crate::imports::ON_REMOVAL {
         let step = sqlx::query(sql).bind(id.0).bind(REMOVE_STEP_ROWS);
-        gone += lease.execute(step).await?;
+        deleted += lease.execute(step).await?;
     }
-    if gone == 0 {
+    if deleted == 0 {
         lease
             .execute(sqlx::query("DELETE FROM removed_account WHERE id = $1").bind(id.0))
             .await?;
     }
-    Ok(gone)
+    Ok(deleted)
 }
 
-/// Deletes an owner's oldest rows under a condition over `$2` and the ranges `$3` to `$4`, releasing their messages, at
-/// most `limit`; returns how many and the last position.
+/// Deletes up to `limit` of an owner's oldest rows that meet `condition`, and releases their shared messages. In the condition,
+/// `$2` is `pos_bound`, and `$3` and `$4` are the starts and ends of `ranges`. Returns the count and the last deleted position.
 pub(super) async fn delete_rows(
     lease: &mut Lease,
     owner: AccountId,
     condition: &str,
-    second: i64,
+    pos_bound: i64,
     ranges: &[PosRange],
     limit: i64,
 ) -> Result<(u64, i64), Error> {
@@ -395,7 +395,7 @@ pub(super) async fn delete_rows(
     );
     let statement = sqlx::query(AssertSqlSafe(sql))
         .bind(owner.0)
-        .bind(second)
+        .bind(pos_bound)
         .bind(ranges.iter().map(|range| range.first.0).collect::<Vec<_>>())
         .bind(ranges.iter().map(|range| range.last.0).collect::<Vec<_>>())
         .bind(limit);

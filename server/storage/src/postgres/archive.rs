@@ -1,4 +1,4 @@
-//! XEP-0313 on PostgreSQL.
+//! XEP-0313: the message archive on PostgreSQL. `crate::archive` explains owners, positions, debts and watermarks.
 
 use async_trait::async_trait;
 use tokio::time::Instant;
@@ -25,7 +25,7 @@ impl Postgres {
         self.replica.as_ref()?.lease(owner).await
     }
 
-    /// Notes a query that failed on the replica. A standby quickly cancels queries that block its replay, which is no fault.
+    /// Marks the replica as failed after a query error, unless the query was only cancelled for blocking the standby's replay.
     fn note_replica_failure(&self, error: &Error, began: Instant) {
         let is_cancelled =
             matches!(error, Error::Unavailable(_)) && began.elapsed() < self.config.deadline;
@@ -40,7 +40,9 @@ impl Archive for Postgres {
     async fn archive_commit(&self, commit: Commit) -> Result<Vec<Position>, CommitError> {
         let owners: Vec<_> = commit.rows.iter().map(|row| row.owner).collect();
         let tombstones = commit.tombstones.iter();
-        let tombstones = tombstones.map(|one| (one.owner, one.pos)).collect();
+        let tombstones = tombstones
+            .map(|tombstone| (tombstone.owner, tombstone.pos))
+            .collect();
         let positions = self.writer.commit(commit).await?;
         self.indexer.committed(&owners, &positions, tombstones);
         Ok(positions)
@@ -108,17 +110,20 @@ impl Archive for Postgres {
         owner: AccountId,
         positions: &[Position],
     ) -> Result<Vec<bool>, Error> {
-        let asked: Vec<_> = positions.iter().map(|pos| pos.0).collect();
+        let requested: Vec<_> = positions.iter().map(|pos| pos.0).collect();
         let sql = "SELECT pos FROM archive WHERE owner = $1 AND pos = ANY ($2) AND flags & 1 = 1";
         let mut lease = self.archive.acquire().await?;
         let rows = lease
-            .all(sqlx::query(sql).bind(owner.0).bind(asked))
+            .all(sqlx::query(sql).bind(owner.0).bind(requested))
             .await?;
-        let there = rows
+        let existing = rows
             .iter()
             .map(|row| get::<i64>(row, 0))
             .collect::<Result<Vec<_>, Error>>()?;
-        Ok(positions.iter().map(|pos| there.contains(&pos.0)).collect())
+        Ok(positions
+            .iter()
+            .map(|pos| existing.contains(&pos.0))
+            .collect())
     }
 
     async fn archive_peers(
@@ -283,8 +288,8 @@ async fn retain(
         end = end.max(scalar::<i64>(row)?.map_or(0, |pos| pos + 1));
     }
     let watermark = archive_query::watermark(lease, owner).await?;
-    let mut paid = watermark.acked_above;
-    paid.push(PosRange {
+    let mut acked_ranges = watermark.acked_above;
+    acked_ranges.push(PosRange {
         first: Position(0),
         last: watermark.acked_up_to,
     });
@@ -295,8 +300,16 @@ async fn retain(
         condition.push_str(&format!(" AND (pos < {end} OR at < {})", not_before.0));
         end = step_end;
     }
-    let (gone, last) = delete_rows(lease, owner, &condition, end, &paid, i64::from(limit)).await?;
-    if gone > 0 {
+    let (deleted, last) = delete_rows(
+        lease,
+        owner,
+        &condition,
+        end,
+        &acked_ranges,
+        i64::from(limit),
+    )
+    .await?;
+    if deleted > 0 {
         word_index::forget(lease, owner, last).await?;
         let sql = "UPDATE archive_owner SET pos_floor = greatest(pos_floor, $2) WHERE owner = $1";
         lease
@@ -304,8 +317,8 @@ async fn retain(
             .await?;
     }
     Ok(Retained {
-        rows_deleted: gone,
-        more: gone == u64::from(limit),
+        rows_deleted: deleted,
+        more: deleted == u64::from(limit),
     })
 }
 
@@ -325,9 +338,9 @@ async fn forget_paid(lease: &mut Lease, from: AccountId, limit: u32) -> Result<F
         };
         let acked = archive_query::watermark(lease, owner).await?.acked_up_to;
         let condition = "pos <= $2 AND flags & 1 = 0";
-        let (gone, _) = delete_rows(lease, owner, condition, acked.0, &[], left as i64).await?;
-        forgotten.rows_deleted += gone;
-        if gone < left {
+        let (deleted, _) = delete_rows(lease, owner, condition, acked.0, &[], left as i64).await?;
+        forgotten.rows_deleted += deleted;
+        if deleted < left {
             forgotten.next = Some(AccountId(owner.0 + 1));
         }
     }

@@ -1,4 +1,4 @@
-//! Archive queries on PostgreSQL: pages of messages, and delivery debts.
+//! Archive queries on PostgreSQL: pages of messages, and debts (messages that no client has acknowledged yet).
 
 use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::{Arguments, AssertSqlSafe};
@@ -7,7 +7,7 @@ use super::archive_search::Search;
 use super::pool::Lease;
 use super::{get, scalar};
 use crate::clock_steps::{self, ClockSteps};
-use crate::codec::{decode_kind, decode_watermark, told_by_newest_row};
+use crate::codec::{decode_kind, decode_watermark, newest_row_watermark};
 use crate::packing::stanza_of;
 use crate::{
     AccountId, ArchiveFilter, ArchivePage, ArchivedRow, DEBT_SCAN_ROWS_MAX, DebtPage, DebtTotal,
@@ -80,8 +80,7 @@ async fn bounds(
     Ok((low, high))
 }
 
-/// The condition for the rows that a filter allows between two positions, apart from its text. The values begin with the owner
-/// and the bounds.
+/// The SQL condition for a filter between two positions, without the full-text search. `$1` to `$3` are the owner and the bounds.
 pub(super) struct Condition {
     pub sql: String,
     pub arguments: PgArguments,
@@ -121,7 +120,7 @@ impl Condition {
         Ok(condition)
     }
 
-    /// Adds a value, and returns its place, `$n`.
+    /// Binds a value, and returns its placeholder, `$n`.
     pub(super) fn add<T>(&mut self, value: T) -> Result<String, Error>
     where
         T: sqlx::Encode<'static, sqlx::Postgres> + sqlx::Type<sqlx::Postgres> + 'static,
@@ -136,8 +135,9 @@ impl Condition {
     where
         T: sqlx::Encode<'static, sqlx::Postgres> + sqlx::Type<sqlx::Postgres> + 'static,
     {
-        let place = self.add(value)?;
-        self.sql.push_str(&format!(" AND {comparison} ({place})"));
+        let placeholder = self.add(value)?;
+        self.sql
+            .push_str(&format!(" AND {comparison} ({placeholder})"));
         Ok(())
     }
 }
@@ -162,14 +162,14 @@ pub(super) async fn page(
         Direction::Forward => (low.max(anchor.unwrap_or(0)), high),
         Direction::Backward => (low, high.min(anchor.unwrap_or(i64::MAX))),
     };
-    let search = |text, (low, high), most: u32| Search {
+    let search = |text, (low, high), rows_max: u32| Search {
         owner,
         filter,
         text,
         low,
         high,
         direction: request.direction,
-        limit: most as usize + 1,
+        limit: rows_max as usize + 1,
     };
     let mut condition = Condition::new(owner, filter, from_low, to_high)?;
     if let Some(text) = filter.text.as_deref() {
@@ -200,7 +200,7 @@ pub(super) async fn page(
     Ok(page)
 }
 
-/// A page without its count.
+/// Reads the rows of a page, without counting all matches.
 async fn read_page(
     lease: &mut Lease,
     Condition { sql, arguments }: Condition,
@@ -209,7 +209,7 @@ async fn read_page(
     let order = order(request.direction);
     let limit = i64::from(request.limit) + 1;
     let bytes_max = i64::try_from(request.bytes_max).unwrap_or(i64::MAX);
-    // Sizes are known without reading the bytes; only what fits is read and sent.
+    // The sizes are computed first, so that only the stanzas within `bytes_max` are read.
     let sql = format!(
         "WITH fitting AS (SELECT * FROM (SELECT s.*, sum(s.size) OVER seen AS total,
          row_number() OVER seen AS number, count(*) OVER () AS candidates FROM
@@ -243,7 +243,7 @@ async fn read_page(
 pub(super) async fn watermark(lease: &mut Lease, owner: AccountId) -> Result<Watermark, Error> {
     let sql = concat!(
         "SELECT greatest(o.acked_up_to, ",
-        told_by_newest_row!(),
+        newest_row_watermark!(),
         "), o.acked_above FROM archive_owner o WHERE o.owner = $1"
     );
     let row = lease.optional(sqlx::query(sql).bind(owner.0)).await?;
@@ -252,7 +252,7 @@ pub(super) async fn watermark(lease: &mut Lease, owner: AccountId) -> Result<Wat
     })
 }
 
-/// The next rows of `$1` after `$2`, of which the debts are read.
+/// The `WITH` clause `looked`: the next rows of the owner `$1` after the position `$2`, which are scanned for debts.
 fn scan_clause(rows: u32) -> String {
     format!(
         "looked AS MATERIALIZED (SELECT pos, month, at, flags, kind, peer, peer_resource, message, unpacked_size,
@@ -260,14 +260,14 @@ fn scan_clause(rows: u32) -> String {
     )
 }
 
-const LOOKED_TABLES: &str =
+const SCANNED_TABLES: &str =
     "looked a LEFT JOIN message m ON m.id = a.message AND m.month = a.month";
 
-/// The debts' condition; `$3` and `$4` acknowledged ranges.
-const OWED: &str = "a.flags & 2 = 2 AND NOT EXISTS
+/// The condition that a row is a debt. `$3` and `$4` are the starts and ends of the acknowledged ranges.
+const IS_DEBT: &str = "a.flags & 2 = 2 AND NOT EXISTS
     (SELECT 1 FROM unnest($3::bigint[], $4::bigint[]) r (first, last) WHERE a.pos BETWEEN r.first AND r.last)";
 
-fn owed_values(
+fn debt_arguments(
     owner: AccountId,
     after: Position,
     watermark: &Watermark,
@@ -301,18 +301,18 @@ pub(super) async fn debts(
 ) -> Result<DebtPage, Error> {
     let watermark = watermark(lease, owner).await?;
     let after = after.max(watermark.acked_up_to);
-    let mut arguments = owed_values(owner, after, &watermark)?;
+    let mut arguments = debt_arguments(owner, after, &watermark)?;
     let bytes_max = i64::try_from(bytes_max).unwrap_or(i64::MAX);
     arguments
         .add(i64::from(limit))
         .and_then(|()| arguments.add(bytes_max))
         .map_err(|e| Error::Other(e.to_string()))?;
-    // Sizes are known without reading the bytes; only what fits is read and sent. All of one snapshot.
+    // Only the stanzas within `bytes_max` are read. A single statement ensures that all results come from one snapshot.
     let sql = format!(
         "WITH {}, fitting AS (SELECT * FROM (SELECT s.*, sum(s.size) OVER seen AS total,
          row_number() OVER seen AS number, count(*) OVER () AS candidates FROM
          (SELECT a.*, {SIZE}::bigint AS size
-         FROM {LOOKED_TABLES} WHERE {OWED} ORDER BY a.pos LIMIT $5 + 1) s WINDOW seen AS (ORDER BY s.pos)) w
+         FROM {SCANNED_TABLES} WHERE {IS_DEBT} ORDER BY a.pos LIMIT $5 + 1) s WINDOW seen AS (ORDER BY s.pos)) w
          WHERE w.number <= $5 AND (w.total <= $6 OR w.number = 1))
          SELECT {COLUMNS}, a.candidates, l.looked, l.up_to
          FROM (SELECT count(*) AS looked, max(pos) AS up_to FROM looked) l LEFT JOIN
@@ -346,12 +346,12 @@ pub(super) async fn debt_total(
     rows_max: u32,
 ) -> Result<DebtTotals, Error> {
     let watermark = watermark(lease, owner).await?;
-    let arguments = owed_values(owner, watermark.acked_up_to, &watermark)?;
+    let arguments = debt_arguments(owner, watermark.acked_up_to, &watermark)?;
     let sql = format!(
         "WITH {} SELECT count(*) FILTER (WHERE s.archived), coalesce(sum(s.size) FILTER (WHERE s.archived), 0)::bigint,
          count(*) FILTER (WHERE NOT s.archived), coalesce(sum(s.size) FILTER (WHERE NOT s.archived), 0)::bigint FROM
          (SELECT {SIZE} AS size, a.flags & 1 = 1 AS archived
-         FROM {LOOKED_TABLES} WHERE {OWED} ORDER BY a.pos LIMIT {rows_max}) s",
+         FROM {SCANNED_TABLES} WHERE {IS_DEBT} ORDER BY a.pos LIMIT {rows_max}) s",
         scan_clause(rows_max.saturating_add(DEBT_SCAN_ROWS_MAX))
     );
     let rows = lease
@@ -360,14 +360,14 @@ pub(super) async fn debt_total(
     let row = rows
         .first()
         .ok_or_else(|| Error::Other("a count query returned no row".into()))?;
-    let of = |rows, bytes| {
+    let total_at = |rows, bytes| {
         Ok::<_, Error>(DebtTotal {
             rows: get::<i64>(row, rows)? as u64,
             bytes: get::<i64>(row, bytes)? as u64,
         })
     };
     Ok(DebtTotals {
-        archived: of(0, 1)?,
-        unarchived: of(2, 3)?,
+        archived: total_at(0, 1)?,
+        unarchived: total_at(2, 3)?,
     })
 }

@@ -1,5 +1,5 @@
-//! XEP-0431 on PostgreSQL. Rows that refer to a message are found through `message_text`, and compact rows through
-//! `archive_words`.
+//! XEP-0431: full-text search on PostgreSQL. Rows that refer to a shared message are found through `message_text`. Compact rows,
+//! which contain their own stanza, are found through the blocks of word hashes in `archive_words` (see `word_index`).
 
 use sqlx::AssertSqlSafe;
 
@@ -8,7 +8,7 @@ use super::pool::Lease;
 use super::word_index::{self, Hash, LAST_BLOCK};
 use super::{get, scalar};
 use crate::codec::{corrupt, owner_word};
-use crate::words::{MARKED, Wanted};
+use crate::words::{MARKED, SearchTerms};
 use crate::{AccountId, ArchiveFilter, Direction, Error};
 
 /// The maximum number of blocks that one statement returns.
@@ -29,20 +29,20 @@ pub(super) struct Search<'s> {
 impl Search<'_> {
     /// The positions of the first matching rows in the search's direction.
     pub(super) async fn positions(&self, lease: &mut Lease) -> Result<Vec<i64>, Error> {
-        let ways = Wanted::new(self.text);
-        // The other way is for rows of earlier versions.
-        let mut found = if ways[0].is_empty() {
+        let alternatives = SearchTerms::new(self.text);
+        // Only the first alternative applies to compact rows. The second is for text that earlier versions indexed.
+        let mut found = if alternatives[0].is_empty() {
             Vec::new()
         } else {
-            self.in_compact_rows(lease, &ways[0]).await?
+            self.in_compact_rows(lease, &alternatives[0]).await?
         };
-        // PostgreSQL may look for a common word row by row, and should not go on beyond a full page.
+        // If the page is already full, narrow the bounds, because PostgreSQL may search for a common word row by row.
         let bounds = match (found.get(self.limit - 1), self.direction) {
             (None, _) => (self.low, self.high),
             (Some(last), Direction::Forward) => (self.low, *last),
             (Some(last), Direction::Backward) => (*last, self.high),
         };
-        found.extend(self.in_messages(lease, &ways, bounds).await?);
+        found.extend(self.in_messages(lease, &alternatives, bounds).await?);
         found.sort_unstable();
         found.dedup();
         if self.direction == Direction::Backward {
@@ -55,13 +55,13 @@ impl Search<'_> {
     async fn in_messages(
         &self,
         lease: &mut Lease,
-        ways: &[Wanted],
+        alternatives: &[SearchTerms],
         (low, high): (i64, i64),
     ) -> Result<Vec<i64>, Error> {
         let mut condition = Condition::new(self.owner, self.filter, low, high)?;
         let mut any = Vec::new();
-        for wanted in ways {
-            any.push(message_has(self.owner, wanted, &mut condition)?);
+        for terms in alternatives {
+            any.push(message_has(self.owner, terms, &mut condition)?);
         }
         let sql = format!(
             "SELECT a.pos FROM archive a WHERE {} AND ({}) ORDER BY a.pos {} LIMIT {}",
@@ -73,12 +73,16 @@ impl Search<'_> {
         select_positions(lease, sql, condition).await
     }
 
-    async fn in_compact_rows(&self, lease: &mut Lease, wanted: &Wanted) -> Result<Vec<i64>, Error> {
+    async fn in_compact_rows(
+        &self,
+        lease: &mut Lease,
+        terms: &SearchTerms,
+    ) -> Result<Vec<i64>, Error> {
         let last_block = sqlx::query(LAST_BLOCK).bind(self.owner.0);
         let Some(indexed) = scalar::<i64>(lease.optional(last_block).await?)? else {
             return Ok(Vec::new());
         };
-        let hashes: Vec<Hash> = wanted
+        let hashes: Vec<Hash> = terms
             .words
             .iter()
             .map(|word| word_index::hash(word))
@@ -97,7 +101,7 @@ impl Search<'_> {
             if rest.is_none() && self.direction == Direction::Forward {
                 ranges.push(unindexed);
             }
-            found.extend(self.in_ranges(lease, wanted, &ranges).await?);
+            found.extend(self.in_ranges(lease, terms, &ranges).await?);
             ranges.clear();
         }
         Ok(found)
@@ -155,7 +159,7 @@ impl Search<'_> {
     async fn in_ranges(
         &self,
         lease: &mut Lease,
-        wanted: &Wanted,
+        terms: &SearchTerms,
         ranges: &[(i64, i64)],
     ) -> Result<Vec<i64>, Error> {
         if ranges.is_empty() {
@@ -164,10 +168,10 @@ impl Search<'_> {
         let (first, last): (Vec<i64>, Vec<i64>) = ranges.iter().copied().unzip();
         let mut condition = Condition::new(self.owner, self.filter, self.low, self.high)?;
         let (first, last) = (condition.add(first)?, condition.add(last)?);
-        let words = condition.add(wanted.words.clone())?;
-        let parts = condition.add(patterns(wanted))?;
+        let words = condition.add(terms.words.clone())?;
+        let parts = condition.add(patterns(terms))?;
         let (order, limit) = (order(self.direction), self.limit);
-        // As a value, the test of the words does not mislead the planner's estimates.
+        // `coalesce` hides the word test from the planner, which would misjudge its selectivity.
         let sql = format!(
             "SELECT a.pos FROM unnest({first}, {last}) WITH ORDINALITY r (first, last, number), LATERAL
              (SELECT a.pos FROM archive a WHERE {} AND a.pos BETWEEN r.first AND r.last
@@ -189,40 +193,40 @@ async fn select_positions(
     rows.iter().map(|row| get(row, 0)).collect()
 }
 
-/// The parts are letters, their marks and digits, so nothing in them is special in a pattern.
-fn patterns(wanted: &Wanted) -> Vec<String> {
-    let parts = wanted.parts.iter();
+/// The `LIKE` patterns for substring terms. These contain only letters, marks and digits, so they need no escaping.
+fn patterns(terms: &SearchTerms) -> Vec<String> {
+    let parts = terms.parts.iter();
     parts.map(|part| format!("%{part}%")).collect()
 }
 
-/// SQL for a row whose message has all that is wanted. Its values are added to `condition`.
+/// The SQL condition that a row's shared message contains all search terms. Its values are bound in `condition`.
 fn message_has(
     owner: AccountId,
-    wanted: &Wanted,
+    terms: &SearchTerms,
     condition: &mut Condition,
 ) -> Result<String, Error> {
     let mut all = Vec::new();
-    if !wanted.words.is_empty() || wanted.is_empty() {
+    if !terms.words.is_empty() || terms.is_empty() {
         all.push(format!(
             "a.message IN (SELECT t.message FROM message_text t WHERE t.words @@ {}::tsquery)",
-            condition.add(matching(owner, &wanted.words))?
+            condition.add(tsquery(owner, &terms.words))?
         ));
     }
-    if !wanted.parts.is_empty() {
-        // As a value, not a condition: only this owner's texts are ever looked at.
+    if !terms.parts.is_empty() {
+        // A scalar subquery cannot become a join, so only this owner's texts are examined.
         all.push(format!(
             "a.message IS NOT NULL AND coalesce((SELECT t.content LIKE ALL ({}::text[])
              AND NOT ({} AND t.content LIKE '%{MARKED}%') FROM message_text t WHERE t.message = a.message), false)",
-            condition.add(patterns(wanted))?,
-            wanted.is_unmarked
+            condition.add(patterns(terms))?,
+            terms.is_unmarked
         ));
     }
     Ok(all.join(" AND "))
 }
 
-/// All the words, each quoted; they are letters and digits, so that nothing in them is tsquery syntax. Every text carries
-/// its owners as words that no text can have.
-fn matching(owner: AccountId, words: &[String]) -> String {
+/// The `tsquery` for all the words, plus the pseudo-word that restricts it to the owner's messages. Words contain only letters
+/// and digits, so they need no escaping.
+fn tsquery(owner: AccountId, words: &[String]) -> String {
     // An empty search matches nothing.
     if words.is_empty() {
         return "':none'".into();

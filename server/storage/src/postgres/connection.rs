@@ -9,7 +9,7 @@ use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Row};
 use tokio::time::Instant;
 
 use super::fence::Membership;
-use super::hosts::{Hosts, Place};
+use super::hosts::{Hosts, PrimaryWatch};
 use super::latency::Latency;
 use crate::{Error, PostgresConfig};
 
@@ -33,7 +33,7 @@ pub(crate) const MUST_OWN: &str =
     ": the connecting role must own the database (ALTER DATABASE … OWNER TO …)";
 
 /// Permanent errors that poolers report with the code of a broken connection (08P01).
-const REFUSALS: [&str; 7] = [
+const PERMANENT_ERRORS: [&str; 7] = [
     "unsupported",
     "no such",
     "authentication failed",
@@ -43,7 +43,7 @@ const REFUSALS: [&str; 7] = [
     "is disabled",
 ];
 
-/// What every connection of a pool is set up with.
+/// The settings for opening each connection of a pool.
 #[derive(Clone)]
 pub(crate) struct Setup {
     hosts: Arc<Hosts>,
@@ -53,12 +53,12 @@ pub(crate) struct Setup {
     primary: bool,
     /// `None`: a standalone server, or a connection that only reads.
     membership: Option<Membership>,
-    /// For logging in to a server that is the only one.
+    /// The login timeout if the URL names only one server.
     pub(super) login_timeout: Duration,
 }
 
 impl Setup {
-    /// `statement_timeout` lets the server drop what nobody waits for any more; zero: none.
+    /// `statement_timeout` makes PostgreSQL cancel statements whose caller has given up. Zero disables it.
     pub(crate) fn new(
         config: &PostgresConfig,
         url: &str,
@@ -73,7 +73,7 @@ impl Setup {
                 .statement_cache_capacity(STATEMENTS_MAX)
                 .disable_statement_logging()
         })?;
-        // A server whose client vanished must let go of its locks soon.
+        // Keepalives make PostgreSQL release the locks of a vanished client quickly.
         let mut settings = format!(
             "SET statement_timeout = {}; SET tcp_keepalives_idle = 5; SET tcp_keepalives_interval = 2;
              SET tcp_keepalives_count = 3; SET tcp_user_timeout = 10000; SET jit = off; SET eider.reads_compact = 'on';
@@ -90,7 +90,7 @@ impl Setup {
                         .into(),
                 ));
             }
-            // Weaker than `on` would break the promise that what is acknowledged is kept.
+            // With a setting weaker than `on`, acknowledged messages could be lost.
             None => settings.push_str(
                 "SELECT set_config('synchronous_commit', 'on', false)
                  WHERE current_setting('synchronous_commit') IN ('off', 'local', 'remote_write');",
@@ -105,31 +105,31 @@ impl Setup {
         })
     }
 
-    pub(super) fn of(self, membership: Option<Membership>) -> Setup {
+    pub(super) fn with_membership(self, membership: Option<Membership>) -> Setup {
         Setup { membership, ..self }
     }
 
     /// Shares the state of the database hosts with `other`, which must use the same URL.
-    pub(super) fn beside(self, other: &Setup) -> Setup {
+    pub(super) fn sharing_hosts_with(self, other: &Setup) -> Setup {
         let hosts = other.hosts.clone();
         Setup { hosts, ..self }
     }
 
-    /// Whether another server may become the primary while connections are there.
-    pub(super) fn may_move(&self) -> bool {
-        self.hosts.may_move()
+    /// Whether another server can become the primary while connections are open.
+    pub(super) fn may_fail_over(&self) -> bool {
+        self.hosts.may_fail_over()
     }
 
     pub(super) fn latency(&self) -> &Latency {
         &self.hosts.latency
     }
 
-    /// The run that connects, where that is known.
+    /// The identity of this cluster member's process, once it has one.
     pub(super) fn run(&self) -> Option<crate::Run> {
         self.membership.as_ref()?.run
     }
 
-    pub(super) fn is_members(&self) -> bool {
+    pub(super) fn is_member(&self) -> bool {
         self.membership.is_some()
     }
 
@@ -138,18 +138,18 @@ impl Setup {
         self.membership.as_ref().map_or(Ok(()), Membership::check)
     }
 
-    /// Connects and sets up; the connection is usable while its `Place` is current. Each step has a timeout. On a slow network
-    /// all of them together take longer than a request may, so a request that gives up must not cancel this.
-    pub(crate) fn connect(&self) -> BoxFuture<'_, Result<(PgConnection, Place), Error>> {
+    /// Opens a connection, usable while its `PrimaryWatch` is current. Each step has a timeout. On a slow network all of them
+    /// together take longer than a request may, so a request that gives up must not cancel this.
+    pub(crate) fn connect(&self) -> BoxFuture<'_, Result<(PgConnection, PrimaryWatch), Error>> {
         Box::pin(async move {
             self.check_fence()?;
-            let (mut connection, place) = self.hosts.connect(self).await?;
+            let (mut connection, server) = self.hosts.connect(self).await?;
             if let Some(membership) = &self.membership {
-                place
+                server
                     .set_up(Box::pin(membership.enter(&mut connection)))
                     .await?;
             }
-            Ok((connection, place))
+            Ok((connection, server))
         })
     }
 
@@ -165,10 +165,10 @@ impl Setup {
         Ok(())
     }
 
-    /// Refuses a pooler that gives several connections one backend: a lock of one protects nothing then.
+    /// Fails if a pooler lets several connections share one backend, which would make session locks useless.
     pub(super) async fn check_not_pooled(&self, backend: i32) -> Result<(), Error> {
-        let (mut other, place) = self.connect().await?;
-        if place.set_up(Box::pin(backend_id(&mut other))).await? == backend {
+        let (mut other, server) = self.connect().await?;
+        if server.set_up(Box::pin(backend_id(&mut other))).await? == backend {
             return Err(Error::Other(POOLED.into()));
         }
         Ok(())
@@ -237,11 +237,13 @@ pub(super) fn connect_error(failure: sqlx::Error) -> Error {
     let text = error_text(&failure);
     let refused = match &failure {
         sqlx::Error::Database(database) if database.code().as_deref() == Some("08P01") => {
-            REFUSALS.iter().any(|refusal| text.contains(refusal))
+            PERMANENT_ERRORS
+                .iter()
+                .any(|refusal| text.contains(refusal))
         }
-        // A certificate that is not trusted is invalid data.
+        // An untrusted certificate is reported as `InvalidData`.
         sqlx::Error::Io(e) => [InvalidData, InvalidInput, PermissionDenied].contains(&e.kind()),
-        // A proxy that has no server ends the connection, which reads as this answer.
+        // A proxy without a backend closes the connection, which sqlx reports as the response 0x00. That is transient.
         sqlx::Error::Protocol(what) => !what.contains("SSLRequest: 0x00"),
         sqlx::Error::Tls(_) => true,
         _ => false,
@@ -261,9 +263,9 @@ pub(crate) fn error(error: sqlx::Error) -> Error {
             Some("25006") => Error::Unavailable(format!("the server is read-only: {text}")),
             Some("XX001" | "XX002") => Error::Corrupt(text),
             Some("42501") => Error::Other(format!("{text}{MUST_OWN}")),
-            // A prepared statement that is not there, or is there already.
+            // A missing or duplicate prepared statement.
             Some("26000" | "42P05") => Error::Other(format!("{text}: {POOLED}")),
-            // Connection, resources, operator's intervention, system, deadlock, lock time-out.
+            // Connection exception, insufficient resources, operator intervention, system error, rollback, or lock timeout.
             Some(code)
                 if ["08", "53", "57", "58", "40"].contains(&code.get(..2).unwrap_or_default())
                     || code == "55P03" =>
@@ -281,7 +283,7 @@ pub(crate) fn error(error: sqlx::Error) -> Error {
 /// Classifies a failed commit. It certainly had no effect only if it could not be encoded, or if the server rejected it and kept
 /// running.
 pub(crate) fn commit_error(failure: sqlx::Error) -> Error {
-    let answered = match &failure {
+    let has_no_effect = match &failure {
         sqlx::Error::Database(database) => {
             let severity = database
                 .try_downcast_ref::<PgDatabaseError>()
@@ -292,12 +294,12 @@ pub(crate) fn commit_error(failure: sqlx::Error) -> Error {
             severity == Some(PgSeverity::Error)
                 && !["08", "57P", "40003"]
                     .iter()
-                    .any(|open| code.starts_with(open))
+                    .any(|prefix| code.starts_with(prefix))
         }
         sqlx::Error::Encode(_) => true,
         _ => false,
     };
-    if answered {
+    if has_no_effect {
         error(failure)
     } else {
         Error::Unknown(error_text(&failure))
@@ -309,12 +311,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_proxy_without_a_server_is_waited_for() {
-        let said = |answer: &str| {
+    fn a_proxy_without_a_backend_is_a_transient_error() {
+        let is_retried = |answer: &str| {
             let what = format!("unexpected response from SSLRequest: {answer}");
             connect_error(sqlx::Error::Protocol(what)).is_transient()
         };
-        assert!(said("0x00"));
-        assert!(!said("0x48"));
+        assert!(is_retried("0x00"));
+        assert!(!is_retried("0x48"));
     }
 }

@@ -82,18 +82,18 @@ pub(super) async fn describe(
     Ok(description)
 }
 
-/// What the description's own values do not tell.
-fn findings(about: &Description, version: i32) -> Vec<Finding> {
+/// Reports an unsupported PostgreSQL version, and `full_page_writes = off`.
+fn findings(description: &Description, version: i32) -> Vec<Finding> {
     let mut found = Vec::new();
     if version < 150_000 {
-        let problem = format!("PostgreSQL {} is older than 15", about.version);
+        let problem = format!("PostgreSQL {} is older than 15", description.version);
         found.push(finding(
             problem,
             "statements may fail",
             "upgrade PostgreSQL to 15 or newer",
         ));
     }
-    if about
+    if description
         .durability
         .iter()
         .any(|(name, value)| name == "full_page_writes" && value == "off")
@@ -126,10 +126,10 @@ async fn permission_findings(lease: &mut Lease, wanted: u32) -> Result<Vec<Findi
         }
         let limits = [("role", role, 3), ("database", database, 4)];
         for (kind, name, column) in limits {
-            let most: i32 = get(&row, column)?;
-            if (0..i64::from(wanted)).contains(&i64::from(most)) {
+            let allowed: i32 = get(&row, column)?;
+            if (0..i64::from(wanted)).contains(&i64::from(allowed)) {
                 found.push(finding(
-                    format!("the pools may open {wanted} connections, but the {kind} {name} allows {most}"),
+                    format!("the pools may open {wanted} connections, but the {kind} {name} allows {allowed}"),
                     "logins and messages fail under load",
                     &format!("sudo -u postgres psql -c 'alter {kind} {name} connection limit -1'"),
                 ));

@@ -1,4 +1,5 @@
-//! Fences cluster members through their database connections. A *run* is one process of a member, from its start to its exit.
+//! Fencing: stops a cluster member that was declared dead from writing to the database. A *run* is one process of a member, from
+//! its start to its exit.
 //!
 //! Each connection that may write first takes a shared lock for its run. Its next statement checks whether the run is marked
 //! dead. To fence a run, another member commits the mark and then terminates connections until none holds the lock. A connection
@@ -19,7 +20,7 @@ use crate::tables::{Cell, row_digest};
 use crate::{Error, Run};
 
 /// The delay between checks whether a run's connections have closed.
-const PAUSE: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The first byte of every run's lock key. No other lock uses it.
 const TAG: u8 = 0x66;
 
@@ -100,18 +101,18 @@ pub(super) fn number(run: Run) -> i64 {
 
 /// Fences a run. It uses one connection throughout, so that the same database server stores the mark and releases the locks.
 pub(super) async fn kill(lease: &mut Lease, run: Run, deadline: Instant) -> Result<(), Error> {
-    mark(lease, run).await?;
+    mark_dead(lease, run).await?;
     while !lock::is_free(lease, key(run)).await? {
-        lock::end_sharers(lease, key(run)).await?;
+        lock::terminate_holders(lease, key(run)).await?;
         if Instant::now() >= deadline {
             let text = "timed out closing the database connections of the dead member";
             return Err(Error::Unavailable(text.into()));
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     // The run's last commits may not have reached a standby yet. This commit follows them in the WAL, so they are replicated
     // once it is acknowledged.
-    mark(lease, run).await
+    mark_dead(lease, run).await
 }
 
 /// How long all connections that hold the run's lock have been idle, or `None` if there are none.
@@ -126,7 +127,7 @@ pub(super) async fn connected(lease: &mut Lease) -> Result<Vec<String>, Error> {
     lock::sharers(lease, i64::from(TAG)).await
 }
 
-async fn mark(lease: &mut Lease, run: Run) -> Result<(), Error> {
+async fn mark_dead(lease: &mut Lease, run: Run) -> Result<(), Error> {
     let sql = "INSERT INTO member_fence (cluster, run, dead) VALUES ($1, $2, true)
                ON CONFLICT (cluster, run) DO UPDATE SET dead = true";
     let statement = sqlx::query(sql).bind(&run.cluster[..]).bind(number(run));
@@ -150,14 +151,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn locks_of_runs_are_apart() {
+    fn each_run_has_its_own_lock_key() {
         let run = |cluster: u8, incarnation| Run {
             cluster: [cluster; 16],
             incarnation,
         };
         let keys = [run(1, 7), run(1, 8), run(2, 7), run(2, u64::from(u32::MAX))].map(key);
-        let apart: std::collections::BTreeSet<_> = keys.iter().collect();
-        assert_eq!(apart.len(), keys.len());
+        let distinct: std::collections::BTreeSet<_> = keys.iter().collect();
+        assert_eq!(distinct.len(), keys.len());
         assert!(keys.iter().all(|key| key >> 56 == 0x66));
     }
 }

@@ -55,7 +55,9 @@ async fn put(
                WHERE host = $1 AND localpart = ANY($3)";
     let statement = sqlx::query(sql).bind(host).bind(name).bind(&group.members);
     lease.execute(statement).await?;
-    let statement = sqlx::query(groups::MAKE_DUE).bind(host).bind(name);
+    let statement = sqlx::query(groups::MARK_MEMBERS_PENDING)
+        .bind(host)
+        .bind(name);
     lease.execute(statement).await.map(drop)
 }
 

@@ -41,14 +41,14 @@ pub(super) fn add(builder: &mut Builder, events: &[HookEvent]) -> Result<(), Err
         return Ok(());
     }
     let (queues, times, ids, subjects, bodies) = columns(events);
-    let places = [
+    let placeholders = [
         builder.add(queues)?,
         builder.add(times)?,
         builder.add(ids)?,
         builder.add(subjects)?,
         builder.add(bodies)?,
     ];
-    let sql = format!(insert!("{}"), places.join(", "));
+    let sql = format!(insert!("{}"), placeholders.join(", "));
     builder.parts.push(format!("hooked AS ({sql})"));
     Ok(())
 }

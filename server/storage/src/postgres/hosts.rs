@@ -24,20 +24,20 @@ use crate::{Error, Password, split_dsn};
 const HOST_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// Added to the timeout of a login that may be slow: with TLS and SCRAM it takes up to seven round trips.
 const SLOW_LOGIN: Duration = Duration::from_secs(4);
-/// For a step of up to six round trips on a connection that has logged in.
+/// The timeout of one setup step after the login, which takes up to six round trips.
 const SETUP_STEP_TIMEOUT: Duration = Duration::from_secs(6);
-/// Round trips of a login and of the questions that identify the primary.
+/// Round trips of a login and of the queries that identify the primary.
 const POLL_ROUND_TRIPS: u32 = 12;
-/// Why there is no answer.
-pub(super) const SILENT: &str = "the database is not responding";
-pub(super) const LEFT: &str = "another server is the primary now";
+/// The error texts for a request that got no response.
+pub(super) const NO_RESPONSE: &str = "the database is not responding";
+pub(super) const PRIMARY_CHANGED: &str = "another server is the primary now";
 /// The interval at which all hosts are polled to find the primary.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// What is known of the servers.
+/// The current knowledge about which server is the primary.
 #[derive(Debug, Clone, Copy, Default)]
-struct View {
-    /// The one that worked last.
+struct PrimaryState {
+    /// The index of the server that worked last.
     current: usize,
     /// The primary's timeline; 0: not known.
     timeline: u32,
@@ -47,10 +47,10 @@ struct View {
     complete: bool,
 }
 
-/// The servers of one address. Not `Debug`: the options hold a password.
+/// The servers of one connection URL. It does not implement `Debug`, because the options contain a password.
 pub(super) struct Hosts {
     all: Vec<PgConnectOptions>,
-    view: watch::Sender<View>,
+    view: watch::Sender<PrimaryState>,
     /// Whether the primary can change: there are several hosts, or a DNS name that may resolve differently later.
     moves: bool,
     watched: AtomicBool,
@@ -60,15 +60,15 @@ pub(super) struct Hosts {
     pub(super) latency: Latency,
 }
 
-/// Which primary a connection was made to.
+/// Detects whether the server that a connection was opened to has been replaced as the primary.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Place {
+pub(crate) struct PrimaryWatch {
     moves: u64,
-    /// `None`: it does not change.
-    view: Option<watch::Receiver<View>>,
+    /// `None` if the primary cannot change.
+    view: Option<watch::Receiver<PrimaryState>>,
 }
 
-impl Place {
+impl PrimaryWatch {
     /// False if another server is the primary now.
     pub(super) fn is_current(&self) -> bool {
         let newest = self.view.as_ref().map(|view| view.borrow().moves);
@@ -76,7 +76,7 @@ impl Place {
     }
 
     /// Waits until another server is the primary.
-    pub(super) async fn left(&self) {
+    pub(super) async fn superseded(&self) {
         let Some(mut view) = self.view.clone() else {
             return std::future::pending().await;
         };
@@ -94,42 +94,42 @@ impl Place {
         step: BoxFuture<'_, Result<T, Error>>,
     ) -> Result<T, Error> {
         let answer = self.answer(Instant::now() + SETUP_STEP_TIMEOUT, step).await;
-        answer.map_err(|silence| Error::Unavailable(silence.into()))?
+        answer.map_err(|reason| Error::Unavailable(reason.into()))?
     }
 
     /// Waits for a response until the deadline, or until another server becomes the primary.
     pub(super) async fn answer<T>(
         &self,
         deadline: Instant,
-        asked: BoxFuture<'_, T>,
+        request: BoxFuture<'_, T>,
     ) -> Result<T, &'static str> {
         tokio::select! {
             biased;
-            answer = timeout_at(deadline, asked) => answer.map_err(|_| SILENT),
-            () = self.left() => Err(LEFT),
+            answer = timeout_at(deadline, request) => answer.map_err(|_| NO_RESPONSE),
+            () = self.superseded() => Err(PRIMARY_CHANGED),
         }
     }
 }
 
 impl Hosts {
-    /// `primary`: only the one that takes writes will do.
+    /// Parses a connection URL. With `primary`, only the server that accepts writes may be used.
     pub(super) fn new(
         dsn: &str,
         (primary, password): (bool, Option<Password>),
         prepare: impl Fn(PgConnectOptions) -> PgConnectOptions,
     ) -> Result<Arc<Hosts>, Error> {
-        let parse = |one: &String| -> Result<PgConnectOptions, sqlx::Error> {
-            let options: PgConnectOptions = one.parse()?;
-            // An address of IPv6 is looked up as a name while it has its brackets.
+        let parse = |url: &String| -> Result<PgConnectOptions, sqlx::Error> {
+            let options: PgConnectOptions = url.parse()?;
+            // Remove the brackets of an IPv6 address, or it would be resolved as a DNS name.
             let host = options.get_host().trim_matches(['[', ']']).to_owned();
             Ok(prepare(options.host(&host)))
         };
-        let each =
+        let urls =
             split_dsn(dsn).map_err(|what| Error::Other(format!("the database address {what}")))?;
-        let all: Result<Vec<_>, sqlx::Error> = each.iter().map(parse).collect();
+        let all: Result<Vec<_>, sqlx::Error> = urls.iter().map(parse).collect();
         let all = all.map_err(|e| Error::Other(e.to_string()))?;
         Ok(Arc::new(Hosts {
-            moves: primary && (all.len() > 1 || all.iter().any(has_name)),
+            moves: primary && (all.len() > 1 || all.iter().any(is_dns_name)),
             slow: all.iter().map(|_| AtomicBool::new(false)).collect(),
             latency: Latency::default(),
             all,
@@ -149,21 +149,21 @@ impl Hosts {
             Err(refusal) if is_wrong_password(&refusal) => refusal,
             connected => return connected,
         };
-        match password.other_than(&known).await {
+        match password.replacement_for(&known).await {
             Some(other) => host.clone().password(&other).connect().await,
             None => Err(refusal),
         }
     }
 
-    pub(super) fn may_move(&self) -> bool {
+    pub(super) fn may_fail_over(&self) -> bool {
         self.moves
     }
 
-    /// Connects to the primary, or to any that answers where that will do.
+    /// Connects to the primary, or to any reachable server if `setup` does not need the primary.
     pub(super) async fn connect(
         self: &Arc<Hosts>,
         setup: &Setup,
-    ) -> Result<(PgConnection, Place), Error> {
+    ) -> Result<(PgConnection, PrimaryWatch), Error> {
         if self.moves {
             self.watch().await;
         }
@@ -188,23 +188,23 @@ impl Hosts {
         index: usize,
         setup: &Setup,
         login_timeout: Duration,
-    ) -> Result<(PgConnection, Place), Error> {
-        let before = self.place();
+    ) -> Result<(PgConnection, PrimaryWatch), Error> {
+        let before = self.primary_watch();
         let mut connection = tokio::select! {
             biased;
             connection = self.log_in(index, login_timeout) => connection?,
-            () = before.left() => return Err(Error::Unavailable(LEFT.into())),
+            () = before.superseded() => return Err(Error::Unavailable(PRIMARY_CHANGED.into())),
         };
         let preparing = Box::pin(async {
             setup.prepare(&mut connection).await?;
             if self.moves {
-                self.note(index, timeline(&mut connection).await, true)
+                self.record_primary(index, timeline(&mut connection).await, true)
             } else {
-                Ok(Place::default())
+                Ok(PrimaryWatch::default())
             }
         });
-        let place = before.set_up(preparing).await?;
-        Ok((connection, place))
+        let primary_watch = before.set_up(preparing).await?;
+        Ok((connection, primary_watch))
     }
 
     /// A server that does not answer in time is either gone or far away, so short and long timeouts alternate.
@@ -214,27 +214,32 @@ impl Hosts {
         let extended = limit + SLOW_LOGIN * u32::from(is_slow);
         let Ok(dialled) = timeout(extended, self.dial(&self.all[index])).await else {
             slow.store(!is_slow, Ordering::Relaxed);
-            return Err(Error::Unavailable(SILENT.into()));
+            return Err(Error::Unavailable(NO_RESPONSE.into()));
         };
         slow.store(began.elapsed() > limit / 2, Ordering::Relaxed);
         dialled.map_err(connect_error)
     }
 
-    fn place(&self) -> Place {
+    fn primary_watch(&self) -> PrimaryWatch {
         let view = self.view.subscribe();
         let moves = view.borrow().moves;
-        Place {
+        PrimaryWatch {
             moves,
             view: Some(view),
         }
     }
 
-    /// Notes a server that takes writes; an error where it is not the primary any more.
-    fn note(&self, index: usize, timeline: u32, connected: bool) -> Result<Place, Error> {
+    /// Records the timeline of a writable server. Fails if a newer primary is already known.
+    fn record_primary(
+        &self,
+        index: usize,
+        timeline: u32,
+        connected: bool,
+    ) -> Result<PrimaryWatch, Error> {
         let mut old = false;
         let mut moved = false;
         self.view.send_if_modified(|view| {
-            // Not every service tells its timeline.
+            // Some database services do not report a timeline, which gives 0.
             old = timeline != 0 && timeline < view.timeline;
             moved = timeline > view.timeline && view.timeline != 0;
             if !old && (connected || timeline > view.timeline) {
@@ -252,7 +257,7 @@ impl Hosts {
             let text = "the server is an old primary: a standby was promoted in its place";
             return Err(Error::Unavailable(text.into()));
         }
-        Ok(self.place())
+        Ok(self.primary_watch())
     }
 
     /// Starts polling the hosts. With several, waits for the first poll: if two accept writes, the first may be an old primary.
@@ -270,12 +275,12 @@ impl Hosts {
 
     /// Polls the hosts. After the first poll, the current one is included only if its name no longer resolves to `before`.
     async fn poll_all(&self, before: &mut Vec<SocketAddr>) {
-        let View {
+        let PrimaryState {
             current, complete, ..
         } = *self.view.borrow();
         let host = &self.all[current];
         let mut addresses = Vec::new();
-        if has_name(host)
+        if is_dns_name(host)
             && let Ok(Ok(found)) = timeout(
                 HOST_TIMEOUT,
                 tokio::net::lookup_host((host.get_host(), host.get_port())),
@@ -308,10 +313,10 @@ impl Hosts {
 
     async fn poll_host(&self, index: usize) {
         let limit = HOST_TIMEOUT + self.latency.extension(POLL_ROUND_TRIPS);
-        let asked = timeout(limit, self.query_timeline(index)).await;
-        if let Ok(Ok(timeline)) = asked {
+        let request = timeout(limit, self.query_timeline(index)).await;
+        if let Ok(Ok(timeline)) = request {
             // The error for an old primary is expected here.
-            let _known = self.note(index, timeline, false);
+            let _known = self.record_primary(index, timeline, false);
         }
     }
 }
@@ -335,9 +340,9 @@ fn is_wrong_password(failure: &sqlx::Error) -> bool {
     code.as_deref() == Some("28P01")
 }
 
-/// The timeline that a primary writes; 0 where it does not say.
+/// The timeline that a primary writes to, or 0 if it cannot be read.
 async fn timeline(connection: &mut PgConnection) -> u32 {
-    // Not the control file's, which waits for a checkpoint.
+    // Use the WAL file's name, because the control file is updated only at a checkpoint.
     let sql = "SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)";
     let row = sqlx::query(sql).fetch_one(connection).await;
     let name = row.and_then(|row| row.try_get::<String, _>(0));
@@ -347,7 +352,7 @@ async fn timeline(connection: &mut PgConnection) -> u32 {
 }
 
 /// Whether the host is a DNS name, whose address can change.
-fn has_name(host: &PgConnectOptions) -> bool {
+fn is_dns_name(host: &PgConnectOptions) -> bool {
     let name = host.get_host();
     host.get_socket().is_none()
         && !name.starts_with('/')

@@ -39,20 +39,22 @@ async fn begin(
 
 async fn finish(
     lease: &mut Lease,
-    own: &Attempt,
+    finished: &Attempt,
     response: &[u8],
     keys_max: u32,
 ) -> Result<(), Error> {
     let sql = "UPDATE idempotency_key SET response = $4 WHERE caller = $1 AND id = $2 AND started_at = $3";
     let statement = sqlx::query(sql)
-        .bind(&own.caller)
-        .bind(&own.id)
-        .bind(own.started_at.0)
+        .bind(&finished.caller)
+        .bind(&finished.id)
+        .bind(finished.started_at.0)
         .bind(response);
     lease.execute(statement).await?;
     let sql = "DELETE FROM idempotency_key WHERE caller = $1 AND started_at <=
                (SELECT started_at FROM idempotency_key WHERE caller = $1 ORDER BY started_at DESC LIMIT 1 OFFSET $2)";
-    let statement = sqlx::query(sql).bind(&own.caller).bind(i64::from(keys_max));
+    let statement = sqlx::query(sql)
+        .bind(&finished.caller)
+        .bind(i64::from(keys_max));
     lease.execute(statement).await.map(drop)
 }
 

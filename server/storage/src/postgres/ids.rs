@@ -10,7 +10,7 @@ use super::NOW_US;
 const FIRST_ROOM: i64 = 1 << 52;
 const SEQUENCE_BITS: i64 = 0xffff;
 
-/// SQL for the greatest id that `table` can have been given up to now by its time.
+/// SQL for an upper bound of the time-based ids that have been issued for `table` so far.
 pub(super) fn newest(table: &str) -> String {
     let first = if table == "room" { FIRST_ROOM } else { 0 };
     format!("({first} + ({NOW_US} | {SEQUENCE_BITS}))")

@@ -1,15 +1,15 @@
-//! The records of imports on PostgreSQL. History is written beside the archive writer, so that messages do not wait for it.
+//! Import records on PostgreSQL. Imported history bypasses the archive writer, so that it does not delay live messages.
 
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
 
-use super::outbox::Cleared;
+use super::outbox::ClearedCache;
 use super::pool::Lease;
-use super::statement::{self, Builder, Places};
+use super::statement::{self, Allocation, Builder};
 use super::writer::BLOCK_MESSAGES;
 use super::{Postgres, get, scalar};
-use crate::imports::{MOVED_ON, places};
+use crate::imports::{HISTORY_CHANGED, places};
 use crate::{AccountId, Commit, Error, ImportMark, ImportPlace, Imports, Position, Timestamp};
 
 fn mark(row: &PgRow) -> Result<ImportMark, Error> {
@@ -20,7 +20,7 @@ fn mark(row: &PgRow) -> Result<ImportMark, Error> {
 }
 
 /// Adds [`Commit::imported_ids`] to the statement of a batch.
-pub(super) fn add(builder: &mut Builder, batch: &Commit, places: &Places) -> Result<(), Error> {
+pub(super) fn add(builder: &mut Builder, batch: &Commit, places: &Allocation) -> Result<(), Error> {
     if batch.imported_ids.is_empty() {
         return Ok(());
     }
@@ -59,16 +59,16 @@ async fn store(
         "UPDATE imported_owner SET next_pos = next_pos + $3 WHERE owner = $1 AND next_pos = $2
                RETURNING nextval('message_block')";
     let advance = sqlx::query(sql).bind(owner.0).bind(first.0).bind(count);
-    let block: i64 = scalar(lease.optional(advance).await?)?.ok_or(MOVED_ON)?;
-    let places = Places {
+    let block: i64 = scalar(lease.optional(advance).await?)?.ok_or(HISTORY_CHANGED)?;
+    let places = Allocation {
         rows: places(first, history),
         first_message: block * BLOCK_MESSAGES,
     };
-    // Whoever takes the search index's pending list over the limit merges all of it. With a lower limit, that is the import, and
-    // not the archive writer with everybody's messages behind it.
+    // The transaction that overflows the GIN index's pending list has to merge it. A lower limit makes the import do that work,
+    // instead of the archive writer, which would delay live messages.
     let sql = "SET LOCAL gin_pending_list_limit = '1MB'";
     lease.execute(sqlx::query(sql)).await?;
-    if let Some((sql, arguments)) = statement::build(history, &places, &Cleared::default())? {
+    if let Some((sql, arguments)) = statement::build(history, &places, &ClearedCache::default())? {
         lease
             .execute(sqlx::query_with(AssertSqlSafe(sql), arguments))
             .await?;
@@ -79,7 +79,7 @@ async fn store(
         .execute(sqlx::query(sql).bind(owner.0).bind(acked_up_to.0))
         .await?
     {
-        0 => Err(MOVED_ON),
+        0 => Err(HISTORY_CHANGED),
         _ => Ok(()),
     }
 }
@@ -160,7 +160,7 @@ impl Imports for Postgres {
             .bind(Position::LAST_IMPORTED.0);
         self.write(statement).await?;
         self.writer.forget(owner).await?;
-        self.reserved_place(owner).await?.ok_or(MOVED_ON)
+        self.reserved_place(owner).await?.ok_or(HISTORY_CHANGED)
     }
 
     async fn import_history(

@@ -34,7 +34,7 @@ fn record(row: &PgRow) -> Result<InvitationRecord, Error> {
     })
 }
 
-/// Makes changes to an account's invitations take turns. Removing an account also locks it before its invitations.
+/// Locks the account to serialise changes to its invitations. Removing an account also locks it before its invitations.
 async fn lock(lease: &mut Lease, account: AccountId) -> Result<(), Error> {
     let sql = "SELECT 1 FROM account WHERE id = $1 FOR NO KEY UPDATE";
     let statement = sqlx::query(sql).bind(account.0);

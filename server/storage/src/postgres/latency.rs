@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-/// The quickest of this many answers is taken for the round-trip time: the others include work of the server.
+/// The fastest of this many responses counts as the round-trip time, because slower ones include the server's work.
 const SAMPLES: usize = 5;
 /// The part of a round trip that deadlines cover without an extension.
 const COVERED: Duration = Duration::from_millis(100);
@@ -28,7 +28,7 @@ impl Latency {
         self.measured().unwrap_or_default() * round_trips
     }
 
-    /// The same, but assumes a distant server before the first answer.
+    /// Like `extension`, but assumes a distant server before the first answer.
     pub(super) fn extension_or_max(&self, round_trips: u32) -> Duration {
         self.measured().unwrap_or(EXTENSION_MAX) * round_trips
     }

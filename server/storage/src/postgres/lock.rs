@@ -1,4 +1,5 @@
-//! Session-level advisory locks for the archive writer, cluster members and maintenance. Each is held until its session ends.
+//! Session-level advisory locks for the archive writer, cluster members and maintenance. Each is held until its session ends. A
+//! *run* is one process lifetime of a member, and has its own lock (see `fence`).
 
 use sqlx::postgres::PgConnection;
 use sqlx::{AssertSqlSafe, Row};
@@ -49,12 +50,12 @@ pub(super) async fn share(connection: &mut PgConnection, lock: i32) -> Result<bo
     is_true(script(connection, share_sql(lock)).await?.first())
 }
 
-/// The statement that does so.
+/// The statement that tries to take a shared lock.
 pub(super) fn share_sql(lock: i32) -> String {
     format!("SELECT pg_try_advisory_lock_shared({CLASS}, {lock});")
 }
 
-/// The same for a run's lock.
+/// The statement that tries to take a run's lock in shared mode.
 pub(super) fn share_run_sql(key: i64) -> String {
     format!("SELECT pg_try_advisory_lock_shared({key});")
 }
@@ -66,16 +67,16 @@ pub(super) async fn is_free(lease: &mut Lease, key: i64) -> Result<bool, Error> 
     Ok(scalar(lease.optional(statement).await?)? == Some(true))
 }
 
-/// Ends the connections that share a run's lock.
-pub(super) async fn end_sharers(lease: &mut Lease, key: i64) -> Result<(), Error> {
+/// Terminates the connections that share a run's lock.
+pub(super) async fn terminate_holders(lease: &mut Lease, key: i64) -> Result<(), Error> {
     let sql = format!("SELECT pg_terminate_backend(pid) FROM pg_locks l WHERE {SHARED}");
     let statement = sqlx::query(AssertSqlSafe(sql)).bind(key);
     lease.all(statement).await.map(drop)
 }
 
-/// For how many seconds all connections that share a run's lock have been silent; `None` if there are none.
+/// For how many seconds all connections that share a run's lock have been idle; `None` if there are none.
 pub(super) async fn silence(lease: &mut Lease, key: i64) -> Result<Option<f64>, Error> {
-    // Where the server does not keep track of what connections do, none counts as silent.
+    // If PostgreSQL does not track connection activity, the result is 0.
     let sql = format!(
         "SELECT CASE WHEN count(*) = 0 THEN NULL WHEN bool_or(a.state = 'active') THEN 0
          ELSE coalesce(extract(epoch FROM clock_timestamp() - max(a.state_change)), 0) END::float8
@@ -97,7 +98,7 @@ pub(super) async fn sharers(lease: &mut Lease, tag: i64) -> Result<Vec<String>, 
 }
 
 /// Ends this backend if it holds the lock.
-pub(super) async fn end_holder(
+pub(super) async fn terminate_holder(
     connection: &mut PgConnection,
     lock: i32,
     backend: i32,

@@ -20,7 +20,7 @@ use crate::{
 
 /// Rows deleted in one transaction of a sweep.
 const SWEEP_STEP_ROWS: i64 = 1000;
-/// Work of the console ends after this long.
+/// The timeout of long administrative work, such as a backup.
 pub(super) const CONSOLE_DEADLINE: Duration = Duration::from_secs(12 * 3600);
 
 impl Postgres {
@@ -117,7 +117,7 @@ impl Maintenance for Postgres {
             return Ok(Some(UpkeepTurn { _lock: None }));
         }
         // Use a separate connection: maintenance itself needs the pool, which may have only one connection.
-        let mut connection = self.console.connect_apart().await?;
+        let mut connection = self.console.connect_unpooled().await?;
         let taken = lock::take(&mut connection, lock::UPKEEP).await?;
         Ok(taken.map(|_| UpkeepTurn {
             _lock: Some(Box::new(connection)),
@@ -181,20 +181,20 @@ impl Postgres {
     /// Creates a month's partition. A month that already has rows in the default partition stays there.
     async fn make_partition(&self, table: &'static str, month: i32) -> Result<(), Error> {
         let name = format!("{table}_{:04}_{:02}", month / 12, month % 12 + 1);
-        let there = "SELECT to_regclass($1) IS NOT NULL
+        let exists = "SELECT to_regclass($1) IS NOT NULL
                      OR EXISTS (SELECT 1 FROM archive_default WHERE month = $2)
                      OR EXISTS (SELECT 1 FROM message_default WHERE month = $2)";
         let mut lease = self.console.acquire().await?;
         if scalar::<bool>(
             lease
-                .optional(sqlx::query(there).bind(&name).bind(month))
+                .optional(sqlx::query(exists).bind(&name).bind(month))
                 .await?,
         )? == Some(true)
         {
             return Ok(());
         }
-        // The lock on the default partition must not queue the archive's writer behind a long reader; made apart, the new
-        // one locks nothing else. All or nothing: one script is one transaction.
+        // The short lock timeout keeps the archive writer from queueing behind a long reader of the default partition. Creating
+        // the table first and then attaching it avoids other blocking locks. The script runs as one transaction.
         let sql = format!(
             "SET LOCAL lock_timeout = '1s'; CREATE TABLE {name} (LIKE {table});
              ALTER TABLE {table} ATTACH PARTITION {name} FOR VALUES FROM ({month}) TO ({})",
@@ -207,14 +207,14 @@ impl Postgres {
 async fn sweep(lease: &mut Lease, resend_keys_before: Timestamp) -> Result<u64, Error> {
     let sql = "DELETE FROM resend_key WHERE (account, at, key) IN
                (SELECT account, at, key FROM resend_key WHERE at < $1 LIMIT $2)";
-    let mut gone = lease
+    let mut deleted = lease
         .execute(
             sqlx::query(sql)
                 .bind(resend_keys_before.0)
                 .bind(SWEEP_STEP_ROWS),
         )
         .await?;
-    gone += sweep_archives(lease).await?;
+    deleted += sweep_archives(lease).await?;
     let sql = "WITH d AS (DELETE FROM message WHERE (id, month) IN
                (SELECT id, month FROM message WHERE owners <= 0 LIMIT $1) RETURNING id),
                t AS (DELETE FROM message_text t USING d WHERE t.message = d.id)
@@ -222,31 +222,31 @@ async fn sweep(lease: &mut Lease, resend_keys_before: Timestamp) -> Result<u64, 
     let swept = lease
         .optional(sqlx::query(sql).bind(SWEEP_STEP_ROWS))
         .await?;
-    gone += scalar::<i64>(swept)?.unwrap_or(0) as u64;
-    gone += remove_node_step(lease, None).await?;
-    if gone == 0 {
+    deleted += scalar::<i64>(swept)?.unwrap_or(0) as u64;
+    deleted += remove_node_step(lease, None).await?;
+    if deleted == 0 {
         for sql in SWEEP_EXPIRED {
             let statement = sqlx::query(sql).bind(resend_keys_before.0);
-            gone += lease.execute(statement).await?;
+            deleted += lease.execute(statement).await?;
         }
     }
-    Ok(gone)
+    Ok(deleted)
 }
 
 /// Deletes a part of the archives of removed accounts and rooms.
 async fn sweep_archives(lease: &mut Lease) -> Result<u64, Error> {
     // With `SKIP LOCKED`, an archive that another sweep is still deleting would count as gone.
     let sql = "SELECT id FROM removed_account ORDER BY id LIMIT 1 FOR UPDATE";
-    let mut gone = 0;
+    let mut deleted = 0;
     for _ in 0..SWEEP_REMOVAL_STEPS {
         let Some(id) = scalar::<i64>(lease.optional(sqlx::query(sql)).await?)? else {
             break;
         };
         // An owner's last step deletes only its row in `removed_account`.
-        gone += remove_step(lease, AccountId(id)).await?.max(1);
-        if gone >= SWEEP_STEP_ROWS.unsigned_abs() {
+        deleted += remove_step(lease, AccountId(id)).await?.max(1);
+        if deleted >= SWEEP_STEP_ROWS.unsigned_abs() {
             break;
         }
     }
-    Ok(gone)
+    Ok(deleted)
 }

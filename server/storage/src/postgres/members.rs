@@ -1,4 +1,5 @@
-//! The additional data that the members of a cluster store in their shared database.
+//! The additional data that the members of a cluster store in their shared database. A *run* is one process lifetime of a member.
+//! *Fencing* a run makes the database refuse its writes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,11 +17,11 @@ use crate::{Error, PostgresConfig, Run, Timestamp};
 /// The pool size. A call that waits for a lock must not block other calls.
 pub(super) const CONNECTIONS: u32 = 2;
 /// The delay between attempts.
-const PAUSE: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// How long an address is listed after its last announcement.
-const LATELY: &str = "2 minutes";
+const LISTED_FOR: &str = "2 minutes";
 /// The number of most recent announcements that are read.
-const NEWEST: i64 = 100;
+const ANNOUNCEMENTS_MAX: i64 = 100;
 /// The schema of the oldest version that can run beside this one.
 const OLDEST_RUNNING_SCHEMA: i64 = 32;
 
@@ -37,13 +38,13 @@ pub struct Members {
 /// The result of [`Members::found`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Founded {
-    /// The row was not there and is now.
+    /// This call created the founding record.
     Created,
-    /// This row is there, which may be the caller's own: cluster and founder.
+    /// A record already exists with this cluster and founder. It may be the caller's own.
     Exists([u8; 16], u64),
 }
 
-/// Whether a statement may be tried again though it may have been done.
+/// Whether a statement may be retried if its outcome is unknown.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Repeat {
     Always,
@@ -51,7 +52,7 @@ enum Repeat {
 }
 
 impl Members {
-    /// Connects, and brings the tables up to date. Members of an older version go on meanwhile.
+    /// Connects and migrates the schema. Members of an older version keep running meanwhile.
     ///
     /// # Errors
     /// [`Error::InUse`] if a standalone server has the database, and [`Error::UnsupportedMember`] beside a member that is too
@@ -59,7 +60,7 @@ impl Members {
     pub async fn open(config: &PostgresConfig) -> Result<Members, Error> {
         migrate_beside_others(config).await?;
         let setup = Setup::new(config, &config.url, config.deadline, true)?;
-        let setup = setup.of(Some(Membership::new(None)));
+        let setup = setup.with_membership(Some(Membership::new(None)));
         let pool = Pool::new("members", setup.clone(), CONNECTIONS, config.deadline);
         let mut lease = pool.acquire().await?;
         let backend = backend_id(lease.connection()).await?;
@@ -71,19 +72,19 @@ impl Members {
         })
     }
 
-    /// Notes a run that begins, before it opens its storage; see [`Members::runs`].
+    /// Registers a new run, before it opens its storage; see [`Members::runs`].
     ///
     /// # Errors
     /// [`Error::Fenced`] if it was declared dead already.
     pub async fn register(&self, run: Run) -> Result<(), Error> {
         let deadline = Instant::now() + self.deadline;
         loop {
-            let done = match self.pool.acquire_until(deadline).await {
+            let result = match self.pool.acquire_until(deadline).await {
                 Ok(mut lease) => fence::register(&mut lease, run).await,
                 Err(failure) => Err(failure),
             };
-            if !self.again(&done, Repeat::Always, deadline).await {
-                return done;
+            if !self.should_retry(&result, Repeat::Always, deadline).await {
+                return result;
             }
         }
     }
@@ -106,17 +107,17 @@ impl Members {
     pub async fn kill(&self, run: Run) -> Result<(), Error> {
         let deadline = Instant::now() + self.deadline;
         loop {
-            let done = match self.pool.acquire_until(deadline).await {
+            let result = match self.pool.acquire_until(deadline).await {
                 Ok(mut lease) => fence::kill(&mut lease, run, deadline).await,
                 Err(failure) => Err(failure),
             };
-            if !self.again(&done, Repeat::Always, deadline).await {
-                return done;
+            if !self.should_retry(&result, Repeat::Always, deadline).await {
+                return result;
             }
         }
     }
 
-    /// Declares all runs of a cluster dead that registered, as [`Members::kill`] does one.
+    /// Fences every registered run of a cluster with [`Members::kill`].
     pub async fn kill_all(&self, cluster: [u8; 16]) -> Result<(), Error> {
         let runs = self.runs().await?;
         for run in runs.into_iter().filter(|run| run.cluster == cluster) {
@@ -140,7 +141,7 @@ impl Members {
         fence::silence(&mut lease, run).await
     }
 
-    /// The cluster that the database belongs to, and who may found it.
+    /// The UUID of the cluster that owns the database, and the id of the member that may found it.
     pub async fn founding(&self) -> Result<Option<([u8; 16], u64)>, Error> {
         let sql = "SELECT cluster, founder FROM cluster_founding";
         let rows = self.rows(Repeat::Always, || sqlx::query(sql)).await?;
@@ -172,7 +173,7 @@ impl Members {
         Ok(Founded::Exists(cluster, founder))
     }
 
-    /// Puts another cluster in the place of `old`; false: another row is there, or none. Errors as of [`Members::found`].
+    /// Replaces the founding record of the cluster `old`. Returns false if there is none. For errors, see [`Members::found`].
     pub async fn refound(&self, old: [u8; 16], new: [u8; 16], founder: u64) -> Result<bool, Error> {
         let sql =
             "UPDATE cluster_founding SET cluster = $2, founder = $3 WHERE cluster = $1 RETURNING 1";
@@ -209,10 +210,10 @@ impl Members {
         rows.first().map(|row| get(row, 0)).transpose()
     }
 
-    /// Addresses that were announced lately, the newest first.
+    /// The addresses announced in the last two minutes, newest first.
     pub async fn addresses(&self) -> Result<Vec<String>, Error> {
         let sql = format!(
-            "SELECT address FROM member_address WHERE seen_at > clock_timestamp() - interval '{LATELY}' ORDER BY seen_at DESC"
+            "SELECT address FROM member_address WHERE seen_at > clock_timestamp() - interval '{LISTED_FOR}' ORDER BY seen_at DESC"
         );
         let select = || sqlx::query(sqlx::AssertSqlSafe(sql.clone()));
         let rows = self.rows(Repeat::Always, select).await?;
@@ -224,7 +225,7 @@ impl Members {
         let sql =
             "SELECT address, (extract(epoch FROM seen_at) * 1000000)::bigint FROM member_address
                    WHERE cluster IS NOT NULL ORDER BY seen_at DESC, member LIMIT $1";
-        let select = || sqlx::query(sql).bind(NEWEST);
+        let select = || sqlx::query(sql).bind(ANNOUNCEMENTS_MAX);
         let rows = self.rows(Repeat::Always, select).await?;
         let announced = |row: &PgRow| Ok((get(row, 0)?, Timestamp(get(row, 1)?)));
         rows.iter().map(announced).collect()
@@ -260,28 +261,33 @@ impl Members {
     ) -> Result<Vec<PgRow>, Error> {
         let deadline = Instant::now() + self.deadline;
         loop {
-            let done = match self.pool.acquire_until(deadline).await {
+            let result = match self.pool.acquire_until(deadline).await {
                 Ok(mut lease) => lease.write(statement()).await,
                 Err(failure) => Err(failure),
             };
-            if !self.again(&done, repeat, deadline).await {
-                return done;
+            if !self.should_retry(&result, repeat, deadline).await {
+                return result;
             }
         }
     }
 
-    /// Whether it makes sense to try again, after a pause.
-    async fn again<T>(&self, done: &Result<T, Error>, repeat: Repeat, deadline: Instant) -> bool {
-        let safe = match done {
+    /// Returns true, after a short delay, if a retry is safe and the deadline allows it.
+    async fn should_retry<T>(
+        &self,
+        result: &Result<T, Error>,
+        repeat: Repeat,
+        deadline: Instant,
+    ) -> bool {
+        let safe = match result {
             Err(Error::Unavailable(_)) => true,
             Err(Error::Unknown(_)) => repeat == Repeat::Always,
             _ => false,
         };
-        let again = safe && Instant::now() + PAUSE < deadline;
-        if again {
-            tokio::time::sleep(PAUSE).await;
+        let should_retry = safe && Instant::now() + RETRY_DELAY < deadline;
+        if should_retry {
+            tokio::time::sleep(RETRY_DELAY).await;
         }
-        again
+        should_retry
     }
 }
 
@@ -295,14 +301,14 @@ fn uuid(row: &PgRow, index: usize) -> Result<[u8; 16], Error> {
 /// Migrates the schema while members of an older version keep serving.
 pub(super) async fn migrate_beside_others(config: &PostgresConfig) -> Result<(), Error> {
     let setup = Setup::new(config, &config.url, Duration::ZERO, true)?;
-    let setup = setup.of(Some(Membership::new(None)));
+    let setup = setup.with_membership(Some(Membership::new(None)));
     let pool = Pool::new("members", setup, 1, config.deadline);
-    let mut lease = enter(&pool, config.deadline).await?;
+    let mut lease = acquire_when_free(&pool, config.deadline).await?;
     refuse_unsupported(&mut lease).await?;
     migrate::run(&mut lease).await
 }
 
-/// Every member migrates before it connects as a run, so one that is connected to an old schema is at least as old.
+/// Fails if a member that is too old is connected. Every member migrates at startup, so the schema shows how old it is.
 async fn refuse_unsupported(lease: &mut Lease) -> Result<(), Error> {
     // In this order, because a supported member may migrate and connect between the two queries.
     let connected = fence::connected(lease).await?;
@@ -315,13 +321,15 @@ async fn refuse_unsupported(lease: &mut Lease) -> Result<(), Error> {
     )))
 }
 
-/// A connection for long work. A server that was ended a moment ago may still have the database.
-async fn enter(pool: &Arc<Pool>, timeout: Duration) -> Result<Lease, Error> {
+/// Acquires a connection for long work. Retries until `timeout`, because a server that just exited may still hold the lock.
+async fn acquire_when_free(pool: &Arc<Pool>, timeout: Duration) -> Result<Lease, Error> {
     let began = Instant::now();
     loop {
         match pool.acquire_until(began + CONSOLE_DEADLINE).await {
-            Err(Error::InUse(_)) if began.elapsed() < timeout => tokio::time::sleep(PAUSE).await,
-            entered => return entered,
+            Err(Error::InUse(_)) if began.elapsed() < timeout => {
+                tokio::time::sleep(RETRY_DELAY).await
+            }
+            acquired => return acquired,
         }
     }
 }

@@ -81,11 +81,11 @@ const LOCKS: &[(i64, &str)] = &[
 
 pub(crate) const NEWEST: i64 = MIGRATIONS.len() as i64;
 
-/// Servers that start together migrate one after another ("eider", then 1).
+/// The advisory lock that serialises the migrations of servers that start together. Its bytes are "eider" and a 1.
 const LOCK: i64 = 0x6569_6465_7200_0001;
 
-/// Whether there are tables of an older version.
-pub(crate) async fn is_due(lease: &mut Lease) -> Result<bool, Error> {
+/// Whether the database exists and has an older schema.
+pub(crate) async fn is_outdated(lease: &mut Lease) -> Result<bool, Error> {
     let version = version(lease).await?;
     Ok(version > 0 && version < NEWEST)
 }
@@ -157,12 +157,12 @@ pub(crate) async fn usable_version(lease: &mut Lease) -> Result<i64, Error> {
 
 /// The newest migration that has run.
 pub(crate) async fn version(lease: &mut Lease) -> Result<i64, Error> {
-    let there = lease
+    let exists = lease
         .optional(sqlx::query(
             "SELECT to_regclass('schema_migration') IS NOT NULL",
         ))
         .await?;
-    if scalar::<bool>(there)? != Some(true) {
+    if scalar::<bool>(exists)? != Some(true) {
         return Ok(0);
     }
     let row = lease

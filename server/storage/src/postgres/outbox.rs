@@ -1,4 +1,4 @@
-//! The outbox on PostgreSQL.
+//! The outbox on PostgreSQL: messages that await a remote server's confirmation, queued per *pair* of local and remote domain.
 
 use std::collections::HashMap;
 
@@ -9,20 +9,20 @@ use super::statement::Builder;
 use super::{NOW_US, Postgres, get, scalar};
 use crate::{Commit, Error, Outbox, OutboxCleared, OutboxKept, Timestamp};
 
-/// Pairs remembered.
+/// The maximum number of pairs in the cache.
 const PAIRS_MAX: usize = 10_000;
 
 /// The last cleared number of each pair, at which the next deletion starts. Otherwise PostgreSQL would rescan all rows deleted
 /// since the oldest open snapshot, which a backup can hold for hours.
 #[derive(Default)]
-pub(super) struct Cleared {
+pub(super) struct ClearedCache {
     pairs: HashMap<(String, String), i64>,
     /// The highest number issued. Later rows are above it, even if a pair was cleared up to a higher number.
-    given: i64,
+    last_issued: i64,
 }
 
-impl Cleared {
-    fn of(&self, pair: &OutboxCleared) -> i64 {
+impl ClearedCache {
+    fn cleared_up_to(&self, pair: &OutboxCleared) -> i64 {
         let known = self.pairs.get(&(pair.from.clone(), pair.to.clone()));
         known.copied().unwrap_or(0)
     }
@@ -33,23 +33,33 @@ impl Cleared {
             if self.pairs.len() >= PAIRS_MAX {
                 self.pairs.clear();
             }
-            let up_to = pair.up_to.min(self.given).max(self.of(pair));
+            let up_to = pair
+                .up_to
+                .min(self.last_issued)
+                .max(self.cleared_up_to(pair));
             self.pairs
                 .insert((pair.from.clone(), pair.to.clone()), up_to);
         }
-        let given = batch.outbox.iter().map(|row| row.seq);
-        self.given = given.fold(self.given, i64::max);
+        let last_issued = batch.outbox.iter().map(|row| row.seq);
+        self.last_issued = last_issued.fold(self.last_issued, i64::max);
     }
 }
 
 /// Adds a batch's outbox changes to its statement.
-pub(super) fn add(builder: &mut Builder, batch: &Commit, known: &Cleared) -> Result<(), Error> {
+pub(super) fn add(
+    builder: &mut Builder,
+    batch: &Commit,
+    known: &ClearedCache,
+) -> Result<(), Error> {
     if !batch.outbox_cleared.is_empty() {
         let cleared = &batch.outbox_cleared;
         let host: Vec<_> = cleared.iter().map(|pair| pair.from.as_str()).collect();
         let domain: Vec<_> = cleared.iter().map(|pair| pair.to.as_str()).collect();
         let up_to: Vec<_> = cleared.iter().map(|pair| pair.up_to).collect();
-        let after: Vec<_> = cleared.iter().map(|pair| known.of(pair)).collect();
+        let after: Vec<_> = cleared
+            .iter()
+            .map(|pair| known.cleared_up_to(pair))
+            .collect();
         let columns = [
             builder.add(host)?,
             builder.add(domain)?,

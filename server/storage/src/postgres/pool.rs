@@ -13,7 +13,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::connection::{Setup, commit_error, error};
-use super::hosts::{LEFT, Place, SILENT};
+use super::hosts::{NO_RESPONSE, PRIMARY_CHANGED, PrimaryWatch};
 use crate::{Error, PoolState};
 
 /// A connection that was idle for longer is checked before use.
@@ -27,14 +27,14 @@ const CONNECT_ROUND_TRIPS: u32 = 24;
 /// Round trips of a statement that is not prepared yet.
 const STATEMENT_ROUND_TRIPS: u32 = 2;
 
-/// How often idle connections to a server that is not the primary any more are looked for.
+/// The interval at which idle connections to a former primary are closed.
 const OLD_PRIMARY_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) type Statement<'q> = Query<'q, Postgres, PgArguments>;
 
 struct Idle {
     connection: PgConnection,
-    place: Place,
+    server: PrimaryWatch,
     since: Instant,
     generation: u64,
 }
@@ -47,7 +47,7 @@ pub(crate) struct Pool {
     connections_max: u32,
     permits: Arc<Semaphore>,
     idle: Mutex<Vec<Idle>>,
-    /// Raised when a connection was found dead: all that are idle are suspect then.
+    /// Incremented when a connection is found broken, which discards all idle connections of earlier generations.
     generation: AtomicU64,
     open: AtomicU32,
     waiting: AtomicU32,
@@ -74,8 +74,8 @@ impl Pool {
             waiting: AtomicU32::new(0),
             closed: AtomicBool::new(false),
         });
-        if pool.setup.may_move() {
-            tokio::spawn(leave_old(Arc::downgrade(&pool)));
+        if pool.setup.may_fail_over() {
+            tokio::spawn(close_stale_periodically(Arc::downgrade(&pool)));
         }
         pool
     }
@@ -85,13 +85,13 @@ impl Pool {
         self.acquire_until(Instant::now() + self.deadline).await
     }
 
-    /// The same for long work of the console.
+    /// Like `acquire`, with an explicit deadline.
     pub(crate) async fn acquire_until(self: &Arc<Pool>, deadline: Instant) -> Result<Lease, Error> {
         let began = Instant::now();
         let extension = self.setup.latency().extension_or_max(CONNECT_ROUND_TRIPS);
-        let soon = deadline.min(began + self.deadline) + extension;
+        let acquire_by = deadline.min(began + self.deadline) + extension;
         self.waiting.fetch_add(1, Ordering::Relaxed);
-        let leased = timeout_at(soon, self.lease()).await;
+        let leased = timeout_at(acquire_by, self.lease()).await;
         self.waiting.fetch_sub(1, Ordering::Relaxed);
         let mut lease = leased.map_err(|_| {
             Error::Unavailable(format!(
@@ -108,19 +108,19 @@ impl Pool {
         self.setup.latency().extension(round_trips)
     }
 
-    /// A connection that is not the pool's.
-    pub(super) async fn connect_apart(&self) -> Result<PgConnection, Error> {
+    /// Opens an additional connection that does not belong to the pool.
+    pub(super) async fn connect_unpooled(&self) -> Result<PgConnection, Error> {
         let (connection, _) = self.setup.connect().await?;
         Ok(connection)
     }
 
-    async fn lives(&self, connection: &mut PgConnection) -> bool {
+    async fn is_alive(&self, connection: &mut PgConnection) -> bool {
         let (began, limit) = (Instant::now(), PING_TIMEOUT + self.extension(1));
-        let lives = timeout(limit, self.setup.check(connection)).await == Ok(true);
-        if lives {
+        let is_alive = timeout(limit, self.setup.check(connection)).await == Ok(true);
+        if is_alive {
             self.setup.latency().record(began.elapsed());
         }
-        lives
+        is_alive
     }
 
     async fn lease(self: &Arc<Pool>) -> Result<Lease, Error> {
@@ -141,12 +141,12 @@ impl Pool {
             };
             self.open.fetch_sub(1, Ordering::Relaxed);
             let is_newest = idle.generation == self.generation.load(Ordering::Relaxed);
-            if !is_newest || !idle.place.is_current() {
+            if !is_newest || !idle.server.is_current() {
                 continue;
             }
             let trusted = idle.since.elapsed() < TRUSTED_IDLE + self.extension(TRUSTED_ROUND_TRIPS);
-            if trusted || self.lives(&mut idle.connection).await {
-                return Ok(self.lend(idle.connection, idle.place, permit));
+            if trusted || self.is_alive(&mut idle.connection).await {
+                return Ok(self.lend(idle.connection, idle.server, permit));
             }
             // All older connections are probably broken too.
             self.generation.fetch_add(1, Ordering::Relaxed);
@@ -154,8 +154,8 @@ impl Pool {
         // If the caller gives up, the lease is dropped when it is ready, and the next caller finds an idle connection.
         let pool = self.clone();
         let connecting = tokio::spawn(async move {
-            let (connection, place) = pool.setup.connect().await?;
-            Ok(pool.lend(connection, place, permit))
+            let (connection, server) = pool.setup.connect().await?;
+            Ok(pool.lend(connection, server, permit))
         });
         connecting.await.map_err(|_| closed())?
     }
@@ -163,13 +163,13 @@ impl Pool {
     fn lend(
         self: &Arc<Pool>,
         connection: PgConnection,
-        place: Place,
+        server: PrimaryWatch,
         permit: OwnedSemaphorePermit,
     ) -> Lease {
         self.open.fetch_add(1, Ordering::Relaxed);
         Lease {
             connection: Some(connection),
-            place,
+            server,
             pool: self.clone(),
             _permit: permit,
             deadline: Instant::now() + self.deadline,
@@ -180,10 +180,10 @@ impl Pool {
     }
 
     /// Closes idle connections to a former primary.
-    fn drop_old(&self) {
+    fn close_stale(&self) {
         let mut idle = self.idle.lock();
         let before = idle.len();
-        idle.retain(|idle| idle.place.is_current());
+        idle.retain(|idle| idle.server.is_current());
         let gone = (before - idle.len()) as u32;
         self.open.fetch_sub(gone, Ordering::Relaxed);
     }
@@ -213,9 +213,9 @@ impl Pool {
 }
 
 /// Closes connections to a former primary even while the pool is unused.
-async fn leave_old(pool: Weak<Pool>) {
+async fn close_stale_periodically(pool: Weak<Pool>) {
     while let Some(pool) = pool.upgrade() {
-        pool.drop_old();
+        pool.close_stale();
         drop(pool);
         tokio::time::sleep(OLD_PRIMARY_INTERVAL).await;
     }
@@ -224,7 +224,7 @@ async fn leave_old(pool: Weak<Pool>) {
 /// A connection borrowed from the pool.
 pub(crate) struct Lease {
     connection: Option<PgConnection>,
-    place: Place,
+    server: PrimaryWatch,
     pool: Arc<Pool>,
     _permit: OwnedSemaphorePermit,
     deadline: Instant,
@@ -241,18 +241,19 @@ impl Lease {
             .expect("a lease has its connection until it is dropped")
     }
 
-    async fn watched<T>(
+    /// Runs a statement until the deadline or a failover. With `commits`, a missing response means that the outcome is unknown.
+    async fn guarded<T>(
         &mut self,
         commits: bool,
         run: impl AsyncFnOnce(&mut PgConnection) -> Result<T, sqlx::Error>,
     ) -> Result<T, Error> {
         self.dirty = true;
         let (began, extension) = (Instant::now(), self.pool.extension(STATEMENT_ROUND_TRIPS));
-        let (deadline, place) = (self.deadline + extension, self.place.clone());
+        let (deadline, server) = (self.deadline + extension, self.server.clone());
         let answer = tokio::select! {
             biased;
-            answer = timeout_at(deadline, run(self.connection())) => answer.map_err(|_| SILENT),
-            () = place.left() => Err(LEFT),
+            answer = timeout_at(deadline, run(self.connection())) => answer.map_err(|_| NO_RESPONSE),
+            () = server.superseded() => Err(PRIMARY_CHANGED),
         };
         let result = match answer {
             Ok(Ok(value)) => {
@@ -261,8 +262,8 @@ impl Lease {
                 Ok(value)
             }
             Ok(Err(e)) => Err(if commits { commit_error(e) } else { error(e) }),
-            Err(silence) if commits => Err(Error::Unknown(silence.into())),
-            Err(silence) => Err(Error::Unavailable(silence.into())),
+            Err(reason) if commits => Err(Error::Unknown(reason.into())),
+            Err(reason) => Err(Error::Unavailable(reason.into())),
         };
         match &result {
             // This includes a server that became read-only, because another host may be writable.
@@ -274,19 +275,19 @@ impl Lease {
         result
     }
 
-    /// Rows changed. In a transaction, or a read.
+    /// Executes a statement that does not commit, and returns the number of changed rows.
     pub(crate) async fn execute(&mut self, statement: Statement<'_>) -> Result<u64, Error> {
         let done = self
-            .watched(false, async |c: &mut PgConnection| {
+            .guarded(false, async |c: &mut PgConnection| {
                 statement.execute(c).await
             })
             .await?;
         Ok(done.rows_affected())
     }
 
-    /// Several statements without values.
+    /// Runs several statements that have no parameters.
     pub(crate) async fn script(&mut self, sql: AssertSqlSafe<String>) -> Result<(), Error> {
-        self.watched(false, async |c: &mut PgConnection| {
+        self.guarded(false, async |c: &mut PgConnection| {
             sqlx::raw_sql(sql).execute(c).await
         })
         .await?;
@@ -297,14 +298,14 @@ impl Lease {
         &mut self,
         statement: Statement<'_>,
     ) -> Result<Option<PgRow>, Error> {
-        self.watched(false, async |c: &mut PgConnection| {
+        self.guarded(false, async |c: &mut PgConnection| {
             statement.fetch_optional(c).await
         })
         .await
     }
 
     pub(crate) async fn all(&mut self, statement: Statement<'_>) -> Result<Vec<PgRow>, Error> {
-        self.watched(false, async |c: &mut PgConnection| {
+        self.guarded(false, async |c: &mut PgConnection| {
             statement.fetch_all(c).await
         })
         .await
@@ -327,7 +328,7 @@ impl Lease {
     }
 
     async fn commit(&mut self) -> Result<(), Error> {
-        self.watched(true, async |c: &mut PgConnection| {
+        self.guarded(true, async |c: &mut PgConnection| {
             sqlx::query("COMMIT").execute(c).await
         })
         .await?;
@@ -351,9 +352,9 @@ impl Lease {
         }
     }
 
-    /// One statement that is a transaction by itself.
+    /// Runs one statement as its own transaction. Returns `Unknown` if it fails but may have committed.
     pub(crate) async fn write(&mut self, statement: Statement<'_>) -> Result<Vec<PgRow>, Error> {
-        self.watched(true, async |c: &mut PgConnection| {
+        self.guarded(true, async |c: &mut PgConnection| {
             statement.fetch_all(c).await
         })
         .await
@@ -371,7 +372,7 @@ impl Drop for Lease {
             let (since, generation) = (Instant::now(), self.generation);
             self.pool.idle.lock().push(Idle {
                 connection,
-                place: self.place.clone(),
+                server: self.server.clone(),
                 since,
                 generation,
             });

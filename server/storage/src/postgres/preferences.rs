@@ -63,7 +63,7 @@ async fn unblock(
     };
     let before = list.jids.len();
     list.jids
-        .retain(|jid| jids.is_some_and(|going| !going.contains(jid)));
+        .retain(|jid| jids.is_some_and(|unblocked| !unblocked.contains(jid)));
     if list.jids.len() != before {
         set_block_list(lease, account, &mut list).await?;
     }

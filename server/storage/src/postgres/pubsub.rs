@@ -1,4 +1,4 @@
-//! XEP-0060 on PostgreSQL.
+//! XEP-0060: pubsub nodes, items, subscriptions and affiliations on PostgreSQL.
 
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
@@ -8,7 +8,7 @@ use super::pubsub_changes::{
     affiliate, configure, create_bounded, create_for, delete, expire, lock_node, publish_within,
     purge, resubscribe, retract, stored_bytes, subscribe,
 };
-use super::pubsub_events::tell;
+use super::pubsub_events::enqueue;
 use super::{Postgres, get, scalar};
 use crate::tables::check_key;
 use crate::{
@@ -19,11 +19,11 @@ use crate::{
 pub(super) const NODE: &str = "n.id, n.node, n.config, n.version, n.created_at,
      coalesce((SELECT size.subscriptions FROM pubsub_size size WHERE size.node = n.id), 0),
      (SELECT child.collection FROM pubsub_child child WHERE child.node = n.id)";
-/// What [`relation`] reads of a subscription.
+/// The columns of a subscription that [`relation`] reads.
 const SUBSCRIPTION: &str = "n.node, s.jid, s.subid, s.state, s.options, s.ends_at";
 
 /// The optional filter on the JID `$3`. The two cases use different SQL, so that they do not share a cached plan.
-fn whose(column: &str, jid: Option<&str>) -> String {
+fn jid_condition(column: &str, jid: Option<&str>) -> String {
     match jid {
         Some(_) => format!("{column} = $3"),
         None => "$3::text IS NULL".to_owned(),
@@ -65,7 +65,7 @@ pub(super) fn relation(row: &PgRow) -> Result<PubsubRelation, Error> {
     })
 }
 
-/// Subscriptions at the service $1 that this condition holds for.
+/// The query for the subscriptions of the service `$1`, and optionally the node `$2`, that meet `condition`.
 fn subscriptions(condition: &str) -> AssertSqlSafe<String> {
     AssertSqlSafe(format!(
         "SELECT {SUBSCRIPTION} FROM pubsub_node n JOIN pubsub_subscription s ON s.node = n.id
@@ -178,7 +178,7 @@ impl Pubsub for Postgres {
     async fn pubsub_tell(&self, service: &str, node: i64, news: &[u8]) -> Result<bool, Error> {
         let mut lease = self.begin().await?;
         let result = match lock_node(&mut lease, service, node).await {
-            Ok(true) => tell(&mut lease, node, news).await.map(|()| true),
+            Ok(true) => enqueue(&mut lease, node, news).await.map(|()| true),
             other => other,
         };
         lease.end(result).await
@@ -372,7 +372,7 @@ impl Pubsub for Postgres {
         node: Option<&str>,
         jid: Option<&str>,
     ) -> Result<Vec<PubsubRelation>, Error> {
-        let statement = sqlx::query(subscriptions(&whose("s.jid", jid))).bind(service);
+        let statement = sqlx::query(subscriptions(&jid_condition("s.jid", jid))).bind(service);
         let rows = self.all(statement.bind(node).bind(jid)).await?;
         rows.iter().map(relation).collect()
     }
@@ -383,9 +383,9 @@ impl Pubsub for Postgres {
         node: Option<&str>,
         bare: &str,
     ) -> Result<Vec<PubsubRelation>, Error> {
-        // '0' follows '/'.
-        let own = "s.jid = $3 OR (s.jid > $3 || '/' AND s.jid < $3 || '0')";
-        let statement = sqlx::query(subscriptions(own)).bind(service);
+        // The range matches all full JIDs of the account, because '0' follows '/' in ASCII.
+        let of_account = "s.jid = $3 OR (s.jid > $3 || '/' AND s.jid < $3 || '0')";
+        let statement = sqlx::query(subscriptions(of_account)).bind(service);
         let rows = self.all(statement.bind(node).bind(bare)).await?;
         rows.iter().map(relation).collect()
     }
@@ -416,7 +416,7 @@ impl Pubsub for Postgres {
             "SELECT n.node, a.jid, '', a.state, a.options, NULL::bigint
              FROM pubsub_node n JOIN pubsub_affiliation a ON a.node = n.id
              WHERE n.service = $1 AND ($2::text IS NULL OR n.node = $2) AND {} ORDER BY n.node, a.jid",
-            whose("a.jid", jid)
+            jid_condition("a.jid", jid)
         );
         let statement = sqlx::query(AssertSqlSafe(sql)).bind(service);
         let rows = self.all(statement.bind(node).bind(jid)).await?;

@@ -3,15 +3,15 @@
 use sqlx::AssertSqlSafe;
 
 use super::pool::{Lease, Statement};
-use super::pubsub_collections::rearrange;
-use super::pubsub_events::{add_event, tell, tell_if_it_fits};
+use super::pubsub_collections::apply_moves;
+use super::pubsub_events::{add_event, enqueue, enqueue_or_drop};
 use super::{get, ids, scalar};
 use crate::{
     Error, PublishOutcome, PubsubAlong, PubsubItem, PubsubKeep, PubsubNews, PubsubRelation,
     PubsubTerms, Timestamp,
 };
 
-/// Subscriptions, and items, of a deleted node that go in one transaction.
+/// The number of a deleted node's subscriptions, or items, that one transaction removes.
 const REMOVE_STEP_ROWS: i64 = 500;
 
 /// Locks a node of the service, if it exists, to serialise changes to its data.
@@ -24,22 +24,22 @@ pub(super) async fn lock_node(lease: &mut Lease, service: &str, node: i64) -> Re
 /// Deletes all but the newest `items_max`; returns their ids, oldest first.
 async fn trim(lease: &mut Lease, key: i64, items_max: u32) -> Result<Vec<String>, Error> {
     let sql = "SELECT id, seq FROM pubsub_item WHERE node = $1 ORDER BY seq DESC OFFSET $2";
-    let mut going = lease
+    let mut evicted = lease
         .all(sqlx::query(sql).bind(key).bind(i64::from(items_max)))
         .await?;
-    going.reverse();
-    if let Some(newest) = going.last() {
+    evicted.reverse();
+    if let Some(newest) = evicted.last() {
         let seq: i64 = get(newest, 1)?;
         let sql = "DELETE FROM pubsub_item WHERE node = $1 AND seq <= $2";
         lease.execute(sqlx::query(sql).bind(key).bind(seq)).await?;
     }
-    going.iter().map(|row| get(row, 0)).collect()
+    evicted.iter().map(|row| get(row, 0)).collect()
 }
 
 /// Serialises the creation and moving of nodes per service or owner, so that concurrent calls cannot exceed a limit.
-async fn lock_count(lease: &mut Lease, whose: &str) -> Result<(), Error> {
+async fn lock_count(lease: &mut Lease, scope: &str) -> Result<(), Error> {
     let lock = "SELECT pg_advisory_xact_lock(hashtextextended($1, 0))";
-    lease.execute(sqlx::query(lock).bind(whose)).await.map(drop)
+    lease.execute(sqlx::query(lock).bind(scope)).await.map(drop)
 }
 
 pub(super) async fn create_bounded(
@@ -130,9 +130,9 @@ pub(super) async fn configure(
         return Err(Error::Conflict("the pubsub node has changed"));
     }
     if let Some(news) = along.news {
-        tell_if_it_fits(lease, node, news).await?;
+        enqueue_or_drop(lease, node, news).await?;
     }
-    rearrange(lease, service, along.moves).await?;
+    apply_moves(lease, service, along.moves).await?;
     expire_after(lease, node, keep.seconds).await?;
     trim(lease, node, keep.items).await
 }
@@ -176,20 +176,20 @@ pub(super) async fn remove_node_step(lease: &mut Lease, node: Option<i64>) -> Re
     let Some(node) = scalar::<i64>(found)? else {
         return Ok(0);
     };
-    let mut gone = 0;
+    let mut deleted = 0;
     for sql in [
         "DELETE FROM pubsub_subscription WHERE (node, jid, subid) IN
          (SELECT node, jid, subid FROM pubsub_subscription WHERE node = $1 LIMIT $2)",
         "DELETE FROM pubsub_item WHERE (node, id) IN (SELECT node, id FROM pubsub_item WHERE node = $1 LIMIT $2)",
     ] {
         let step = sqlx::query(sql).bind(node).bind(REMOVE_STEP_ROWS);
-        gone += lease.execute(step).await?;
-        if gone >= REMOVE_STEP_ROWS.unsigned_abs() {
-            return Ok(gone);
+        deleted += lease.execute(step).await?;
+        if deleted >= REMOVE_STEP_ROWS.unsigned_abs() {
+            return Ok(deleted);
         }
     }
     let sql = "DELETE FROM pubsub_node WHERE id = $1";
-    Ok(gone + lease.execute(sqlx::query(sql).bind(node)).await?)
+    Ok(deleted + lease.execute(sqlx::query(sql).bind(node)).await?)
 }
 
 pub(super) async fn publish_within(
@@ -215,13 +215,13 @@ pub(super) async fn publish_within(
         }
     }
     if let Some(news) = news {
-        tell(lease, node, &news.message).await?;
+        enqueue(lease, node, &news.message).await?;
         if let Some(retraction) = news
             .retraction
             .as_ref()
             .filter(|_| !outcome.trimmed.is_empty())
         {
-            tell(lease, node, &retraction(&outcome.trimmed)).await?;
+            enqueue(lease, node, &retraction(&outcome.trimmed)).await?;
         }
     }
     Ok(Some(outcome))
@@ -291,7 +291,7 @@ pub(super) async fn expire(
     limit: u32,
     now: Timestamp,
 ) -> Result<u64, Error> {
-    // The node is locked first, as by whoever publishes.
+    // Lock the node first, in the same order as `publish`.
     let sql = "SELECT e.seconds FROM pubsub_node n JOIN pubsub_expiry e ON e.node = n.id AND e.version = n.version
                WHERE n.id = $1 FOR UPDATE OF n";
     let seconds: Option<i64> = scalar(lease.optional(sqlx::query(sql).bind(node)).await?)?;
@@ -320,7 +320,7 @@ pub(super) async fn retract(
                ORDER BY w.place";
     let rows = lease.all(sqlx::query(sql).bind(node).bind(ids)).await?;
     if let Some(news) = news.filter(|_| !rows.is_empty()) {
-        tell(lease, node, news).await?;
+        enqueue(lease, node, news).await?;
     }
     rows.iter().map(|row| get(row, 0)).collect()
 }
@@ -335,14 +335,14 @@ pub(super) async fn purge(
         return Ok(0);
     }
     if let Some(news) = news {
-        tell(lease, node, news).await?;
+        enqueue(lease, node, news).await?;
     }
     let sql = "DELETE FROM pubsub_item WHERE node = $1";
     lease.execute(sqlx::query(sql).bind(node)).await
 }
 
 /// Binds a subscription's key ($1 to $3) and its other columns ($4 to $6).
-fn about<'q>(sql: &'static str, node: i64, new: &'q PubsubRelation) -> Statement<'q> {
+fn bind_subscription<'q>(sql: &'static str, node: i64, new: &'q PubsubRelation) -> Statement<'q> {
     sqlx::query(sql)
         .bind(node)
         .bind(&new.jid)
@@ -368,7 +368,7 @@ pub(super) async fn subscribe(
     }
     let sql = "INSERT INTO pubsub_subscription (node, jid, subid, state, options, ends_at, since)
                SELECT id, $2, $3, $4, $5, $6, item_seq FROM pubsub_node WHERE id = $1 ON CONFLICT DO NOTHING";
-    match lease.execute(about(sql, node, new)).await? {
+    match lease.execute(bind_subscription(sql, node, new)).await? {
         0 => Err(Error::Conflict("the pubsub subscription already exists")),
         _ => Ok(()),
     }
@@ -383,7 +383,10 @@ pub(super) async fn resubscribe(
     let sql = "UPDATE pubsub_subscription SET state = $4, options = $5, ends_at = $6
                WHERE node = $1 AND jid = $2 AND subid = $3 AND state = $7";
     Ok(lock_node(lease, service, node).await?
-        && lease.execute(about(sql, node, new).bind(state)).await? > 0)
+        && lease
+            .execute(bind_subscription(sql, node, new).bind(state))
+            .await?
+            > 0)
 }
 
 pub(super) async fn affiliate(

@@ -7,25 +7,25 @@ use super::pool::Lease;
 use super::pubsub::{NODE, node, relation};
 use super::pubsub_changes::remove_node_step;
 use super::{Postgres, get, scalar};
-use crate::pubsub_events::check_waiting;
+use crate::pubsub_events::check_pending_limits;
 use crate::{Error, PubsubEvent, PubsubEvents, PubsubRelation, PubsubUntold};
 
 /// Queues a notification for the node's subscribers. Returns `Full` if the queue is full.
-pub(super) async fn tell(lease: &mut Lease, node: i64, message: &[u8]) -> Result<(), Error> {
+pub(super) async fn enqueue(lease: &mut Lease, node: i64, message: &[u8]) -> Result<(), Error> {
     let sql = "SELECT count(*), coalesce(sum(octet_length(message)), 0)::bigint FROM pubsub_event WHERE node = $1";
     if let Some(row) = lease.optional(sqlx::query(sql).bind(node)).await? {
-        check_waiting((get(&row, 0)?, get(&row, 1)?))?;
+        check_pending_limits((get(&row, 0)?, get(&row, 1)?))?;
     }
     add_event(lease, node, message).await
 }
 
-/// The same, but drops the notification if the queue is full: the change matters more than its notification.
-pub(super) async fn tell_if_it_fits(
+/// Like [`enqueue`], but drops the notification if the queue is full: the change matters more than its notification.
+pub(super) async fn enqueue_or_drop(
     lease: &mut Lease,
     node: i64,
     message: &[u8],
 ) -> Result<(), Error> {
-    match tell(lease, node, message).await {
+    match enqueue(lease, node, message).await {
         Err(Error::Full(_)) => Ok(()),
         other => other,
     }
@@ -54,7 +54,7 @@ async fn complete_event(lease: &mut Lease, node: i64, seq: i64) -> Result<(), Er
 #[async_trait]
 impl PubsubEvents for Postgres {
     async fn pubsub_untold(&self, after: i64, limit: u32) -> Result<Vec<PubsubUntold>, Error> {
-        // From node to node by the index, however many events each has. '0' follows '/'.
+        // Skips from node to node in the index. The range on `service` matches the prefix `SERVICE/`, as '0' follows '/'.
         let sql = "WITH RECURSIVE untold (node) AS (
                        SELECT min(node) FROM pubsub_event WHERE node > $1 UNION ALL
                        SELECT (SELECT min(e.node) FROM pubsub_event e WHERE e.node > u.node)

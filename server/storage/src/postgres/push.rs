@@ -1,4 +1,4 @@
-//! XEP-0357 on PostgreSQL.
+//! XEP-0357 on PostgreSQL: push registrations, and *markers*, which record that a device may still need a notification.
 
 use async_trait::async_trait;
 
@@ -34,13 +34,13 @@ pub(super) fn add(builder: &mut Builder, markers: &[PushDue]) -> Result<(), Erro
         return Ok(());
     }
     let (accounts, devices, times, summaries) = columns(markers);
-    let places = [
+    let placeholders = [
         builder.add(accounts)?,
         builder.add(devices)?,
         builder.add(times)?,
         builder.add(summaries)?,
     ];
-    let sql = format!(mark!("{}"), places.join(", "));
+    let sql = format!(mark!("{}"), placeholders.join(", "));
     builder.parts.push(format!("marked AS ({sql})"));
     Ok(())
 }

@@ -9,7 +9,7 @@ use sqlx::AssertSqlSafe;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::archive::LAST_POSITION;
-use super::hosts::SILENT;
+use super::hosts::NO_RESPONSE;
 use super::pool::{Lease, Pool};
 use super::{get, scalar};
 use crate::{AccountId, Error, PoolState};
@@ -17,7 +17,7 @@ use crate::{AccountId, Error, PoolState};
 /// How long a query waits to learn whether the replica is up to date, and the round trips that this takes.
 const FRESHNESS_TIMEOUT: Duration = Duration::from_millis(500);
 const FRESHNESS_ROUND_TRIPS: u32 = 4;
-/// Between two checks; also how long queries avoid the replica after a failure.
+/// The interval between health checks, and how long queries avoid the replica after a failure.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The time that a check gives the replica to replay what the primary has just written.
 const REPLAY_TIME: Duration = Duration::from_secs(1);
@@ -32,7 +32,7 @@ pub(super) struct Replica {
     primary: Arc<Pool>,
     staleness_max: Duration,
     failed_at: Mutex<Option<Instant>>,
-    /// Why it is not used.
+    /// Why the replica is currently unusable.
     problem: Mutex<Option<String>>,
     is_monitored: AtomicBool,
 }
@@ -77,7 +77,7 @@ impl Replica {
             .await
             .ok()??;
         let (newest, written): (Option<i64>, String) = (get(&row, 0).ok()?, get(&row, 1).ok()?);
-        let asked = async {
+        let fresh_lease = async {
             let mut lease = self.pool.acquire().await?;
             let sql = format!("SELECT ({LAST_POSITION}) IS NOT DISTINCT FROM $4 AND {IS_FRESH}");
             let statement = sqlx::query(AssertSqlSafe(sql))
@@ -89,11 +89,11 @@ impl Replica {
             Ok::<_, Error>((is_fresh.flatten() == Some(true)).then_some(lease))
         };
         let limit = FRESHNESS_TIMEOUT + self.pool.extension(FRESHNESS_ROUND_TRIPS);
-        match timeout(limit, asked).await {
+        match timeout(limit, fresh_lease).await {
             Ok(Ok(lease)) => return lease,
             Ok(Err(error)) => self.fail(&error),
             Err(_) => self.fail(&Error::Unavailable(format!(
-                "{SILENT} within {} ms",
+                "{NO_RESPONSE} within {} ms",
                 limit.as_millis()
             ))),
         }
@@ -116,7 +116,7 @@ impl Replica {
     /// Why queries cannot use the replica now, if they cannot.
     ///
     /// # Errors
-    /// Those of the primary.
+    /// If the primary cannot be queried.
     pub(super) async fn check(&self) -> Result<Option<String>, Error> {
         let statement = sqlx::query("SELECT pg_current_wal_lsn()::text");
         let row = self.primary.acquire().await?.optional(statement).await?;

@@ -1,4 +1,4 @@
-//! XEP-0377 on PostgreSQL.
+//! XEP-0377: spam and abuse reports on PostgreSQL.
 
 use async_trait::async_trait;
 use sqlx::postgres::PgRow;

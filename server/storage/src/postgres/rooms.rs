@@ -79,7 +79,7 @@ async fn create(
     rooms_max: u32,
     now: Timestamp,
 ) -> Result<AccountId, Error> {
-    // Two rooms that one account makes must not both pass the count.
+    // Lock the owner, so that concurrent calls cannot exceed `rooms_max`.
     let lock = "SELECT pg_advisory_xact_lock(hashtextextended($1, 1))";
     lease.execute(sqlx::query(lock).bind(owner)).await?;
     let sql = "SELECT count(*) FROM room_affiliation a JOIN room r ON r.id = a.room
@@ -130,9 +130,9 @@ async fn change(
 ) -> Result<(), Error> {
     // A statement may change a row only once, so the last entry for each JID wins.
     let last: BTreeMap<_, _> = affiliations.iter().map(|new| (&new.jid, new)).collect();
-    let (gone, kept): (Vec<_>, Vec<_>) = last.into_values().partition(|new| new.is_none());
+    let (gone, upserts): (Vec<_>, Vec<_>) = last.into_values().partition(|new| new.is_none());
     let column = |of: fn(&RoomAffiliation) -> Option<&str>| -> Vec<_> {
-        kept.iter().map(|new| of(new)).collect()
+        upserts.iter().map(|new| of(new)).collect()
     };
     let sql = "WITH there AS (SELECT id FROM room WHERE id = $1 FOR NO KEY UPDATE),
                gone AS (DELETE FROM room_affiliation a USING there WHERE a.room = there.id AND a.jid = ANY ($2)),
@@ -151,12 +151,12 @@ async fn change(
         .bind(column(|new| Some(&new.hats)));
     lease.optional(statement).await?.ok_or(NO_ROOM)?;
     match settings {
-        Some(new) => set(lease, room, new).await,
+        Some(new) => store_settings(lease, room, new).await,
         None => Ok(()),
     }
 }
 
-async fn set(lease: &mut Lease, room: i64, new: &RoomSettings) -> Result<(), Error> {
+async fn store_settings(lease: &mut Lease, room: i64, new: &RoomSettings) -> Result<(), Error> {
     let sql =
         "UPDATE room SET config = $2, subject = $3, public = $4, persistent = $5 WHERE id = $1";
     let statement = sqlx::query(sql)
@@ -177,7 +177,7 @@ async fn set_vcard(
     let sql = "UPDATE room SET vcard = $2 WHERE id = $1 RETURNING id";
     let statement = sqlx::query(sql).bind(room).bind(vcard);
     lease.optional(statement).await?.ok_or(NO_ROOM)?;
-    set(lease, room, settings).await
+    store_settings(lease, room, settings).await
 }
 
 async fn destroy(lease: &mut Lease, room: i64, gone: Option<&RoomGone>) -> Result<bool, Error> {
@@ -251,8 +251,12 @@ impl Rooms for Postgres {
                        FROM room_gone WHERE service = $1 AND name = $2 AND until > $3";
             let statement = sqlx::query(sql).bind(service).bind(name).bind(now.0);
             let statement = statement.bind(RoomGone::owner_key(service, name));
-            let held = self.optional(statement).await?;
-            return Ok(held.as_ref().map(gone).transpose()?.map(RoomFound::Gone));
+            let reserved = self.optional(statement).await?;
+            return Ok(reserved
+                .as_ref()
+                .map(gone)
+                .transpose()?
+                .map(RoomFound::Gone));
         };
         let sql = "SELECT jid, affiliation, nick, reason, hats FROM room_affiliation WHERE room = $1 ORDER BY jid";
         let rows = self.all(sqlx::query(sql).bind(room.id.0)).await?;

@@ -1,4 +1,4 @@
-//! RFC 6121 §2 on PostgreSQL.
+//! RFC 6121 §2: rosters and pending subscription requests on PostgreSQL.
 
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
@@ -69,7 +69,7 @@ async fn next_version(lease: &mut Lease, account: AccountId) -> Result<i64, Erro
 #[async_trait]
 impl Roster for Postgres {
     async fn roster_items(&self, account: AccountId) -> Result<RosterSnapshot, Error> {
-        // The version comes with the items: a roster and its version must be of one moment.
+        // One statement reads the items and the version, so that they are consistent.
         let sql = "SELECT r.jid, r.name, r.contact_groups, r.subscription, r.ask, r.approved, r.hidden, r.version,
                    r.shared, a.roster_version FROM account a LEFT JOIN roster r ON r.account = a.id WHERE a.id = $1 ORDER BY r.jid";
         let rows = self.all(sqlx::query(sql).bind(account.0)).await?;

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use sqlx::postgres::PgRow;
 
 use super::{Postgres, get};
-use crate::codec::{decode_watermark, told_by_newest_row};
+use crate::codec::{decode_watermark, newest_row_watermark};
 use crate::values::{joined, split};
 use crate::{AccountId, Error, SavedSession, SavedSessions, SessionRecord, Timestamp, Watermark};
 
@@ -51,7 +51,7 @@ impl SavedSessions for Postgres {
             "WITH taken AS (DELETE FROM saved_session WHERE id = ANY($1)
              RETURNING id, account, state, expires_at)
              SELECT t.id, t.account, t.state, t.expires_at, coalesce(greatest(o.acked_up_to, ",
-            told_by_newest_row!(),
+            newest_row_watermark!(),
             "), 0), coalesce(o.acked_above, '')
              FROM taken t LEFT JOIN archive_owner o ON o.owner = t.account ORDER BY t.id"
         );
@@ -74,18 +74,21 @@ impl SavedSessions for Postgres {
                    INSERT INTO session_record (account, resource, bare, directed)
                    SELECT * FROM unnest($1::bigint[], $2::text[], $3::text[], $4::text[])
                    ON CONFLICT (account, resource) DO UPDATE SET directed = excluded.directed";
-        let accounts =
-            |all: &[SessionRecord]| all.iter().map(|one| one.account.0).collect::<Vec<_>>();
+        let accounts = |all: &[SessionRecord]| {
+            all.iter()
+                .map(|record| record.account.0)
+                .collect::<Vec<_>>()
+        };
         let texts = |all: &[SessionRecord], of: fn(&SessionRecord) -> String| {
             all.iter().map(of).collect::<Vec<_>>()
         };
         let statement = sqlx::query(sql)
             .bind(accounts(kept))
-            .bind(texts(kept, |one| one.resource.clone()))
-            .bind(texts(kept, |one| one.bare.clone()))
-            .bind(texts(kept, |one| joined(&one.directed)))
+            .bind(texts(kept, |record| record.resource.clone()))
+            .bind(texts(kept, |record| record.bare.clone()))
+            .bind(texts(kept, |record| joined(&record.directed)))
             .bind(accounts(removed))
-            .bind(texts(removed, |one| one.resource.clone()));
+            .bind(texts(removed, |record| record.resource.clone()));
         self.write(statement).await.map(drop)
     }
 

@@ -6,22 +6,22 @@ use std::collections::BTreeMap;
 use sqlx::Arguments;
 use sqlx::postgres::PgArguments;
 
-use super::outbox::{self, Cleared};
+use super::outbox::{self, ClearedCache};
 use crate::codec::{encode_flags, encode_ranges, searchable};
 use crate::packing::pack;
 use crate::words::joined_words;
 use crate::{Commit, Error, Position, Timestamp};
 
-/// Where a batch's rows go.
-pub(super) struct Places {
-    /// `None`: no such owner.
+/// The positions and message ids assigned to a batch.
+pub(super) struct Allocation {
+    /// Each row's position and time, or `None` if its owner does not exist.
     pub rows: Vec<Option<(Position, Timestamp)>>,
     /// The first message's id; the others follow.
     pub first_message: i64,
 }
 
 pub(super) struct Builder {
-    /// Each a part of the `WITH`.
+    /// The clauses of the `WITH`.
     pub parts: Vec<String>,
     arguments: PgArguments,
 }
@@ -42,8 +42,8 @@ impl Builder {
 /// The statement and its values. `None`: nothing to write.
 pub(super) fn build(
     batch: &Commit,
-    places: &Places,
-    cleared: &Cleared,
+    places: &Allocation,
+    cleared: &ClearedCache,
 ) -> Result<Option<(String, PgArguments)>, Error> {
     let mut builder = Builder {
         parts: Vec::new(),
@@ -91,11 +91,11 @@ struct Columns<'b> {
     own: Vec<Option<&'b [u8]>>,
     unpacked_size: Vec<Option<i32>>,
     words: Vec<Option<&'b str>>,
-    /// Rows that refer to each message.
+    /// The number of rows that refer to each message.
     owners_of: Vec<i16>,
 }
 
-/// A message as compact rows have it.
+/// A message in the form for compact rows, which contain their own compressed stanza and search words.
 struct Packed {
     bytes: Vec<u8>,
     unpacked_size: i32,
@@ -122,7 +122,7 @@ fn pack_messages(batch: &Commit) -> Vec<Option<Packed>> {
 /// `packed` is empty unless the rows are compact.
 fn columns<'b>(
     batch: &'b Commit,
-    places: &Places,
+    places: &Allocation,
     packed: &'b [Option<Packed>],
 ) -> Result<Columns<'b>, Error> {
     let mut columns = Columns {
@@ -157,9 +157,9 @@ fn columns<'b>(
     Ok(columns)
 }
 
-fn add_rows(builder: &mut Builder, batch: &Commit, places: &Places) -> Result<(), Error> {
-    // Past months have no partitions, so imported history goes to that of copies. It is not compact, because it can be added
-    // below rows that the search index already covers.
+fn add_rows(builder: &mut Builder, batch: &Commit, places: &Allocation) -> Result<(), Error> {
+    // Past months have no partitions, so imported history goes to the partition for copied rows. It is not compact, because it
+    // can be added below rows that the search index already covers.
     let first = places.rows.iter().flatten().next();
     let is_history = first.is_some_and(|(pos, _)| pos.is_imported());
     let packed = if batch.is_compact && !is_history {
@@ -240,7 +240,7 @@ fn add_messages(
     Ok(())
 }
 
-fn add_texts(builder: &mut Builder, batch: &Commit, places: &Places) -> Result<(), Error> {
+fn add_texts(builder: &mut Builder, batch: &Commit, places: &Allocation) -> Result<(), Error> {
     let contents = searchable(batch, &places.rows);
     let (message, content): (Vec<_>, Vec<_>) = (places.first_message..)
         .zip(contents)
@@ -304,8 +304,8 @@ fn add_resend_keys(builder: &mut Builder, batch: &Commit) -> Result<(), Error> {
     Ok(())
 }
 
-/// The rows get bytes of their own, and each message has so many owners less. Their blocks in the search index lose
-/// their hashes, which reveal words. The rows are locked first, as by retention, to avoid deadlocks with it.
+/// Replaces the stanzas of rows with tombstones, and decrements the reference counts of their shared messages. Clears the hashes
+/// of their search index blocks, which reveal words. Locks the rows first, as retention does, to avoid deadlocks with it.
 fn add_tombstones(builder: &mut Builder, batch: &Commit) -> Result<(), Error> {
     if batch.tombstones.is_empty() {
         return Ok(());

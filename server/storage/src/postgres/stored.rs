@@ -8,11 +8,14 @@ use sqlx::{AssertSqlSafe, Row};
 use super::NOW_US;
 use super::connection::error;
 use crate::clock_steps::{self, ClockSteps};
-use crate::heads::{Head, Heads, SetBack};
+use crate::heads::{BackwardStep, Head, Heads};
 use crate::{AccountId, Commit, Error, Position};
 
 /// Records a backward clock step for searches by time. This must happen before the rows are stored.
-pub(super) async fn note_step(connection: &mut PgConnection, step: SetBack) -> Result<(), Error> {
+pub(super) async fn record_clock_step(
+    connection: &mut PgConnection,
+    step: BackwardStep,
+) -> Result<(), Error> {
     let stored = sqlx::query("SELECT value FROM meta WHERE key = $1")
         .bind(clock_steps::KEY)
         .fetch_optional(&mut *connection)
@@ -37,8 +40,8 @@ pub(super) async fn note_step(connection: &mut PgConnection, step: SetBack) -> R
 /// `unpack-archive.sql` deletes the record of [`note_compact`], and then watches for longer than this for new compact rows.
 const COMPACT_NOTE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Before compact rows are written, records that there are some, so that 5b4d526 refuses to start (migration 32). As in
-/// [`load_heads`], this need not wait for the disk.
+/// Before compact rows are written, records that there are some, so that the old build 5b4d526 refuses to start (migration 32).
+/// As in [`load_heads`], this need not wait for the disk.
 pub(super) async fn note_compact(
     connection: &mut PgConnection,
     heads: &mut Heads,
@@ -91,7 +94,7 @@ pub(super) async fn load_heads(
         .fetch_all(&mut *connection)
         .await
         .map_err(error)?;
-    let (mut known, mut behind, mut told) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut known, mut outdated, mut watermarks) = (Vec::new(), Vec::new(), Vec::new());
     for row in rows {
         let owner = row.try_get(0).map_err(error)?;
         let head = Head {
@@ -100,17 +103,17 @@ pub(super) async fn load_heads(
         };
         known.push((AccountId(owner), head));
         if let Some(acked) = row.try_get::<Option<i64>, _>(3).map_err(error)? {
-            behind.push(owner);
-            told.push(acked);
+            outdated.push(owner);
+            watermarks.push(acked);
         }
     }
-    if !behind.is_empty() {
+    if !outdated.is_empty() {
         sqlx::query(
             "UPDATE archive_owner o SET acked_up_to = u.acked FROM unnest($1::bigint[], $2::bigint[]) u (owner, acked)
              WHERE o.owner = u.owner",
         )
-        .bind(behind)
-        .bind(told)
+        .bind(outdated)
+        .bind(watermarks)
         .execute(connection)
         .await
         .map_err(error)?;
@@ -130,7 +133,7 @@ pub(super) enum Probe {
 }
 
 impl Probe {
-    /// `None`: what the commit wrote may be written again.
+    /// Picks a row of the batch. `None` if it adds no archive or outbox row, and so can safely be written again.
     pub(super) fn of(batch: &Commit, positions: &[Position]) -> Option<Probe> {
         let archived = batch.rows.iter().zip(positions).find(|(_, pos)| pos.0 > 0);
         let archived = archived.map(|(row, pos)| Probe::Archive(row.owner, *pos));
@@ -139,7 +142,7 @@ impl Probe {
 }
 
 /// Whether the row exists. If so, it is as durable as a normal commit when this returns.
-pub(super) async fn look_up(connection: &mut PgConnection, probe: Probe) -> Result<bool, Error> {
+pub(super) async fn is_stored(connection: &mut PgConnection, probe: Probe) -> Result<bool, Error> {
     let found = match probe {
         Probe::Archive(owner, pos) => {
             sqlx::query("SELECT EXISTS (SELECT 1 FROM archive WHERE owner = $1 AND pos = $2)")
@@ -151,10 +154,10 @@ pub(super) async fn look_up(connection: &mut PgConnection, probe: Probe) -> Resu
         }
     };
     let row = found.fetch_one(&mut *connection).await.map_err(error)?;
-    let there: bool = row.try_get(0).map_err(error)?;
-    if there {
-        // The lost commit may still have waited for its standby. A commit of ours comes after it in the log: when this one
-        // is acknowledged, so is that.
+    let exists: bool = row.try_get(0).map_err(error)?;
+    if exists {
+        // The interrupted commit may not have reached the standby yet. This write follows it in the WAL, so both are replicated
+        // once this one is acknowledged.
         sqlx::query(
             "INSERT INTO meta (key, value) VALUES ('writer_barrier', int8send(txid_current()))
              ON CONFLICT (key) DO UPDATE SET value = excluded.value",
@@ -163,5 +166,5 @@ pub(super) async fn look_up(connection: &mut PgConnection, probe: Probe) -> Resu
         .await
         .map_err(error)?;
     }
-    Ok(there)
+    Ok(exists)
 }

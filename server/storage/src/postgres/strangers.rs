@@ -1,11 +1,13 @@
-//! The strangers of accounts on PostgreSQL.
+//! Spam limits on PostgreSQL: counts each *approach*, an account's attempt to write to a *stranger* (a non-contact).
 
 use async_trait::async_trait;
 use sqlx::postgres::PgRow;
 
 use super::pool::{Lease, Statement};
 use super::{Postgres, get};
-use crate::strangers::{ADD_MESSAGE, COUNTS, Counts, LIST, MARK, PUT, SHARES, Write, window_start};
+use crate::strangers::{
+    ADD_MESSAGE, COUNTS, Counts, LIST, PUT, SET_LIMITED_AT, SHARES, Write, window_start,
+};
 use crate::tables::check_key;
 use crate::{AccountId, Approach, Approached, Error, StrangerShare, Strangers, Timestamp};
 
@@ -14,13 +16,13 @@ const SWEEP: &str = "DELETE FROM stranger WHERE (account, jid) IN
     (SELECT account, jid FROM stranger WHERE at < $1 ORDER BY at LIMIT 100 FOR UPDATE SKIP LOCKED)";
 
 /// Starts a statement whose first parameters are the account and the stranger.
-fn about<'a>(sql: &'static str, approach: &'a Approach) -> Statement<'a> {
+fn bind_parties<'a>(sql: &'static str, approach: &'a Approach) -> Statement<'a> {
     let statement = sqlx::query(sql).bind(approach.account.0);
     statement.bind(&approach.stranger)
 }
 
 fn counts(approach: &Approach) -> Statement<'_> {
-    let statement = about(COUNTS, approach).bind(&approach.host);
+    let statement = bind_parties(COUNTS, approach).bind(&approach.host);
     statement.bind(approach.since())
 }
 
@@ -48,16 +50,18 @@ async fn count(lease: &mut Lease, approach: &Approach) -> Result<Approached, Err
     match write {
         Write::Nothing => {}
         Write::Put { state, messages } => {
-            let put = about(PUT, approach).bind(&approach.host).bind(now);
+            let put = bind_parties(PUT, approach).bind(&approach.host).bind(now);
             lease.execute(put.bind(state).bind(messages)).await?;
             let sweep = sqlx::query(SWEEP).bind(approach.expired());
             lease.execute(sweep).await?;
         }
         Write::AddMessage => {
-            lease.execute(about(ADD_MESSAGE, approach)).await?;
+            lease.execute(bind_parties(ADD_MESSAGE, approach)).await?;
         }
-        Write::Mark => {
-            let mark = sqlx::query(MARK).bind(approach.account.0).bind(now);
+        Write::SetLimitedAt => {
+            let mark = sqlx::query(SET_LIMITED_AT)
+                .bind(approach.account.0)
+                .bind(now);
             lease.execute(mark).await?;
         }
     }

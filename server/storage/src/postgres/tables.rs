@@ -7,7 +7,7 @@ use super::pool::Lease;
 use super::{get, ids, scalar};
 use crate::tables::{
     BATCH_BYTES, BATCH_ROWS, Cell, ColumnType, SEQUENCES, TABLES, Table, key_names, names,
-    names_among, row_digest,
+    row_digest, select_list,
 };
 use crate::{Error, Progress, TableCount};
 
@@ -36,7 +36,7 @@ fn cells(row: &PgRow, table: &Table, count: usize) -> Result<Vec<Cell>, Error> {
         .collect()
 }
 
-/// The columns, integers of every width as the widest.
+/// The SELECT list of the first `count` columns, with all integers cast to `bigint`.
 fn selected(table: &Table, count: usize) -> String {
     let column = |(name, kind): &(&str, ColumnType)| match kind {
         ColumnType::Integer => format!("{name}::bigint"),
@@ -57,41 +57,43 @@ pub(crate) async fn batch(
     table: &Table,
     after: Option<&[Cell]>,
 ) -> Result<Vec<Vec<Cell>>, Error> {
-    let there = "SELECT attname::text FROM pg_attribute
+    let existing = "SELECT attname::text FROM pg_attribute
                  WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped";
-    let there = lease.all(sqlx::query(there).bind(table.name)).await?;
-    let there: Vec<String> = there
+    let existing = lease.all(sqlx::query(existing).bind(table.name)).await?;
+    let existing: Vec<String> = existing
         .iter()
         .map(|row| get(row, 0))
         .collect::<Result<_, _>>()?;
-    if there.is_empty() {
+    if existing.is_empty() {
         return Ok(Vec::new());
     }
     let key = key_names(table);
     let mut arguments = PgArguments::default();
-    let mut places = Vec::new();
+    let mut placeholders = Vec::new();
     for cell in after.unwrap_or_default().iter().take(table.key) {
         add(&mut arguments, cell)?;
-        places.push(format!("${}", arguments.len()));
+        placeholders.push(format!("${}", arguments.len()));
     }
-    let condition = if places.is_empty() {
+    let condition = if placeholders.is_empty() {
         String::new()
     } else {
-        format!("WHERE ({key}) > ({})", places.join(", "))
+        format!("WHERE ({key}) > ({})", placeholders.join(", "))
     };
     let selected = selected(table, table.columns.len());
     let sizes = table
         .columns
         .iter()
-        .filter(|(name, kind)| *kind != ColumnType::Integer && there.iter().any(|one| one == name))
+        .filter(|(name, kind)| {
+            *kind != ColumnType::Integer && existing.iter().any(|one| one == name)
+        })
         .map(|(name, _)| format!("+ coalesce(octet_length({name}), 0)::bigint"))
         .collect::<String>();
-    // Sizes are known without reading what is large; only what fits is read and sent.
+    // The sizes are computed first, so that only the rows that fit in the batch are read.
     let sql = format!(
         "SELECT {selected} FROM (SELECT s.*, sum(batch_size) OVER (ORDER BY {key}) AS batch_total FROM
          (SELECT {}, 0::bigint {sizes} AS batch_size FROM {} {condition} ORDER BY {key} LIMIT {BATCH_ROWS}) s) w
          WHERE batch_total - batch_size < {BATCH_BYTES} ORDER BY {key}",
-        names_among(table, &there, "bytea"),
+        select_list(table, &existing, "bytea"),
         table.name
     );
     let rows = lease
@@ -102,29 +104,29 @@ pub(crate) async fn batch(
         .collect()
 }
 
-/// Whether a row with this row's key is there.
+/// Whether the table has a row with the same primary key.
 pub(crate) async fn has(lease: &mut Lease, table: &Table, row: &[Cell]) -> Result<bool, Error> {
     let mut arguments = PgArguments::default();
-    let mut places = Vec::new();
+    let mut placeholders = Vec::new();
     for cell in &row[..table.key] {
         // PostgreSQL cannot store NUL in text, so no such row exists.
         if matches!(cell, Cell::Text(text) if text.contains('\0')) {
             return Ok(false);
         }
         add(&mut arguments, cell)?;
-        places.push(format!("${}", arguments.len()));
+        placeholders.push(format!("${}", arguments.len()));
     }
     let sql = format!(
         "SELECT EXISTS (SELECT 1 FROM {} WHERE ({}) = ({}))",
         table.name,
         key_names(table),
-        places.join(", ")
+        placeholders.join(", ")
     );
     let row = lease.optional(sqlx::query_with(AssertSqlSafe(sql), arguments));
     Ok(scalar(row.await?)?.unwrap_or(false))
 }
 
-/// The greatest key that is there.
+/// The greatest primary key in the table.
 pub(crate) async fn last_key(lease: &mut Lease, table: &Table) -> Result<Option<Vec<Cell>>, Error> {
     let order = key_names(table)
         .split(", ")
@@ -187,8 +189,8 @@ pub(crate) async fn write(
         }
         .map_err(|e| Error::Other(e.to_string()))?;
     }
-    let places: Vec<_> = (1..=table.columns.len()).map(|n| format!("${n}")).collect();
-    // Only the server's own values are there before a copy, and may be written twice.
+    let placeholders: Vec<_> = (1..=table.columns.len()).map(|n| format!("${n}")).collect();
+    // Only `meta` can have rows before a copy, and those are overwritten.
     let conflict = if table.name == "meta" {
         "ON CONFLICT (key) DO UPDATE SET value = excluded.value"
     } else {
@@ -202,7 +204,7 @@ pub(crate) async fn write(
     let sql = format!(
         "INSERT INTO {} ({columns}{month}) SELECT {columns}{of_month} FROM unnest({}) u ({columns}) {conflict}",
         table.name,
-        places.join(", ")
+        placeholders.join(", ")
     );
     lease
         .execute(sqlx::query_with(AssertSqlSafe(sql), arguments))
@@ -210,13 +212,13 @@ pub(crate) async fn write(
         .map(drop)
 }
 
-/// An upper bound of the ids ever given in each table whose ids are never given again.
+/// For each table in [`SEQUENCES`], an upper bound of the ids that were ever issued.
 pub(crate) async fn sequences(lease: &mut Lease) -> Result<Vec<i64>, Error> {
     let mut greatest = Vec::new();
     for table in SEQUENCES {
-        // An older version did not have all of them.
-        let there = sqlx::query("SELECT to_regclass($1) IS NOT NULL").bind(table);
-        if scalar::<bool>(lease.optional(there).await?)? != Some(true) {
+        // An older schema may lack the table.
+        let existing = sqlx::query("SELECT to_regclass($1) IS NOT NULL").bind(table);
+        if scalar::<bool>(lease.optional(existing).await?)? != Some(true) {
             greatest.push(0);
             continue;
         }
@@ -230,7 +232,7 @@ pub(crate) async fn sequences(lease: &mut Lease) -> Result<Vec<i64>, Error> {
     Ok(greatest)
 }
 
-/// Ids from now on are above these, and above those of the messages and hook events that are there.
+/// Advances the id sequences past `greatest`, and past the ids of the stored messages and hook events.
 pub(crate) async fn set_sequences(lease: &mut Lease, greatest: &[i64]) -> Result<(), Error> {
     for (table, greatest) in SEQUENCES.iter().zip(greatest) {
         // Never go below a sequence's start: room ids start above account ids.
@@ -253,8 +255,8 @@ pub(crate) async fn set_sequences(lease: &mut Lease, greatest: &[i64]) -> Result
 pub(crate) async fn row_total(lease: &mut Lease) -> Result<u64, Error> {
     let mut total = 0;
     for table in TABLES {
-        let there = sqlx::query("SELECT to_regclass($1) IS NOT NULL").bind(table.name);
-        if scalar::<bool>(lease.optional(there).await?)? == Some(true) {
+        let existing = sqlx::query("SELECT to_regclass($1) IS NOT NULL").bind(table.name);
+        if scalar::<bool>(lease.optional(existing).await?)? == Some(true) {
             let sql = format!("SELECT count(*) FROM {}", table.name);
             let row = lease.optional(sqlx::query(AssertSqlSafe(sql))).await?;
             total += scalar::<i64>(row)?.unwrap_or(0).unsigned_abs();

@@ -31,7 +31,7 @@ async fn store(
     reservation: Reservation,
     events: &[HookEvent],
 ) -> Result<Allowance, Error> {
-    // All transfers share the server's counter, so they take turns anyway.
+    // One global lock is enough, because all transfers update the server's counter anyway.
     let lock = "SELECT pg_advisory_xact_lock(hashtextextended('transfer_usage', 2))";
     lease.execute(sqlx::query(lock)).await?;
     let mut stored = Stored {

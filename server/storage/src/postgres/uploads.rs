@@ -6,7 +6,7 @@ use sqlx::postgres::PgRow;
 use super::pool::{Lease, Statement};
 use super::{Postgres, get, scalar};
 use crate::codec::decode_purpose;
-use crate::uploads::{DAY, STEP_ROWS, check_room};
+use crate::uploads::{DAY, STEP_ROWS, check_account_quota};
 use crate::{
     AccountId, Error, HOST_UPLOADS, Reserved, Timestamp, UPLOAD_SLOT_SECONDS, Upload, UploadLimits,
     Uploads,
@@ -41,7 +41,7 @@ fn host_bytes(host: &str, now: Timestamp) -> Statement<'_> {
     sqlx::query(sql).bind(host).bind(now.0).bind(open.0)
 }
 
-/// The lock makes each upload of the host count those before it.
+/// Checks the host's quota under a lock, so that concurrent uploads cannot exceed it.
 async fn check_host_quota(lease: &mut Lease, upload: &Upload, max: u64) -> Result<(), Error> {
     let sql = "SELECT 1 FROM host_size WHERE host = $1 FOR UPDATE";
     lease.optional(sqlx::query(sql).bind(&upload.host)).await?;
@@ -82,8 +82,8 @@ async fn reserve(
         .bind(account)
         .bind(upload.made_at.0)
         .bind(upload.made_at.minus_seconds(UPLOAD_SLOT_SECONDS).0);
-    if let Some(room) = lease.optional(statement).await? {
-        check_room(upload, limits, get(&room, 0)?, get(&room, 1)?)?;
+    if let Some(usage) = lease.optional(statement).await? {
+        check_account_quota(upload, limits, get(&usage, 0)?, get(&usage, 1)?)?;
     }
     if let Some(max) = limits.host_bytes_max {
         check_host_quota(lease, upload, max).await?;
@@ -111,8 +111,8 @@ async fn store(
     bytes_max: i64,
     now: Timestamp,
 ) -> Result<bool, Error> {
-    let whose = "SELECT account FROM upload WHERE id = $1";
-    let Some(account) = scalar(lease.optional(sqlx::query(whose).bind(id)).await?)? else {
+    let owner_sql = "SELECT account FROM upload WHERE id = $1";
+    let Some(account) = scalar(lease.optional(sqlx::query(owner_sql).bind(id)).await?)? else {
         return Ok(false);
     };
     if !lock(lease, account).await? {

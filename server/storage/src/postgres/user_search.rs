@@ -1,4 +1,4 @@
-//! XEP-0055 on PostgreSQL.
+//! XEP-0055: the user search on PostgreSQL.
 
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;

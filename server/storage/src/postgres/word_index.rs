@@ -1,5 +1,5 @@
-//! The search index of compact rows. An owner's rows are divided into consecutive blocks, and one row of `archive_words` has the
-//! hashes of the words in a block.
+//! The search index of compact archive rows, which contain their own stanza and words. An owner's rows are divided into
+//! consecutive blocks, and one row of `archive_words` has the hashes of the words in a block.
 //!
 //! Blocks are written in the background, so a commit updates no search index. The index only lets a search skip rows: rows above
 //! the last block, and those of a block without hashes, are read directly. A job that is lost therefore costs only time.
@@ -148,7 +148,7 @@ async fn extend(pool: &Arc<Pool>, owner: AccountId, up_to: Position) -> Result<(
                 .bind(after_pos)
                 .bind(last_pos)
         } else {
-            // The owner's previous home may be writing the same block.
+            // The cluster member that served this owner before may be writing the same block.
             let sql = "INSERT INTO archive_words (owner, after_pos, last_pos, hashes)
                        SELECT owner, $2, $3, $4 FROM archive_owner WHERE owner = $1 ON CONFLICT DO NOTHING";
             let insert = sqlx::query(sql).bind(owner.0).bind(indexed);
@@ -160,7 +160,7 @@ async fn extend(pool: &Arc<Pool>, owner: AccountId, up_to: Position) -> Result<(
     }
 }
 
-/// A tombstone's commit has removed the hashes of its block, unless the block was being written just then.
+/// Recomputes the blocks that contain these tombstones. Their commit cleared the hashes, unless a block was being written then.
 async fn rebuild(pool: &Arc<Pool>, mut rows: Vec<(AccountId, Position)>) -> Result<(), Error> {
     rows.sort_unstable_by_key(|(owner, pos)| (owner.0, pos.0));
     let mut rebuilt = (0, 0);
@@ -176,7 +176,7 @@ async fn rebuild(pool: &Arc<Pool>, mut rows: Vec<(AccountId, Position)>) -> Resu
             continue;
         };
         let (after_pos, last_pos): (i64, i64) = (get(&block, 0)?, get(&block, 1)?);
-        // These rows have fitted into the block before.
+        // These rows fitted into one block before, so one read returns them all.
         let rows = read(&mut lease, owner, (after_pos, last_pos), true).await?;
         let sql = "UPDATE archive_words SET hashes = $3 WHERE owner = $1 AND after_pos = $2";
         let update = sqlx::query(sql).bind(owner.0).bind(after_pos);

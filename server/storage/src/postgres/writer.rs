@@ -17,11 +17,11 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout_at};
 
 use super::connection::{Setup, commit_error, error};
-use super::hosts::Place;
+use super::hosts::PrimaryWatch;
 use super::lock;
-use super::outbox::Cleared;
-use super::statement::{self, Places};
-use super::stored::{Probe, load_heads, look_up, note_compact, note_step};
+use super::outbox::ClearedCache;
+use super::statement::{self, Allocation};
+use super::stored::{Probe, is_stored, load_heads, note_compact, record_clock_step};
 use super::writer_lock::{Locked, Locker, Locking, TakenBy};
 use crate::heads::Heads;
 use crate::ledger::CommitLedger;
@@ -32,7 +32,7 @@ const QUEUE_COMMITS_MAX: usize = 1024;
 /// Message ids are reserved from the sequence in blocks of this size.
 pub(super) const BLOCK_MESSAGES: i64 = 65_536;
 /// The delay between attempts to reach the database.
-const RETRY: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Round trips of the first commit on a connection, with a margin.
 const COMMIT_ROUND_TRIPS: u32 = 8;
@@ -91,7 +91,7 @@ impl Writer {
         let (connected, waiting) = (Arc::<AtomicU32>::default(), Arc::<AtomicU32>::default());
         let (taken_by, problem) = (TakenBy::default(), Problem::default());
         let task = Task {
-            lock: if setup.is_members() {
+            lock: if setup.is_member() {
                 setup.run().map_or(lock::ARCHIVES, lock::writer)
             } else {
                 lock::DATABASE
@@ -100,14 +100,14 @@ impl Writer {
             ledger: ledger.clone(),
             connected: connected.clone(),
             connection: None,
-            place: Place::default(),
+            server: PrimaryWatch::default(),
             claimed: false,
             taken_by: taken_by.clone(),
             problem: problem.clone(),
             locking: None,
             backend: 0,
             heads: Heads::default(),
-            cleared: Cleared::default(),
+            cleared: ClearedCache::default(),
             next_message: 0,
             block_end: 0,
             open: None,
@@ -157,11 +157,11 @@ impl Writer {
     }
 
     pub(crate) fn resolve(&self, unknown: &Unknown) -> Result<Option<Vec<Position>>, Error> {
-        let fate = self.ledger.lock().ask(unknown.ticket);
+        let outcome = self.ledger.lock().ask(unknown.ticket);
         // A fenced member never learns the outcome; only its successor does.
-        match &fate {
-            Err(Error::Unavailable(_)) => self.setup.check_fence().and(fate),
-            _ => fate,
+        match &outcome {
+            Err(Error::Unavailable(_)) => self.setup.check_fence().and(outcome),
+            _ => outcome,
         }
     }
 
@@ -214,13 +214,13 @@ impl Writer {
         drop(self.sender.lock().take());
         let task = self.task.lock().take();
         if let Some(task) = task {
-            drop(tokio::time::timeout(self.deadline + RETRY, task).await);
+            drop(tokio::time::timeout(self.deadline + RETRY_DELAY, task).await);
         }
     }
 }
 
 /// A commit whose outcome is unknown.
-struct Open {
+struct Unresolved {
     ticket: u64,
     positions: Vec<Position>,
     /// The row that shows whether the commit succeeded. `None` if the batch can safely be written again.
@@ -233,7 +233,7 @@ enum Attempt {
     /// Nothing was stored, and a retry would not help.
     Failed(Error),
     /// Retry: the commit failed, or its outcome is unknown (then `Task::open` is set).
-    Again(Error),
+    Retry(Error),
 }
 
 struct Task {
@@ -244,7 +244,7 @@ struct Task {
     /// The connection attempt in progress.
     locking: Option<Locking>,
     /// The database server of the most recent connection.
-    place: Place,
+    server: PrimaryWatch,
     /// This server has claimed the database, and keeps the lock even while idle.
     claimed: bool,
     taken_by: TakenBy,
@@ -254,10 +254,10 @@ struct Task {
     /// The key of this writer's advisory lock.
     lock: i32,
     heads: Heads,
-    cleared: Cleared,
+    cleared: ClearedCache,
     next_message: i64,
     block_end: i64,
-    open: Option<Open>,
+    open: Option<Unresolved>,
 }
 
 impl Task {
@@ -293,7 +293,7 @@ impl Task {
         self.locking = None;
         *self.problem.lock() = None;
         if let Some(connection) = self.connection.take() {
-            drop(tokio::time::timeout(RETRY * 10, connection.close()).await);
+            drop(tokio::time::timeout(RETRY_DELAY * 10, connection.close()).await);
         }
         self.disconnect();
     }
@@ -313,7 +313,7 @@ impl Task {
     async fn next(&mut self, receiver: &mut mpsc::Receiver<Request>) -> Option<Request> {
         loop {
             let interval = match &self.open {
-                Some(_) => RETRY,
+                Some(_) => RETRY_DELAY,
                 _ if !self.claimed && self.connection.is_none() => {
                     self.locking = None;
                     return receiver.recv().await;
@@ -323,20 +323,20 @@ impl Task {
             if let Ok(request) = tokio::time::timeout(interval, receiver.recv()).await {
                 return request;
             }
-            if !self.place.is_current() {
+            if !self.server.is_current() {
                 self.disconnect();
             }
             if !self.claimed && self.open.is_none() {
                 continue;
             }
             let deadline = || Instant::now() + IDLE_CHECK_TIMEOUT;
-            if self.ready(deadline()).await.is_err() || !self.lives(deadline()).await {
+            if self.ready(deadline()).await.is_err() || !self.is_alive(deadline()).await {
                 self.disconnect();
             }
         }
     }
 
-    async fn lives(&mut self, deadline: Instant) -> bool {
+    async fn is_alive(&mut self, deadline: Instant) -> bool {
         let Some(connection) = &mut self.connection else {
             return false;
         };
@@ -349,7 +349,7 @@ impl Task {
         ticket: u64,
         deadline: Instant,
     ) -> Result<Vec<Position>, CommitError> {
-        if self.setup.is_members() && !self.claimed {
+        if self.setup.is_member() && !self.claimed {
             // Taking the lock now would block the member that owns these archives.
             return Err(Error::Unavailable(
                 "this member does not hold the archive writer's lock".into(),
@@ -360,12 +360,12 @@ impl Task {
             let failure = match self.attempt(batch, ticket, deadline).await {
                 Attempt::Done(positions) => return Ok(positions),
                 Attempt::Failed(failure) => return Err(failure.into()),
-                Attempt::Again(failure) => failure,
+                Attempt::Retry(failure) => failure,
             };
             self.disconnect();
             let is_dead = failure == Error::Fenced;
-            if !is_dead && Instant::now() + RETRY < deadline {
-                tokio::time::sleep(RETRY).await;
+            if !is_dead && Instant::now() + RETRY_DELAY < deadline {
+                tokio::time::sleep(RETRY_DELAY).await;
                 continue;
             }
             if self.open.as_ref().is_some_and(|open| open.ticket == ticket) {
@@ -387,18 +387,18 @@ impl Task {
                 }
             }
             Ok(_) => {}
-            Err(failure) => return Attempt::Again(failure),
+            Err(failure) => return Attempt::Retry(failure),
         }
         let deadline = deadline + self.setup.latency().extension(COMMIT_ROUND_TRIPS);
-        let place = self.place.clone();
-        let places = match place.answer(deadline, Box::pin(self.places(batch))).await {
+        let server = self.server.clone();
+        let places = match server.answer(deadline, Box::pin(self.places(batch))).await {
             Ok(Ok(places)) => places,
             Ok(Err(failure @ Error::Other(_))) => {
                 self.heads.clear();
                 return Attempt::Failed(failure);
             }
-            Ok(Err(failure)) => return Attempt::Again(failure),
-            Err(silence) => return Attempt::Again(Error::Unavailable(silence.into())),
+            Ok(Err(failure)) => return Attempt::Retry(failure),
+            Err(reason) => return Attempt::Retry(Error::Unavailable(reason.into())),
         };
         self.send_batch(batch, ticket, places, deadline).await
     }
@@ -407,7 +407,7 @@ impl Task {
         &mut self,
         batch: &Commit,
         ticket: u64,
-        places: Places,
+        places: Allocation,
         deadline: Instant,
     ) -> Attempt {
         let positions: Vec<_> = places
@@ -424,11 +424,11 @@ impl Task {
             }
         };
         let Some(connection) = &mut self.connection else {
-            return Attempt::Again(Error::Unavailable("not connected".into()));
+            return Attempt::Retry(Error::Unavailable("not connected".into()));
         };
         let query = sqlx::query_with(sqlx::AssertSqlSafe(sql), arguments);
         let answer = self
-            .place
+            .server
             .answer(deadline, Box::pin(query.execute(connection)));
         let failure = match answer.await {
             Ok(Ok(_)) => {
@@ -436,7 +436,7 @@ impl Task {
                 return Attempt::Done(positions);
             }
             Ok(Err(e)) => commit_error(e),
-            Err(silence) => Error::Unknown(silence.into()),
+            Err(reason) => Error::Unknown(reason.into()),
         };
         self.heads.clear();
         if !matches!(failure, Error::Unknown(_)) {
@@ -446,12 +446,12 @@ impl Task {
             return Attempt::Failed(failure);
         }
         let probe = Probe::of(batch, &positions);
-        self.open = Some(Open {
+        self.open = Some(Unresolved {
             ticket,
             positions,
             probe,
         });
-        Attempt::Again(failure)
+        Attempt::Retry(failure)
     }
 
     /// Connects if necessary and resolves a commit whose outcome is unknown. Returns its ticket, and its positions if it was
@@ -462,7 +462,7 @@ impl Task {
     ) -> Result<Option<(u64, Option<Vec<Position>>)>, Error> {
         if self.connection.is_none() {
             let connected = timeout_at(deadline, self.connect()).await;
-            let connected = connected.unwrap_or_else(|_| Err(silent()));
+            let connected = connected.unwrap_or_else(|_| Err(no_response()));
             if let Err(error) = &connected
                 && self.claimed
             {
@@ -473,20 +473,20 @@ impl Task {
         let (Some(open), Some(connection)) = (&self.open, &mut self.connection) else {
             return Ok(None);
         };
-        let there = match open.probe {
+        let exists = match open.probe {
             None => false,
             Some(row) => {
                 let deadline = deadline + self.setup.latency().extension(COMMIT_ROUND_TRIPS);
                 let found = self
-                    .place
-                    .answer(deadline, Box::pin(look_up(connection, row)));
+                    .server
+                    .answer(deadline, Box::pin(is_stored(connection, row)));
                 found.await.map_err(|e| Error::Unavailable(e.into()))??
             }
         };
         let Some(open) = self.open.take() else {
             return Ok(None);
         };
-        let stored = there.then_some(open.positions);
+        let stored = exists.then_some(open.positions);
         self.ledger.lock().settle(open.ticket, stored.clone());
         Ok(Some((open.ticket, stored)))
     }
@@ -496,7 +496,7 @@ impl Task {
         self.connected.store(0, Ordering::Relaxed);
         // The cached state may be wrong after a failover, or after another writer's commits.
         self.heads.clear();
-        self.cleared = Cleared::default();
+        self.cleared = ClearedCache::default();
         self.next_message = 0;
         self.block_end = 0;
     }
@@ -509,7 +509,7 @@ impl Task {
                 let locker = Locker {
                     setup: self.setup.clone(),
                     lock: self.lock,
-                    previous: (self.place.clone(), self.backend),
+                    previous: (self.server.clone(), self.backend),
                     claimed: self.claimed,
                     taken_by: self.taken_by.clone(),
                 };
@@ -520,11 +520,11 @@ impl Task {
             match result {
                 Ok(Locked {
                     connection,
-                    place,
+                    server,
                     backend,
                 }) => {
-                    (self.connection, self.place, self.backend) =
-                        (Some(connection), place, backend);
+                    (self.connection, self.server, self.backend) =
+                        (Some(connection), server, backend);
                     self.connected.store(1, Ordering::Relaxed);
                     *self.problem.lock() = None;
                     return Ok(());
@@ -544,14 +544,14 @@ impl Task {
             self.connect().await?;
         }
         // For a member, `Members::open` has already made this check; repeating it would delay the member's first slots.
-        if !self.claimed && !self.setup.is_members() {
+        if !self.claimed && !self.setup.is_member() {
             self.setup.check_not_pooled(self.backend).await?;
         }
         self.claimed = true;
         Ok(())
     }
 
-    async fn places(&mut self, batch: &Commit) -> Result<Places, Error> {
+    async fn places(&mut self, batch: &Commit) -> Result<Allocation, Error> {
         let Some(connection) = &mut self.connection else {
             return Err(Error::Unavailable("not connected".into()));
         };
@@ -582,16 +582,16 @@ impl Task {
         let rows = batch.rows.iter();
         let rows = rows.map(|row| self.heads.advance(row.owner, row.at));
         let rows = rows.collect();
-        if let Some(set_back) = self.heads.take_set_back() {
-            note_step(connection, set_back).await?;
+        if let Some(backward_step) = self.heads.take_backward_step() {
+            record_clock_step(connection, backward_step).await?;
         }
-        Ok(Places {
+        Ok(Allocation {
             rows,
             first_message,
         })
     }
 }
 
-fn silent() -> Error {
+fn no_response() -> Error {
     Error::Unavailable("the database is not responding".into())
 }

@@ -10,13 +10,13 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
 use super::connection::Setup;
-use super::hosts::{Place, SILENT};
+use super::hosts::{NO_RESPONSE, PrimaryWatch};
 use super::lock;
 use crate::Error;
 
 /// How long to wait for another server's lock. Keepalives detect a machine that has vanished within 11 s.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(15);
-/// The wait is reported after this time and this many attempts. Until then the holder may be our own previous backend.
+/// A description of the server that has taken the database lock from this one, from [`lock::holder`].
 const REPORT_AFTER: (Duration, u32) = (Duration::from_secs(1), 3);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
@@ -26,7 +26,7 @@ pub(super) type TakenBy = Arc<Mutex<Option<String>>>;
 /// A connection that holds the writer's lock.
 pub(super) struct Locked {
     pub(super) connection: PgConnection,
-    pub(super) place: Place,
+    pub(super) server: PrimaryWatch,
     /// The process id of its backend.
     pub(super) backend: i32,
 }
@@ -35,8 +35,8 @@ pub(super) struct Locked {
 pub(super) struct Locker {
     pub(super) setup: Setup,
     pub(super) lock: i32,
-    /// The place and the backend of the writer's last connection.
-    pub(super) previous: (Place, i32),
+    /// The primary and the backend process id of the writer's previous connection.
+    pub(super) previous: (PrimaryWatch, i32),
     /// Whether this server had the database before.
     pub(super) claimed: bool,
     pub(super) taken_by: TakenBy,
@@ -65,31 +65,31 @@ impl Locker {
     }
 
     async fn run(self) -> Result<Locked, Error> {
-        let (mut connection, place) = self.setup.connect().await?;
+        let (mut connection, server) = self.setup.connect().await?;
         let (began, mut attempts, mut is_reported) = (Instant::now(), 0, false);
         loop {
-            let blocked_by = match place.set_up(Box::pin(self.take(&mut connection))).await? {
+            let blocked_by = match server.set_up(Box::pin(self.take(&mut connection))).await? {
                 Ok(backend) => {
                     if self.taken_by.lock().take().is_some() {
                         tracing::warn!("this server holds the database lock again");
                     }
                     return Ok(Locked {
                         connection,
-                        place,
+                        server,
                         backend,
                     });
                 }
                 Err(lock) => lock,
             };
             attempts += 1;
-            let is_over = began.elapsed() >= LOCK_TIMEOUT;
-            let is_due = began.elapsed() >= REPORT_AFTER.0 && attempts >= REPORT_AFTER.1;
-            if is_over || (is_due && !is_reported) {
-                let holder = place
+            let is_timed_out = began.elapsed() >= LOCK_TIMEOUT;
+            let should_report = began.elapsed() >= REPORT_AFTER.0 && attempts >= REPORT_AFTER.1;
+            if is_timed_out || (should_report && !is_reported) {
+                let holder = server
                     .set_up(Box::pin(lock::holder(&mut connection, blocked_by)))
                     .await?;
-                if is_over {
-                    return Err(holder.map_or(Error::Unavailable(SILENT.into()), Error::InUse));
+                if is_timed_out {
+                    return Err(holder.map_or(Error::Unavailable(NO_RESPONSE.into()), Error::InUse));
                 }
                 if let Some(holder) = holder {
                     self.report(&holder);
@@ -100,7 +100,7 @@ impl Locker {
         }
     }
 
-    /// The process id of this connection's backend if it has the lock now, or else the lock that is in the way.
+    /// Tries to take the lock. The inner result is this backend's process id on success, or else the key of the blocking lock.
     async fn take(&self, connection: &mut PgConnection) -> Result<Result<i32, i32>, Error> {
         let is_shared =
             self.lock == lock::DATABASE || lock::share(connection, lock::ARCHIVES).await?;
@@ -108,9 +108,9 @@ impl Locker {
             return Ok(Ok(backend));
         }
         // Our previous backend may not have noticed that its client is gone. On another server its id means nothing.
-        let (place, backend) = &self.previous;
-        if place.is_current() {
-            lock::end_holder(connection, self.lock, *backend).await?;
+        let (server, backend) = &self.previous;
+        if server.is_current() {
+            lock::terminate_holder(connection, self.lock, *backend).await?;
         }
         Ok(Err(if is_shared { self.lock } else { lock::ARCHIVES }))
     }

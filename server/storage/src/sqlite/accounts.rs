@@ -9,7 +9,7 @@ use super::{Sqlite, all, blob, execute, hooks, optional, resend_keys};
 use crate::account_status::{StatusRow, StatusValue, status_columns};
 use crate::codec::{
     decode_archive_preferences, decode_credentials, decode_strings, decode_watermark,
-    encode_credentials, told_by_newest_row,
+    encode_credentials, newest_row_watermark,
 };
 use crate::{
     AccountFilter, AccountId, AccountOrigin, AccountStatus, AccountSummary, Accounts, BlockList,
@@ -25,7 +25,7 @@ const MERGE_PAGES: i64 = 1000;
 const LOGIN: &str = concat!(
     "SELECT a.id, a.disabled, a.credentials, a.roster_version, a.archive_preferences, a.blocked_version,
      a.blocked, a.last_at, a.last_status, max(o.acked_up_to, coalesce(",
-    told_by_newest_row!(),
+    newest_row_watermark!(),
     ", 0)), o.acked_above, (SELECT count(*) FROM pending_request p WHERE p.account = a.id),
      EXISTS (SELECT 1 FROM push_registration r WHERE r.account = a.id), ",
     status_columns!(),
@@ -378,16 +378,16 @@ pub(super) fn remove_step(connection: &Connection, id: AccountId) -> Result<u64,
     for pos in &rows {
         delete_row(connection, id, *pos)?;
     }
-    let mut gone = rows.len();
+    let mut deleted = rows.len();
     for sql in crate::imports::ON_REMOVAL {
-        gone += execute(connection, sql, params![id.0, REMOVE_STEP_ROWS])?;
+        deleted += execute(connection, sql, params![id.0, REMOVE_STEP_ROWS])?;
     }
-    if gone == 0 {
+    if deleted == 0 {
         execute(
             connection,
             "DELETE FROM removed_account WHERE id = ?1",
             [id.0],
         )?;
     }
-    Ok(gone as u64)
+    Ok(deleted as u64)
 }

@@ -1,4 +1,4 @@
-//! XEP-0313 on SQLite.
+//! XEP-0313: the message archive on SQLite. `crate::archive` explains owners, positions, debts and watermarks.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -34,7 +34,7 @@ impl Archive for Sqlite {
             stage.clone(),
             move |connection, state| archive_commit::commit(connection, state, &commit),
             move |result| {
-                // Nobody waits any more: the caller holds a ticket.
+                // If the caller has timed out, record the outcome under its ticket for `archive_resolve`.
                 if let Err(result) = answer.send(result) {
                     ledger.lock().settle(ticket, result.ok());
                 }
@@ -48,7 +48,7 @@ impl Archive for Sqlite {
             return Err(failure.into());
         }
         self.ledger.lock().open(ticket);
-        // Once closed, the writer's answer goes to the ledger; what came before that is here.
+        // After the channel is closed, the writer records the outcome in the ledger. An earlier result is still in the channel.
         answered.close();
         if let Ok(answer) = answered.try_recv() {
             self.ledger.lock().forget(ticket);
@@ -259,7 +259,7 @@ fn retain(
     let above = watermark.acked_above.iter();
     let above: Vec<_> = above.map(|range| (range.first.0, range.last.0)).collect();
     let above = serde_json::to_string(&above).expect("integers have a JSON form");
-    let going = all(
+    let to_delete = all(
         connection,
         "SELECT pos FROM archive WHERE owner = ?1 AND pos < ?6 AND (pos < ?2 OR at < ?7)
          AND flags & 1 = 1 AND (flags & 2 = 0 OR pos <= ?3
@@ -275,15 +275,15 @@ fn retain(
         ],
         |row| Ok(Position(row.get(0)?)),
     )?;
-    for pos in &going {
+    for pos in &to_delete {
         delete_row(connection, owner, *pos)?;
     }
-    if let Some(last) = going.last() {
+    if let Some(last) = to_delete.last() {
         raise_floor(connection, owner, *last)?;
     }
     Ok(Retained {
-        rows_deleted: going.len() as u64,
-        more: going.len() == limit as usize,
+        rows_deleted: to_delete.len() as u64,
+        more: to_delete.len() == limit as usize,
     })
 }
 
@@ -305,18 +305,18 @@ fn forget_paid(connection: &Connection, from: AccountId, limit: u32) -> Result<F
             break;
         };
         let acked = archive_query::watermark(connection, owner)?.acked_up_to;
-        let going = all(
+        let to_delete = all(
             connection,
             "SELECT pos FROM archive INDEXED BY archive_unarchived
              WHERE owner = ?1 AND pos <= ?2 AND flags & 1 = 0 ORDER BY pos LIMIT ?3",
             params![owner.0, acked.0, left as i64],
             |row| Ok(Position(row.get(0)?)),
         )?;
-        for pos in &going {
+        for pos in &to_delete {
             delete_row(connection, owner, *pos)?;
         }
-        forgotten.rows_deleted += going.len() as u64;
-        if (going.len() as u64) < left {
+        forgotten.rows_deleted += to_delete.len() as u64;
+        if (to_delete.len() as u64) < left {
             forgotten.next = Some(AccountId(owner.0 + 1));
         }
     }

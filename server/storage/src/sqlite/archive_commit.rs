@@ -7,7 +7,7 @@ use super::worker::WriterState;
 use super::{error, execute, optional, outbox, resend_keys};
 use crate::clock_steps;
 use crate::codec::{encode_flags, encode_ranges, searchable};
-use crate::heads::{Head, SetBack};
+use crate::heads::{BackwardStep, Head};
 use crate::{AccountId, Commit, Error, Position, Timestamp, Tombstone};
 
 /// Texts indexed per transaction. The number is small, so that a message queued behind them is not noticeably delayed.
@@ -19,9 +19,9 @@ pub(super) fn commit(
     state: &mut WriterState,
     batch: &Commit,
 ) -> Result<Vec<Position>, Error> {
-    let places = give_places(connection, state, batch)?;
-    if let Some(set_back) = state.heads.take_set_back() {
-        note_step(connection, set_back)?;
+    let places = assign_positions(connection, state, batch)?;
+    if let Some(backward_step) = state.heads.take_backward_step() {
+        record_clock_step(connection, backward_step)?;
     }
     insert(connection, state, batch, &places)?;
     for (owner, watermark) in &batch.watermarks {
@@ -40,7 +40,7 @@ pub(super) fn commit(
     super::push::mark(connection, &batch.push_due)?;
     super::hooks::insert(connection, &batch.hook_events)?;
     for tombstone in &batch.tombstones {
-        bury(connection, tombstone)?;
+        write_tombstone(connection, tombstone)?;
     }
     Ok(places
         .iter()
@@ -48,12 +48,12 @@ pub(super) fn commit(
         .collect())
 }
 
-/// Writes a batch's messages, and its rows at these places.
+/// Writes a batch's messages, and its rows with the positions and times in `places`.
 pub(super) fn insert(
     connection: &Connection,
     state: &mut WriterState,
     batch: &Commit,
-    places: &[Place],
+    places: &[PositionAndTime],
 ) -> Result<(), Error> {
     let ids = insert_messages(connection, state, batch, places)?;
     insert_rows(connection, batch, places, &ids)?;
@@ -66,7 +66,7 @@ pub(super) fn insert(
     Ok(())
 }
 
-fn bury(connection: &Connection, tombstone: &Tombstone) -> Result<(), Error> {
+fn write_tombstone(connection: &Connection, tombstone: &Tombstone) -> Result<(), Error> {
     let (owner, pos) = (tombstone.owner.0, tombstone.pos.0);
     let message: Option<Option<i64>> = optional(
         connection,
@@ -93,7 +93,7 @@ fn forget_hashes(connection: &Connection, owner: AccountId, pos: Position) -> Re
 }
 
 /// Records that the clock was set back, which searches by time must take into account.
-fn note_step(connection: &Connection, step: SetBack) -> Result<(), Error> {
+fn record_clock_step(connection: &Connection, step: BackwardStep) -> Result<(), Error> {
     let mut steps = clock_steps(connection)?;
     if steps.add(step) {
         let sql = "INSERT INTO meta (key, value) VALUES (?1, ?2) ON CONFLICT (key) DO UPDATE SET value = excluded.value";
@@ -102,13 +102,13 @@ fn note_step(connection: &Connection, step: SetBack) -> Result<(), Error> {
     Ok(())
 }
 
-type Place = Option<(Position, Timestamp)>;
+type PositionAndTime = Option<(Position, Timestamp)>;
 
-fn give_places(
+fn assign_positions(
     connection: &Connection,
     state: &mut WriterState,
     batch: &Commit,
-) -> Result<Vec<Place>, Error> {
+) -> Result<Vec<PositionAndTime>, Error> {
     let mut places = Vec::with_capacity(batch.rows.len());
     for row in &batch.rows {
         if !state.heads.contains(row.owner)
@@ -150,7 +150,7 @@ fn insert_messages(
     connection: &Connection,
     state: &mut WriterState,
     batch: &Commit,
-    places: &[Place],
+    places: &[PositionAndTime],
 ) -> Result<Vec<i64>, Error> {
     if state.next_message == 0 {
         // An id at or below the position that the search index has reached would never be indexed.
@@ -201,7 +201,7 @@ fn insert_messages(
 fn insert_rows(
     connection: &Connection,
     batch: &Commit,
-    places: &[Place],
+    places: &[PositionAndTime],
     ids: &[i64],
 ) -> Result<(), Error> {
     let mut insert = prepared(

@@ -1,13 +1,13 @@
-//! Archive queries on SQLite: pages of messages, time ranges and delivery debts.
+//! Archive queries on SQLite: pages of messages, time ranges and debts (messages that no client has acknowledged yet).
 
 use rusqlite::types::Value;
 use rusqlite::{Connection, Row, params, params_from_iter};
 
 use super::{all, blob, error, optional};
 use crate::clock_steps::{self, ClockSteps};
-use crate::codec::{decode_kind, decode_watermark, owner_word, told_by_newest_row};
+use crate::codec::{decode_kind, decode_watermark, newest_row_watermark, owner_word};
 use crate::packing::stanza_of;
-use crate::words::{MARKED, Wanted};
+use crate::words::{MARKED, SearchTerms};
 use crate::{
     AccountId, ArchiveFilter, ArchivePage, ArchivedRow, DEBT_SCAN_ROWS_MAX, DebtPage, DebtTotals,
     Direction, Error, PageRequest, Position, RowFlags, Timestamp, Watermark,
@@ -69,7 +69,7 @@ pub(super) fn first_at_or_after(
             |row| Ok((row.get::<_, i64>(0)?, row.get::<_, i64>(1)?)),
         )?;
         match row {
-            Some((pos, there)) if there < at.0 => low = pos + 1,
+            Some((pos, row_time)) if row_time < at.0 => low = pos + 1,
             _ => high = middle,
         }
     }
@@ -133,11 +133,11 @@ fn conditions(
         );
     }
     if let Some(text) = &filter.text {
-        let ways = Wanted::new(text);
+        let alternatives = SearchTerms::new(text);
         let mut any = Vec::new();
-        if has_compact_rows && !ways[0].is_empty() {
-            let mut parts = ways[0].parts.clone();
-            parts.extend(ways[0].words.iter().map(|word| format!(" {word} ")));
+        if has_compact_rows && !alternatives[0].is_empty() {
+            let mut parts = alternatives[0].parts.clone();
+            parts.extend(alternatives[0].words.iter().map(|word| format!(" {word} ")));
             let parts = serde_json::to_string(&parts).expect("strings have a JSON form");
             values.push(parts.into());
             any.push(format!(
@@ -146,48 +146,48 @@ fn conditions(
                 values.len() + 3
             ));
         }
-        for wanted in ways {
-            any.push(has_words(owner, wanted, &mut values));
+        for terms in alternatives {
+            any.push(has_words(owner, terms, &mut values));
         }
         sql.push_str(&format!(" AND ({})", any.join(" OR ")));
     }
     (sql, values)
 }
 
-/// The condition for a text in which all of this is.
-fn has_words(owner: AccountId, wanted: Wanted, values: &mut Vec<Value>) -> String {
-    let mut place = |value: Value| {
+/// The SQL condition that a row's message contains all search terms. Its parameters are appended to `values`.
+fn has_words(owner: AccountId, terms: SearchTerms, values: &mut Vec<Value>) -> String {
+    let mut placeholder = |value: Value| {
         values.push(value);
         format!("?{}", values.len() + 3)
     };
     let json = |texts: &[String]| serde_json::to_string(texts).expect("strings have a JSON form");
     let mut all = Vec::new();
-    if !wanted.parts.is_empty() {
+    if !terms.parts.is_empty() {
         all.push(format!(
             "EXISTS (SELECT 1 FROM message_text t WHERE t.message = a.message
              AND NOT ({} AND instr(t.content, '{MARKED}') > 0)
              AND NOT EXISTS (SELECT 1 FROM json_each({}) p WHERE instr(t.content, p.value) = 0))",
-            wanted.is_unmarked,
-            place(json(&wanted.parts).into())
+            terms.is_unmarked,
+            placeholder(json(&terms.parts).into())
         ));
     }
-    if !wanted.words.is_empty() || wanted.is_empty() {
-        let mut words = wanted.words;
+    if !terms.words.is_empty() || terms.is_empty() {
+        let mut words = terms.words;
         // An empty search matches nothing, because no owner has this word.
         words.push(if words.is_empty() {
             ":".into()
         } else {
             owner_word(owner)
         });
-        // Quoted, nothing in a word is FTS5 syntax.
+        // Quoting keeps FTS5 from reading a word as query syntax.
         let matching = format!("\"{}\"", words.join("\" AND \""));
-        // And what is not indexed yet.
+        // The second SELECT scans the texts that are not indexed yet.
         all.push(format!(
             "a.message IN (SELECT rowid FROM message_words WHERE message_words MATCH {}
              UNION ALL SELECT t.message FROM message_text t WHERE t.message > (SELECT up_to FROM words_head)
              AND NOT EXISTS (SELECT 1 FROM json_each({}) w WHERE instr(' ' || t.content || ' ', ' ' || w.value || ' ') = 0))",
-            place(matching.into()),
-            place(json(&words).into())
+            placeholder(matching.into()),
+            placeholder(json(&words).into())
         ));
     }
     all.join(" AND ")
@@ -242,10 +242,10 @@ pub(super) fn page(
     }
     let mut count = None;
     if request.count_max > 0 {
-        let most = i64::from(request.count_max);
-        let sql = format!("SELECT count(*) FROM (SELECT 1 {from} LIMIT {})", most + 1);
+        let max = i64::from(request.count_max);
+        let sql = format!("SELECT count(*) FROM (SELECT 1 {from} LIMIT {})", max + 1);
         let counted: Option<i64> = optional(connection, &sql, bind(low, high), |row| row.get(0))?;
-        count = counted.filter(|n| *n <= most).map(|n| n as u64);
+        count = counted.filter(|n| *n <= max).map(|n| n as u64);
     }
     Ok(ArchivePage {
         rows,
@@ -259,7 +259,7 @@ pub(super) fn watermark(connection: &Connection, owner: AccountId) -> Result<Wat
         connection,
         concat!(
             "SELECT max(o.acked_up_to, coalesce(",
-            told_by_newest_row!(),
+            newest_row_watermark!(),
             ", 0)), o.acked_above FROM archive_owner o WHERE o.owner = ?1"
         ),
         [owner.0],
@@ -270,34 +270,34 @@ pub(super) fn watermark(connection: &Connection, owner: AccountId) -> Result<Wat
     })
 }
 
-/// Positions of debts, and how far they were looked for.
-pub(super) struct Owed {
+/// The result of scanning an archive for debts.
+pub(super) struct DebtScan {
     pub positions: Vec<Position>,
-    /// The last row looked at, or where the look began.
+    /// The last scanned position, or the start of the scan if there were no rows.
     pub up_to: Position,
-    /// There was no row after it.
+    /// Whether the scan reached the end of the archive.
     pub complete: bool,
 }
 
-/// The debts among the next `look_rows` rows after `after`.
-pub(super) fn owed(
+/// The debts among the next `scan_rows` rows after `after`.
+pub(super) fn debt_scan(
     connection: &Connection,
     owner: AccountId,
     after: Position,
-    look_rows: u32,
-) -> Result<Owed, Error> {
+    scan_rows: u32,
+) -> Result<DebtScan, Error> {
     let watermark = watermark(connection, owner)?;
     let after = after.max(watermark.acked_up_to);
-    let looked = all(
+    let scanned = all(
         connection,
         "SELECT pos, flags FROM archive WHERE owner = ?1 AND pos > ?2 ORDER BY pos LIMIT ?3",
-        params![owner.0, after.0, look_rows],
+        params![owner.0, after.0, scan_rows],
         |row| Ok((Position(row.get(0)?), RowFlags::from_bits(row.get(1)?))),
     )?;
-    Ok(Owed {
-        up_to: looked.last().map_or(after, |(pos, _)| *pos),
-        complete: looked.len() < look_rows as usize,
-        positions: looked
+    Ok(DebtScan {
+        up_to: scanned.last().map_or(after, |(pos, _)| *pos),
+        complete: scanned.len() < scan_rows as usize,
+        positions: scanned
             .into_iter()
             .filter(|(pos, flags)| flags.debt && !watermark.covers(*pos))
             .map(|(pos, _)| pos)
@@ -312,17 +312,17 @@ pub(super) fn debts(
     limit: u32,
     bytes_max: u64,
 ) -> Result<DebtPage, Error> {
-    let owed = owed(connection, owner, after, DEBT_SCAN_ROWS_MAX)?;
+    let debt_scan = debt_scan(connection, owner, after, DEBT_SCAN_ROWS_MAX)?;
     let sql = format!(
         "SELECT {COLUMNS} FROM archive a LEFT JOIN message m ON m.id = a.message WHERE a.owner = ?1 AND a.pos = ?2"
     );
     let mut page = DebtPage {
         rows: Vec::new(),
-        up_to: owed.up_to,
-        complete: owed.complete,
+        up_to: debt_scan.up_to,
+        complete: debt_scan.complete,
     };
     let mut size = 0;
-    for pos in owed.positions {
+    for pos in debt_scan.positions {
         let row = optional(connection, &sql, params![owner.0, pos.0], archived_row)?;
         let row = row.ok_or_else(|| Error::Corrupt("a row vanished from a snapshot".into()))??;
         size += row.bytes.len() as u64;
@@ -341,13 +341,13 @@ pub(super) fn debt_total(
     owner: AccountId,
     rows_max: u32,
 ) -> Result<DebtTotals, Error> {
-    let look_rows = rows_max.saturating_add(DEBT_SCAN_ROWS_MAX);
-    let owed = owed(connection, owner, Position(0), look_rows)?;
+    let scan_rows = rows_max.saturating_add(DEBT_SCAN_ROWS_MAX);
+    let debt_scan = debt_scan(connection, owner, Position(0), scan_rows)?;
     let sql = "SELECT coalesce(a.unpacked_size, length(coalesce(a.own_bytes, m.bytes))), a.flags
                FROM archive a LEFT JOIN message m ON m.id = a.message
                WHERE a.owner = ?1 AND a.pos = ?2";
     let mut total = DebtTotals::default();
-    for pos in owed.positions.iter().take(rows_max as usize) {
+    for pos in debt_scan.positions.iter().take(rows_max as usize) {
         let found = optional(connection, sql, params![owner.0, pos.0], |row| {
             Ok((row.get::<_, Option<i64>>(0)?, row.get(1)?))
         })?;

@@ -8,7 +8,7 @@ use crate::codec::encode_strings;
 use crate::groups::{self, MemberRow, collect};
 use crate::{AccountId, Error, GroupProgress, Groups, SharedGroup};
 
-/// A statement of both engines, with SQLite's placeholders.
+/// Converts the placeholders of a shared statement from `$n` to SQLite's `?n`.
 pub(super) fn numbered(sql: &str) -> String {
     sql.replace('$', "?")
 }
@@ -68,7 +68,7 @@ impl Groups for Sqlite {
             let sql = "INSERT INTO group_member (host, name, localpart, account) SELECT host, ?2, localpart, id FROM account
                        WHERE host = ?1 AND localpart IN (SELECT value FROM json_each(?3))";
             execute(c, sql, params![host, name, encode_strings(&group.members)])?;
-            execute(c, &numbered(groups::MAKE_DUE), [&host, &name]).map(drop)
+            execute(c, &numbered(groups::MARK_MEMBERS_PENDING), [&host, &name]).map(drop)
         })
         .await
     }

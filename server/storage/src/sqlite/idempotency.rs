@@ -40,13 +40,13 @@ impl Idempotency for Sqlite {
         response: &[u8],
         keys_max: u32,
     ) -> Result<(), Error> {
-        let (own, response) = (attempt.clone(), response.to_vec());
+        let (finished, response) = (attempt.clone(), response.to_vec());
         self.write(move |connection| {
             let sql = "UPDATE idempotency_key SET response = ?4 WHERE caller = ?1 AND id = ?2 AND started_at = ?3";
-            execute(connection, sql, params![own.caller, own.id, own.started_at.0, response])?;
+            execute(connection, sql, params![finished.caller, finished.id, finished.started_at.0, response])?;
             let sql = "DELETE FROM idempotency_key WHERE caller = ?1 AND started_at <=
                        (SELECT started_at FROM idempotency_key WHERE caller = ?1 ORDER BY started_at DESC LIMIT 1 OFFSET ?2)";
-            execute(connection, sql, params![own.caller, keys_max]).map(drop)
+            execute(connection, sql, params![finished.caller, keys_max]).map(drop)
         })
         .await
     }

@@ -1,4 +1,4 @@
-//! The records of imports on SQLite.
+//! Import records on SQLite. `crate::imports` explains marks and passes.
 
 use async_trait::async_trait;
 use rusqlite::{Connection, Row, params};
@@ -6,7 +6,7 @@ use rusqlite::{Connection, Row, params};
 use super::archive_commit::{insert, raise_floor};
 use super::{Sqlite, all, execute, optional};
 use crate::codec::encode_strings;
-use crate::imports::{MOVED_ON, places};
+use crate::imports::{HISTORY_CHANGED, places};
 use crate::{AccountId, Commit, Error, ImportMark, ImportPlace, Imports, Position, Timestamp};
 
 fn mark(row: &Row<'_>) -> rusqlite::Result<ImportMark> {
@@ -96,7 +96,7 @@ impl Imports for Sqlite {
             execute(connection, sql, [owner.0, Position::FIRST_IMPORTED.0])?;
             raise_floor(connection, owner, Position::LAST_IMPORTED)?;
             state.heads.forget(owner);
-            place(connection, owner)?.ok_or(MOVED_ON)
+            place(connection, owner)?.ok_or(HISTORY_CHANGED)
         });
         reserved.await
     }
@@ -117,7 +117,7 @@ impl Imports for Sqlite {
             if execute(connection, advance, [owner.0, first.0, count])? == 0
                 || execute(connection, acknowledge, [owner.0, acked_up_to.0])? == 0
             {
-                return Err(MOVED_ON);
+                return Err(HISTORY_CHANGED);
             }
             insert(connection, state, &history, &places(first, &history))
         });

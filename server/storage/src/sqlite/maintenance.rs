@@ -81,7 +81,7 @@ impl Maintenance for Sqlite {
         let latency_us = self.ping().await?;
         let path = self.config.path.clone();
         let connections_wanted = self.login.count + self.archive.count + 1;
-        // The writer's own settings count: readers do not commit.
+        // Read the writer connection's settings, because only it commits.
         let settings = self.write(settings).await?;
         self.read(move |connection| {
             describe(connection, &path, settings, connections_wanted, latency_us)
@@ -109,7 +109,7 @@ impl Maintenance for Sqlite {
         Ok(())
     }
 
-    /// Nobody else can have it.
+    /// There is nothing to release, because no other server shares the file.
     async fn release(&self) -> Result<(), Error> {
         Ok(())
     }
@@ -124,20 +124,20 @@ impl Maintenance for Sqlite {
 
     async fn sweep(&self, resend_keys_before: Timestamp) -> Result<u64, Error> {
         self.write(move |connection| {
-            let mut gone = execute(
+            let mut deleted = execute(
                 connection,
                 SWEEP_RESEND_KEYS,
                 params![resend_keys_before.0, SWEEP_STEP_ROWS],
             )? as u64;
             let sql = "DELETE FROM resend_key_log WHERE at < ?1";
-            gone += execute(connection, sql, [resend_keys_before.0])? as u64;
-            gone += sweep_archives(connection)? + remove_node_step(connection, None)?;
-            if gone == 0 {
+            deleted += execute(connection, sql, [resend_keys_before.0])? as u64;
+            deleted += sweep_archives(connection)? + remove_node_step(connection, None)?;
+            if deleted == 0 {
                 for sql in SWEEP_EXPIRED {
-                    gone += execute(connection, sql, [resend_keys_before.0])? as u64;
+                    deleted += execute(connection, sql, [resend_keys_before.0])? as u64;
                 }
             }
-            Ok(gone)
+            Ok(deleted)
         })
         .await
     }
@@ -175,18 +175,18 @@ impl Maintenance for Sqlite {
 
 /// Deletes a part of the archives of removed accounts and rooms.
 fn sweep_archives(connection: &Connection) -> Result<u64, Error> {
-    let (sql, mut gone) = ("SELECT id FROM removed_account LIMIT 1", 0);
+    let (sql, mut deleted) = ("SELECT id FROM removed_account LIMIT 1", 0);
     for _ in 0..SWEEP_REMOVAL_STEPS {
         let Some(id) = optional(connection, sql, [], |row| row.get::<_, i64>(0))? else {
             break;
         };
         // An owner's last step deletes only its row in `removed_account`.
-        gone += remove_step(connection, AccountId(id))?.max(1);
-        if gone >= u64::from(SWEEP_STEP_ROWS) {
+        deleted += remove_step(connection, AccountId(id))?.max(1);
+        if deleted >= u64::from(SWEEP_STEP_ROWS) {
             break;
         }
     }
-    Ok(gone)
+    Ok(deleted)
 }
 
 fn settings(connection: &Connection) -> Result<(String, i64), Error> {
@@ -252,11 +252,11 @@ fn describe(
     })
 }
 
-/// SQLite's online backup into a new file, then counted from that file.
+/// Copies the database with SQLite's online backup, verifies the new file, and returns its row counts.
 fn backup(path: &Path, target: &Path, progress: Progress<'_>) -> Result<Vec<TableCount>, Error> {
     let file = BackupFile::new(target)?;
     let source = open_to_read(path)?;
-    // Held open: otherwise each write meanwhile would start the backup over.
+    // Keep a read transaction open, or each concurrent write would restart the backup.
     source
         .execute_batch("BEGIN; SELECT count(*) FROM meta")
         .map_err(error)?;
@@ -313,7 +313,7 @@ pub(crate) fn open_to_read(path: &Path) -> Result<Connection, Error> {
     Connection::open_with_flags(path, flags).map_err(error)
 }
 
-/// Runs blocking work that reports progress; the caller's function is called on the caller's side.
+/// Runs `work` on a blocking thread, and forwards its progress reports to `progress` in the calling task.
 async fn blocking<T: Send + 'static>(
     progress: Progress<'_>,
     work: impl FnOnce(Progress<'_>) -> Result<T, Error> + Send + 'static,
@@ -328,7 +328,7 @@ async fn blocking<T: Send + 'static>(
     done.await.map_err(|e| Error::Other(e.to_string()))?
 }
 
-/// Counts of a database file, all of one moment.
+/// The row counts and checksums of a database file, from one snapshot.
 fn counts_of(path: &Path, progress: Progress<'_>) -> Result<Vec<TableCount>, Error> {
     let connection = open_to_read(path)?;
     connection.execute_batch("BEGIN").map_err(error)?;
@@ -339,7 +339,7 @@ fn counts_of(path: &Path, progress: Progress<'_>) -> Result<Vec<TableCount>, Err
 mod tests {
     use super::*;
 
-    /// A day's keys may be millions, and this is done every minute, by the thread that writes.
+    /// There may be millions of keys, and the writer thread runs this sweep every minute.
     #[test]
     fn old_resend_keys_are_found_without_reading_all() {
         let mut connection = Connection::open_in_memory().unwrap();

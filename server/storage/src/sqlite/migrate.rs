@@ -43,7 +43,7 @@ const MIGRATIONS: &[&str] = &[
 
 pub(crate) const NEWEST: i64 = MIGRATIONS.len() as i64;
 
-/// Runs what has not run yet. The lock is SQLite's own: one writer.
+/// Runs the pending migrations. SQLite's write lock serialises concurrent attempts.
 pub(crate) fn run(connection: &mut Connection) -> Result<(), Error> {
     if (1..NEWEST).contains(&usable_version(connection)?) {
         tracing::info!(to = NEWEST, "migrating the database schema");

@@ -1,4 +1,4 @@
-//! The outbox on SQLite.
+//! The outbox on SQLite: messages that await a remote server's confirmation, queued per *pair* of local and remote domain.
 
 use async_trait::async_trait;
 use rusqlite::{Connection, params};

@@ -88,8 +88,10 @@ impl Preferences for Sqlite {
                 return Ok(BlockList::default());
             };
             let before = list.jids.len();
-            list.jids
-                .retain(|jid| jids.as_ref().is_some_and(|going| !going.contains(jid)));
+            list.jids.retain(|jid| {
+                jids.as_ref()
+                    .is_some_and(|unblocked| !unblocked.contains(jid))
+            });
             if list.jids.len() != before {
                 set_block_list(connection, account, &mut list)?;
             }

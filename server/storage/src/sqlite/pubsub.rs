@@ -1,14 +1,14 @@
-//! XEP-0060 on SQLite.
+//! XEP-0060: pubsub nodes, items, subscriptions and affiliations on SQLite.
 
 use async_trait::async_trait;
 use rusqlite::{Row, params};
 
 use super::pubsub_changes::{
-    affiliate, announce, create, delete, expire_after, forget, has_owner, is_there, made_by,
-    node_key, publish, stored_bytes, trim,
+    affiliate, announce, count_created_by, create, delete, expire_after, forget, has_owner,
+    node_exists, node_key, publish, stored_bytes, trim,
 };
-use super::pubsub_collections::rearrange;
-use super::pubsub_events::{add_event, tell, tell_if_it_fits};
+use super::pubsub_collections::apply_moves;
+use super::pubsub_events::{add_event, enqueue, enqueue_or_drop};
 use super::{Sqlite, all, blob, execute, optional};
 use crate::tables::check_key;
 use crate::{
@@ -18,7 +18,7 @@ use crate::{
 
 pub(super) const NODE: &str = "n.id, n.node, n.config, n.version, n.created_at, n.subscriptions,
      (SELECT child.collection FROM pubsub_child child WHERE child.node = n.id)";
-/// What [`relation`] reads of a subscription.
+/// The columns of a subscription that [`relation`] reads.
 const SUBSCRIPTION: &str = "n.node, s.jid, s.subid, s.state, s.options, s.ends_at";
 const ITEM: &str = "i.id, i.publisher, i.payload, i.at";
 
@@ -114,7 +114,7 @@ impl Pubsub for Sqlite {
             ends_at: None,
         };
         self.write(move |connection| {
-            if made_by(connection, &owner.jid, &service)? >= nodes_max {
+            if count_created_by(connection, &owner.jid, &service)? >= nodes_max {
                 return Err(Error::Full("pubsub nodes of the account"));
             }
             let name = (service.as_str(), node.as_str());
@@ -173,9 +173,9 @@ impl Pubsub for Sqlite {
                 return Err(Error::Conflict("the pubsub node has changed"));
             }
             if let Some(news) = news {
-                tell_if_it_fits(connection, node, &news)?;
+                enqueue_or_drop(connection, node, &news)?;
             }
-            rearrange(connection, &service, &moves)?;
+            apply_moves(connection, &service, &moves)?;
             expire_after(connection, node, keep.seconds)?;
             trim(connection, node, keep.items)
         })
@@ -190,7 +190,7 @@ impl Pubsub for Sqlite {
     ) -> Result<bool, Error> {
         let (service, news) = (service.to_owned(), news.map(<[u8]>::to_vec));
         self.write(move |connection| {
-            if !is_there(connection, &service, node)? {
+            if !node_exists(connection, &service, node)? {
                 return Ok(false);
             }
             if let Some(news) = news {
@@ -214,7 +214,7 @@ impl Pubsub for Sqlite {
         check_key("the id of a pubsub item", &[&item.id])?;
         let (service, item, news) = (service.to_owned(), item.clone(), news.cloned());
         self.write(move |connection| {
-            if !is_there(connection, &service, node)? {
+            if !node_exists(connection, &service, node)? {
                 return Ok(None);
             }
             let is_bounded = terms.service_bytes < u64::MAX;
@@ -242,11 +242,11 @@ impl Pubsub for Sqlite {
     async fn pubsub_tell(&self, service: &str, node: i64, news: &[u8]) -> Result<bool, Error> {
         let (service, news) = (service.to_owned(), news.to_vec());
         self.write(move |connection| {
-            let is_there = is_there(connection, &service, node)?;
-            if is_there {
-                tell(connection, node, &news)?;
+            let node_exists = node_exists(connection, &service, node)?;
+            if node_exists {
+                enqueue(connection, node, &news)?;
             }
-            Ok(is_there)
+            Ok(node_exists)
         })
         .await
     }
@@ -389,20 +389,20 @@ impl Pubsub for Sqlite {
         let (service, ids) = (service.to_owned(), ids.to_vec());
         let news = news.map(<[u8]>::to_vec);
         self.write(move |connection| {
-            if !is_there(connection, &service, node)? {
+            if !node_exists(connection, &service, node)? {
                 return Ok(Vec::new());
             }
-            let mut gone = Vec::new();
+            let mut deleted = Vec::new();
             for id in ids {
                 let sql = "DELETE FROM pubsub_item WHERE node = ?1 AND id = ?2";
                 if execute(connection, sql, params![node, id])? > 0 {
-                    gone.push(id);
+                    deleted.push(id);
                 }
             }
-            if let Some(news) = news.filter(|_| !gone.is_empty()) {
-                tell(connection, node, &news)?;
+            if let Some(news) = news.filter(|_| !deleted.is_empty()) {
+                enqueue(connection, node, &news)?;
             }
-            Ok(gone)
+            Ok(deleted)
         })
         .await
     }
@@ -415,11 +415,11 @@ impl Pubsub for Sqlite {
     ) -> Result<u64, Error> {
         let (service, news) = (service.to_owned(), news.map(<[u8]>::to_vec));
         self.write(move |connection| {
-            if !is_there(connection, &service, node)? {
+            if !node_exists(connection, &service, node)? {
                 return Ok(0);
             }
             if let Some(news) = news {
-                tell(connection, node, &news)?;
+                enqueue(connection, node, &news)?;
             }
             let sql = "DELETE FROM pubsub_item WHERE node = ?1";
             Ok(execute(connection, sql, [node])? as u64)
@@ -475,7 +475,7 @@ impl Pubsub for Sqlite {
             let options = &new.options[..];
             let ends_at = new.ends_at.map(|end| end.0);
             let values = params![node, new.jid, new.subid, new.state, options, ends_at, state];
-            Ok(is_there(connection, &service, node)? && execute(connection, sql, values)? > 0)
+            Ok(node_exists(connection, &service, node)? && execute(connection, sql, values)? > 0)
         })
         .await
     }
@@ -532,7 +532,7 @@ impl Pubsub for Sqlite {
     ) -> Result<Vec<PubsubRelation>, Error> {
         let (service, node) = (service.to_owned(), node.map(str::to_owned));
         let bare = bare.to_owned();
-        // '0' follows '/'.
+        // The range matches all full JIDs of the account, because '0' follows '/' in ASCII.
         let sql = format!(
             "SELECT {SUBSCRIPTION} FROM {}
              WHERE n.service = ?1 AND (?2 IS NULL OR n.node = ?2)
@@ -551,7 +551,7 @@ impl Pubsub for Sqlite {
     ) -> Result<(), Error> {
         let (service, affiliations) = (service.to_owned(), affiliations.to_vec());
         self.write(move |connection| {
-            if !is_there(connection, &service, node)? {
+            if !node_exists(connection, &service, node)? {
                 return Err(Error::Conflict("no such pubsub node"));
             }
             let was_owned = has_owner(connection, node)?;

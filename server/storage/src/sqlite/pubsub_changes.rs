@@ -2,13 +2,13 @@
 
 use rusqlite::{Connection, params};
 
-use super::pubsub_events::tell;
+use super::pubsub_events::enqueue;
 use super::{all, execute, optional};
 use crate::{
     Error, PublishOutcome, PubsubItem, PubsubNews, PubsubRelation, PubsubTerms, Timestamp,
 };
 
-/// Subscriptions, and items, of a deleted node that go in one transaction.
+/// The number of a deleted node's subscriptions, or items, that one transaction removes.
 const REMOVE_STEP_ROWS: u32 = 500;
 
 pub(super) fn node_key(
@@ -20,7 +20,11 @@ pub(super) fn node_key(
     optional(connection, sql, [service, node], |row| row.get(0))
 }
 
-pub(super) fn is_there(connection: &Connection, service: &str, node: i64) -> Result<bool, Error> {
+pub(super) fn node_exists(
+    connection: &Connection,
+    service: &str,
+    node: i64,
+) -> Result<bool, Error> {
     let sql = "SELECT 1 FROM pubsub_node WHERE id = ?1 AND service = ?2";
     let found: Option<i64> = optional(connection, sql, params![node, service], |row| row.get(0))?;
     Ok(found.is_some())
@@ -45,18 +49,18 @@ pub(super) fn remove_node_step(connection: &Connection, node: Option<i64>) -> Re
                AND NOT EXISTS (SELECT 1 FROM pubsub_event e WHERE e.node = g.node) LIMIT 1";
     let found: Option<i64> = optional(connection, sql, [node], |row| row.get(0))?;
     let Some(node) = found else { return Ok(0) };
-    let mut gone = 0;
+    let mut deleted = 0;
     for sql in [
         "DELETE FROM pubsub_subscription WHERE (node, jid, subid) IN
          (SELECT node, jid, subid FROM pubsub_subscription WHERE node = ?1 LIMIT ?2)",
         "DELETE FROM pubsub_item WHERE (node, id) IN (SELECT node, id FROM pubsub_item WHERE node = ?1 LIMIT ?2)",
     ] {
-        gone += execute(connection, sql, params![node, REMOVE_STEP_ROWS])? as u64;
-        if gone >= u64::from(REMOVE_STEP_ROWS) {
-            return Ok(gone);
+        deleted += execute(connection, sql, params![node, REMOVE_STEP_ROWS])? as u64;
+        if deleted >= u64::from(REMOVE_STEP_ROWS) {
+            return Ok(deleted);
         }
     }
-    Ok(gone + execute(connection, "DELETE FROM pubsub_node WHERE id = ?1", [node])? as u64)
+    Ok(deleted + execute(connection, "DELETE FROM pubsub_node WHERE id = ?1", [node])? as u64)
 }
 
 /// Deletes all but the newest `items_max`; returns their ids, oldest first.
@@ -67,18 +71,18 @@ pub(super) fn trim(
 ) -> Result<Vec<String>, Error> {
     let sql =
         "SELECT id, seq FROM pubsub_item WHERE node = ?1 ORDER BY seq DESC LIMIT -1 OFFSET ?2";
-    let mut going: Vec<(String, i64)> = all(connection, sql, params![key, items_max], |row| {
+    let mut evicted: Vec<(String, i64)> = all(connection, sql, params![key, items_max], |row| {
         Ok((row.get(0)?, row.get(1)?))
     })?;
-    going.reverse();
-    if let Some((_, newest)) = going.last() {
+    evicted.reverse();
+    if let Some((_, newest)) = evicted.last() {
         execute(
             connection,
             "DELETE FROM pubsub_item WHERE node = ?1 AND seq <= ?2",
             [key, *newest],
         )?;
     }
-    Ok(going.into_iter().map(|(id, _)| id).collect())
+    Ok(evicted.into_iter().map(|(id, _)| id).collect())
 }
 
 pub(super) fn create(
@@ -94,7 +98,11 @@ pub(super) fn create(
     key.ok_or(Error::Conflict("the pubsub node already exists"))
 }
 
-pub(super) fn made_by(connection: &Connection, maker: &str, service: &str) -> Result<u32, Error> {
+pub(super) fn count_created_by(
+    connection: &Connection,
+    maker: &str,
+    service: &str,
+) -> Result<u32, Error> {
     let sql = "SELECT count(*) FROM pubsub_maker WHERE maker = ?1 AND service = ?2";
     let made: Option<u32> = optional(connection, sql, [maker, service], |row| row.get(0))?;
     Ok(made.unwrap_or(0))
@@ -104,14 +112,14 @@ pub(super) fn made_by(connection: &Connection, maker: &str, service: &str) -> Re
 pub(super) fn forget(connection: &Connection, account: &str) -> Result<(), Error> {
     let (localpart, host) = account.split_once('@').unwrap_or_default();
     let sql = "SELECT 1 FROM account WHERE host = ?1 AND localpart = ?2";
-    let anew: Option<i64> = optional(connection, sql, [host, localpart], |row| row.get(0))?;
-    if anew.is_some() {
+    let recreated: Option<i64> = optional(connection, sql, [host, localpart], |row| row.get(0))?;
+    if recreated.is_some() {
         return Ok(());
     }
     for sql in [
         "DELETE FROM pubsub_affiliation WHERE jid = ?1",
         "DELETE FROM pubsub_subscription WHERE jid = ?1",
-        // Of its resources: '0' follows '/'.
+        // The range matches all full JIDs of the account, because '0' follows '/' in ASCII.
         "DELETE FROM pubsub_subscription WHERE jid > ?1 || '/' AND jid < ?1 || '0'",
         "DELETE FROM pubsub_maker WHERE maker = ?1",
     ] {
@@ -217,9 +225,9 @@ pub(super) fn announce(
     news: &PubsubNews,
     trimmed: &[String],
 ) -> Result<(), Error> {
-    tell(connection, key, &news.message)?;
+    enqueue(connection, key, &news.message)?;
     match &news.retraction {
-        Some(retraction) if !trimmed.is_empty() => tell(connection, key, &retraction(trimmed)),
+        Some(retraction) if !trimmed.is_empty() => enqueue(connection, key, &retraction(trimmed)),
         _ => Ok(()),
     }
 }

@@ -1,11 +1,11 @@
-//! XEP-0248 on SQLite.
+//! XEP-0248: pubsub collections on SQLite.
 
 use async_trait::async_trait;
 use rusqlite::{Connection, params};
 
 use super::pubsub::{NODE, node};
-use super::pubsub_changes::is_there;
-use super::pubsub_events::tell_if_it_fits;
+use super::pubsub_changes::node_exists;
+use super::pubsub_events::enqueue_or_drop;
 use super::{Sqlite, all, execute, optional};
 use crate::pubsub_collections::check_tree;
 use crate::{COLLECTIONS_ABOVE_MAX, Error, PubsubCollections, PubsubMove, PubsubNode};
@@ -23,42 +23,42 @@ fn above(connection: &Connection, node: i64) -> Result<Vec<(i64, String)>, Error
 }
 
 /// Applies all moves or none.
-pub(super) fn rearrange(
+pub(super) fn apply_moves(
     connection: &Connection,
     service: &str,
     moves: &[PubsubMove],
 ) -> Result<(), Error> {
-    for one in moves {
-        let ends = [Some(one.node), one.to.as_ref().map(|(to, _)| *to)];
+    for change in moves {
+        let ends = [Some(change.node), change.to.as_ref().map(|(to, _)| *to)];
         for end in ends.into_iter().flatten() {
-            if !is_there(connection, service, end)? {
+            if !node_exists(connection, service, end)? {
                 return Err(Error::Conflict("no such pubsub node"));
             }
         }
         let sql = "DELETE FROM pubsub_child WHERE node = ?1 RETURNING collection";
-        let left: Option<i64> = optional(connection, sql, [one.node], |row| row.get(0))?;
-        if left != one.from.as_ref().map(|(from, _)| *from) {
+        let old_parent: Option<i64> = optional(connection, sql, [change.node], |row| row.get(0))?;
+        if old_parent != change.from.as_ref().map(|(from, _)| *from) {
             return Err(Error::Conflict(
                 "the pubsub node has been moved in the meantime",
             ));
         }
-        if let Some((to, _)) = &one.to {
+        if let Some((to, _)) = &change.to {
             let sql = "INSERT INTO pubsub_child (node, collection) VALUES (?1, ?2)";
-            execute(connection, sql, [one.node, *to])?;
+            execute(connection, sql, [change.node, *to])?;
         }
-        for (collection, news) in one.from.iter().chain(&one.to) {
-            tell_if_it_fits(connection, *collection, news)?;
+        for (collection, news) in change.from.iter().chain(&change.to) {
+            enqueue_or_drop(connection, *collection, news)?;
         }
     }
-    for one in moves {
-        let Some((to, _)) = &one.to else { continue };
-        let above = above(connection, one.node)?.len() as u32;
+    for change in moves {
+        let Some((to, _)) = &change.to else { continue };
+        let above = above(connection, change.node)?.len() as u32;
         let sql = "WITH RECURSIVE down (node, steps) AS (
                        SELECT ?1, 0 UNION ALL
                        SELECT c.node, down.steps + 1 FROM down CROSS JOIN pubsub_child c ON c.collection = down.node
                        WHERE down.steps <= ?2)
                    SELECT max(steps) FROM down";
-        let values = params![one.node, COLLECTIONS_ABOVE_MAX];
+        let values = params![change.node, COLLECTIONS_ABOVE_MAX];
         let below: Option<u32> = optional(connection, sql, values, |row| row.get(0))?;
         let sql = "SELECT count(*) FROM pubsub_child WHERE collection = ?1";
         let children: Option<u32> = optional(connection, sql, [*to], |row| row.get(0))?;

@@ -6,27 +6,27 @@ use rusqlite::{Connection, params};
 use super::pubsub::{NODE, node, relation};
 use super::pubsub_changes::remove_node_step;
 use super::{Sqlite, all, blob, execute, optional};
-use crate::pubsub_events::check_waiting;
+use crate::pubsub_events::check_pending_limits;
 use crate::{Error, PubsubEvent, PubsubEvents, PubsubRelation, PubsubUntold};
 
 /// Queues a notification for the node's subscribers. Returns `Full` if the queue is full.
-pub(super) fn tell(connection: &Connection, node: i64, message: &[u8]) -> Result<(), Error> {
+pub(super) fn enqueue(connection: &Connection, node: i64, message: &[u8]) -> Result<(), Error> {
     let sql =
         "SELECT count(*), coalesce(sum(length(message)), 0) FROM pubsub_event WHERE node = ?1";
     let waiting = optional(connection, sql, [node], |row| {
         Ok((row.get(0)?, row.get(1)?))
     })?;
-    check_waiting(waiting.unwrap_or_default())?;
+    check_pending_limits(waiting.unwrap_or_default())?;
     add_event(connection, node, message)
 }
 
-/// The same, but drops the notification if the queue is full: the change matters more than its notification.
-pub(super) fn tell_if_it_fits(
+/// Like [`enqueue`], but drops the notification if the queue is full: the change matters more than its notification.
+pub(super) fn enqueue_or_drop(
     connection: &Connection,
     node: i64,
     message: &[u8],
 ) -> Result<(), Error> {
-    match tell(connection, node, message) {
+    match enqueue(connection, node, message) {
         Err(Error::Full(_)) => Ok(()),
         other => other,
     }
@@ -47,7 +47,7 @@ pub(super) fn add_event(connection: &Connection, node: i64, message: &[u8]) -> R
 #[async_trait]
 impl PubsubEvents for Sqlite {
     async fn pubsub_untold(&self, after: i64, limit: u32) -> Result<Vec<PubsubUntold>, Error> {
-        // From node to node by the index, however many events each has. '0' follows '/'.
+        // Skips from node to node in the index. The range on `service` matches the prefix `SERVICE/`, as '0' follows '/'.
         let sql = "WITH RECURSIVE untold (node) AS (
                        SELECT min(node) FROM pubsub_event WHERE node > ?1 UNION ALL
                        SELECT (SELECT min(e.node) FROM pubsub_event e WHERE e.node > u.node)

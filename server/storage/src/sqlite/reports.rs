@@ -1,4 +1,4 @@
-//! XEP-0377 on SQLite.
+//! XEP-0377: spam and abuse reports on SQLite.
 
 use async_trait::async_trait;
 use rusqlite::{Row, params};

@@ -1,4 +1,4 @@
-//! Resend keys on SQLite.
+//! Resend keys on SQLite: digests of sent messages, which detect duplicates from accounts that have no archive.
 //!
 //! `resend_key` is ordered by account, so each sender in a commit would change a page of its own, and SQLite writes whole pages.
 //! A commit therefore appends its keys to the short table `resend_key_log`, from which they move in bulk. Reads, deletions and
@@ -12,7 +12,7 @@ use crate::{AccountId, Error, ResendKey, Timestamp};
 /// The log is moved once it has this many keys. Each read scans it, and the commit that moves it can write a page for each key.
 const LOG_KEYS: i64 = 512;
 
-/// The table that has the newest rows of this one, if there is such a table.
+/// The log table that holds the newest rows of `table`, if it has one.
 pub(super) fn log_of(connection: &Connection, table: &str) -> Result<Option<&'static str>, Error> {
     let log = "resend_key_log";
     // An older backup has no log.

@@ -69,8 +69,8 @@ fn find(
         let sql = "SELECT until, address, reason, (SELECT value FROM meta WHERE key = ?4)
                    FROM room_gone WHERE service = ?1 AND name = ?2 AND until > ?3";
         let key = RoomGone::owner_key(service, name);
-        let held = optional(connection, sql, params![service, name, now.0, key], gone)?;
-        return Ok(held.map(RoomFound::Gone));
+        let reserved = optional(connection, sql, params![service, name, now.0, key], gone)?;
+        return Ok(reserved.map(RoomFound::Gone));
     };
     let sql = "SELECT jid, affiliation, nick, reason, hats FROM room_affiliation WHERE room = ?1 ORDER BY jid";
     let affiliations = all(connection, sql, [room.id.0], affiliation)?;
@@ -141,8 +141,8 @@ fn create(
     Ok(AccountId(id))
 }
 
-/// False if the room is gone.
-fn set(connection: &Connection, room: i64, new: &RoomSettings) -> Result<bool, Error> {
+/// Stores a room's settings. Returns false if the room no longer exists.
+fn store_settings(connection: &Connection, room: i64, new: &RoomSettings) -> Result<bool, Error> {
     let sql =
         "UPDATE room SET config = ?2, subject = ?3, public = ?4, persistent = ?5 WHERE id = ?1";
     let (config, subject) = (&new.config[..], &new.subject[..]);
@@ -213,10 +213,10 @@ impl Rooms for Sqlite {
     ) -> Result<(), Error> {
         let (settings, affiliations) = (settings.cloned(), affiliations.to_vec());
         self.write(move |connection| {
-            let there = "SELECT 1 FROM room WHERE id = ?1";
-            optional(connection, there, [room.0], |_| Ok(()))?.ok_or(NO_ROOM)?;
+            let exists = "SELECT 1 FROM room WHERE id = ?1";
+            optional(connection, exists, [room.0], |_| Ok(()))?.ok_or(NO_ROOM)?;
             if let Some(new) = settings {
-                set(connection, room.0, &new)?;
+                store_settings(connection, room.0, &new)?;
             }
             let mut affiliations = affiliations.iter();
             affiliations.try_for_each(|new| affiliate(connection, room.0, new))
@@ -240,7 +240,7 @@ impl Rooms for Sqlite {
         self.write(move |connection| {
             let sql = "UPDATE room SET vcard = ?2 WHERE id = ?1";
             execute(connection, sql, params![room.0, vcard])?;
-            if set(connection, room.0, &settings)? {
+            if store_settings(connection, room.0, &settings)? {
                 Ok(())
             } else {
                 Err(NO_ROOM)

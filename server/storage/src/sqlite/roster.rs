@@ -1,4 +1,4 @@
-//! RFC 6121 §2 on SQLite.
+//! RFC 6121 §2: rosters and pending subscription requests on SQLite.
 
 use async_trait::async_trait;
 use rusqlite::{Connection, Row, params};

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use rusqlite::{Row, params};
 
 use super::{Sqlite, all, blob, execute};
-use crate::codec::{decode_watermark, told_by_newest_row};
+use crate::codec::{decode_watermark, newest_row_watermark};
 use crate::values::{joined, split};
 use crate::{AccountId, Error, SavedSession, SavedSessions, SessionRecord, Timestamp, Watermark};
 
@@ -46,7 +46,7 @@ impl SavedSessions for Sqlite {
     async fn sessions_take(&self, ids: &[String]) -> Result<Vec<(SavedSession, Watermark)>, Error> {
         let select = concat!(
             "SELECT s.id, s.account, s.state, s.expires_at, max(o.acked_up_to, coalesce(",
-            told_by_newest_row!(),
+            newest_row_watermark!(),
             ", 0)), o.acked_above
              FROM saved_session s LEFT JOIN archive_owner o ON o.owner = s.account WHERE s.id = ?1"
         );
@@ -80,14 +80,14 @@ impl SavedSessions for Sqlite {
     ) -> Result<(), Error> {
         let (kept, removed) = (kept.to_vec(), removed.to_vec());
         self.write(move |connection| {
-            for one in &kept {
+            for record in &kept {
                 let sql = "INSERT OR REPLACE INTO session_record (account, resource, bare, directed) VALUES (?1, ?2, ?3, ?4)";
-                let values = params![one.account.0, one.resource, one.bare, joined(&one.directed)];
+                let values = params![record.account.0, record.resource, record.bare, joined(&record.directed)];
                 execute(connection, sql, values)?;
             }
-            for one in &removed {
+            for record in &removed {
                 let sql = "DELETE FROM session_record WHERE account = ?1 AND resource = ?2";
-                execute(connection, sql, params![one.account.0, one.resource])?;
+                execute(connection, sql, params![record.account.0, record.resource])?;
             }
             Ok(())
         })

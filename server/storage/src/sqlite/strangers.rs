@@ -1,11 +1,13 @@
-//! The strangers of accounts on SQLite.
+//! Spam limits on SQLite: counts each *approach*, an account's attempt to write to a *stranger* (a non-contact).
 
 use async_trait::async_trait;
 use rusqlite::{Connection, params};
 
 use super::groups::numbered;
 use super::{Sqlite, all, execute, optional};
-use crate::strangers::{ADD_MESSAGE, COUNTS, Counts, LIST, MARK, PUT, SHARES, Write, window_start};
+use crate::strangers::{
+    ADD_MESSAGE, COUNTS, Counts, LIST, PUT, SET_LIMITED_AT, SHARES, Write, window_start,
+};
 use crate::tables::check_key;
 use crate::{AccountId, Approach, Approached, Error, StrangerShare, Strangers, Timestamp};
 
@@ -40,8 +42,8 @@ fn count(c: &Connection, approach: &Approach) -> Result<Approached, Error> {
         Write::AddMessage => {
             execute(c, &numbered(ADD_MESSAGE), params![account, jid])?;
         }
-        Write::Mark => {
-            execute(c, &numbered(MARK), [account, now])?;
+        Write::SetLimitedAt => {
+            execute(c, &numbered(SET_LIMITED_AT), [account, now])?;
         }
     }
     Ok(answer)
@@ -51,12 +53,12 @@ fn count(c: &Connection, approach: &Approach) -> Result<Approached, Error> {
 impl Strangers for Sqlite {
     async fn stranger_approach(&self, approach: &Approach) -> Result<Approached, Error> {
         check_key("address", &[&approach.stranger])?;
-        let asked = approach.clone();
-        if let (answer, Write::Nothing) = self.read(move |c| decide(c, &asked)).await? {
+        let owned = approach.clone();
+        if let (answer, Write::Nothing) = self.read(move |c| decide(c, &owned)).await? {
             return Ok(answer);
         }
-        let asked = approach.clone();
-        self.write(move |c| count(c, &asked)).await
+        let owned = approach.clone();
+        self.write(move |c| count(c, &owned)).await
     }
 
     async fn stranger_shares(

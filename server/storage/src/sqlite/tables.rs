@@ -6,8 +6,8 @@ use rusqlite::{Connection, params, params_from_iter};
 use super::resend_keys::log_of;
 use super::{all, error, execute, optional};
 use crate::tables::{
-    BATCH_BYTES, BATCH_ROWS, Cell, SEQUENCES, TABLES, Table, key_names, names, names_among,
-    row_bytes, row_digest,
+    BATCH_BYTES, BATCH_ROWS, Cell, SEQUENCES, TABLES, Table, key_names, names, row_bytes,
+    row_digest, select_list,
 };
 use crate::{Error, Progress, TableCount};
 
@@ -43,7 +43,7 @@ fn borrowed(cell: &Cell) -> ToSqlOutput<'_> {
     })
 }
 
-fn places(count: usize) -> String {
+fn placeholders(count: usize) -> String {
     (1..=count)
         .map(|n| format!("?{n}"))
         .collect::<Vec<_>>()
@@ -85,11 +85,11 @@ pub(crate) fn batch(
     let condition = if values.is_empty() {
         String::new()
     } else {
-        format!("WHERE ({key}) > ({})", places(table.key))
+        format!("WHERE ({key}) > ({})", placeholders(table.key))
     };
-    let there = "SELECT name FROM pragma_table_info(?1)";
-    let there = all(connection, there, [table.name], |row| row.get(0))?;
-    let columns = names_among(table, &there, "BLOB");
+    let existing = "SELECT name FROM pragma_table_info(?1)";
+    let existing = all(connection, existing, [table.name], |row| row.get(0))?;
+    let columns = select_list(table, &existing, "BLOB");
     let select = |name: &str| format!("SELECT {columns} FROM {name} {condition}");
     let logged = log_of(connection, table.name)?.map(|log| format!("UNION {}", select(log)));
     let sql = format!(
@@ -100,7 +100,7 @@ pub(crate) fn batch(
     rows(connection, &sql, values)
 }
 
-/// The greatest key that is there.
+/// The greatest primary key in the table.
 pub(crate) fn last_key(connection: &Connection, table: &Table) -> Result<Option<Vec<Cell>>, Error> {
     let key = key_names(table);
     let order = key
@@ -112,7 +112,7 @@ pub(crate) fn last_key(connection: &Connection, table: &Table) -> Result<Option<
     Ok(rows(connection, &sql, Vec::new())?.pop())
 }
 
-/// Writes rows in one transaction. Words are indexed by the writer that opens the database.
+/// Writes rows in one transaction. The full-text index is built later, when a server opens the database.
 pub(crate) fn write(
     connection: &Connection,
     table: &Table,
@@ -129,7 +129,7 @@ fn write_rows(connection: &Connection, table: &Table, rows: &[Vec<Cell>]) -> Res
         "INSERT OR REPLACE INTO {} ({}) VALUES ({})",
         table.name,
         names(table),
-        places(table.columns.len())
+        placeholders(table.columns.len())
     );
     let mut statement = connection.prepare_cached(&sql).map_err(error)?;
     for row in rows {
@@ -140,7 +140,7 @@ fn write_rows(connection: &Connection, table: &Table, rows: &[Vec<Cell>]) -> Res
     Ok(())
 }
 
-/// The greatest id ever given in each table whose ids are never given again.
+/// For each table in [`SEQUENCES`], the greatest id that was ever issued.
 pub(crate) fn sequences(connection: &Connection) -> Result<Vec<i64>, Error> {
     let sql = "SELECT seq FROM sqlite_sequence WHERE name = ?1";
     SEQUENCES
@@ -149,7 +149,7 @@ pub(crate) fn sequences(connection: &Connection) -> Result<Vec<i64>, Error> {
         .collect()
 }
 
-/// Ids from now on are above these.
+/// Advances the id sequences past `greatest`.
 pub(crate) fn set_sequences(connection: &Connection, greatest: &[i64]) -> Result<(), Error> {
     for (table, greatest) in SEQUENCES.iter().zip(greatest) {
         let sql = "UPDATE sqlite_sequence SET seq = max(seq, ?2) WHERE name = ?1";
@@ -168,8 +168,11 @@ pub(crate) fn row_total(connection: &Connection) -> Result<u64, Error> {
     let mut total = 0;
     for table in TABLES {
         let exists = connection.table_exists(None, table.name).map_err(error)?;
-        let own = exists.then_some(table.name);
-        for name in own.into_iter().chain(log_of(connection, table.name)?) {
+        let main_table = exists.then_some(table.name);
+        for name in main_table
+            .into_iter()
+            .chain(log_of(connection, table.name)?)
+        {
             let sql = format!("SELECT count(*) FROM {name}");
             let rows: Option<i64> = optional(connection, &sql, [], |row| row.get(0))?;
             total += rows.unwrap_or(0).unsigned_abs();

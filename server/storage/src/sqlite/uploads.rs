@@ -5,13 +5,13 @@ use rusqlite::{Connection, Row, params};
 
 use super::{Sqlite, all, execute, optional};
 use crate::codec::decode_purpose;
-use crate::uploads::{DAY, STEP_ROWS, check_room};
+use crate::uploads::{DAY, STEP_ROWS, check_account_quota};
 use crate::{
     AccountId, Error, HOST_UPLOADS, Reserved, Timestamp, UPLOAD_SLOT_SECONDS, Upload, UploadLimits,
     Uploads,
 };
 
-/// The row, but for its purpose.
+/// Reads a row of `upload`. The inner result is an error if its purpose is invalid.
 fn upload(row: &Row<'_>) -> rusqlite::Result<Result<Upload, Error>> {
     let purpose = decode_purpose(row.get(6)?);
     let (id, account, host) = (row.get(0)?, AccountId(row.get(1)?), row.get(2)?);
@@ -50,8 +50,8 @@ impl Uploads for Sqlite {
         let upload = upload.clone();
         self.write(move |connection| {
             let account = upload.account.0;
-            let there = "SELECT 1 FROM account WHERE id = ?1";
-            optional(connection, there, [account], |_| Ok(()))?
+            let exists = "SELECT 1 FROM account WHERE id = ?1";
+            optional(connection, exists, [account], |_| Ok(()))?
                 .ok_or(Error::Conflict("the account no longer exists"))?;
             let first_of_day = "SELECT made_at FROM upload WHERE account = ?1 AND made_at > ?2
                                 ORDER BY made_at DESC LIMIT 1 OFFSET ?3";
@@ -65,9 +65,9 @@ impl Uploads for Sqlite {
                         WHERE account = ?1 AND expires_at > ?2 AND (stored_at IS NOT NULL OR made_at > ?3)";
             let open = upload.made_at.minus_seconds(UPLOAD_SLOT_SECONDS);
             let values = params![account, upload.made_at.0, open.0];
-            let room = optional(connection, used, values, |row| Ok((row.get(0)?, row.get(1)?)))?;
-            let (bound, lasting) = room.unwrap_or_default();
-            check_room(&upload, limits, bound, lasting)?;
+            let usage = optional(connection, used, values, |row| Ok((row.get(0)?, row.get(1)?)))?;
+            let (unevictable, lasting) = usage.unwrap_or_default();
+            check_account_quota(&upload, limits, unevictable, lasting)?;
             if let Some(max) = limits.host_bytes_max
                 && host_bytes(connection, &upload.host, upload.made_at)?.saturating_add(upload.size) > max
             {

@@ -1,4 +1,4 @@
-//! XEP-0055 on SQLite.
+//! XEP-0055: the user search on SQLite.
 
 use async_trait::async_trait;
 use rusqlite::params;

@@ -17,24 +17,24 @@ use super::error;
 use crate::heads::Heads;
 use crate::{Error, PoolState};
 
-/// Calls that may wait for the writer, and for the readers.
+/// The capacity of the writer's queue, and of each reader pool's.
 const QUEUE_CALLS_MAX: usize = 4096;
-/// Writes that share a transaction.
+/// The maximum number of writes that share a transaction.
 const GROUP_WRITES_MAX: usize = 64;
 
-/// The process's exit code after a commit that the disk failed (`EX_IOERR` of sysexits).
+/// The process's exit code after an I/O error in a commit (`EX_IOERR` of sysexits).
 const EXIT_DISK_FAILED: i32 = 74;
 
 /// Pending texts are indexed after this long without a write.
-const IDLE: Duration = Duration::from_millis(100);
+const INDEX_AFTER_IDLE: Duration = Duration::from_millis(100);
 
-/// What only the writing thread knows.
+/// The state that the writer thread keeps between transactions.
 #[derive(Default)]
 pub(crate) struct WriterState {
     pub heads: Heads,
     /// The next message's id; 0: not read yet.
     pub next_message: i64,
-    /// Texts that wait to be indexed, counted until there are enough.
+    /// An estimate of the texts not yet in the full-text index. Indexing starts when it reaches `WORDS_STEP_TEXTS`.
     pub unindexed: u32,
 }
 
@@ -71,9 +71,9 @@ fn downcast<T: Send + 'static>(outcome: Outcome<'_, Erased>) -> Outcome<'_, T> {
 trait Write: Send {
     /// Returns false if the caller has cancelled the write.
     fn begin(&mut self) -> bool;
-    /// False: to be rolled back.
+    /// Runs the write. Returns false if it must be rolled back.
     fn run(&mut self, connection: &Connection, state: &mut WriterState) -> bool;
-    /// The transaction's outcome.
+    /// Reports the result to the caller, given the outcome of the shared transaction.
     fn finish(self: Box<Self>, committed: Result<(), Error>);
 }
 
@@ -102,7 +102,7 @@ where
         let Some(work) = self.work.take() else {
             return false;
         };
-        // A panic of one write costs that write, not the thread that all others need.
+        // A panic must fail only this write, and not stop the writer thread.
         let result =
             std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| work(connection, state)))
                 .unwrap_or_else(|_| Err(Error::Other("a write panicked".into())));
@@ -114,7 +114,7 @@ where
     fn finish(mut self: Box<Self>, committed: Result<(), Error>) {
         let not_run = || Error::Unavailable("the transaction ended before this write".into());
         let result = match (self.result.take(), committed) {
-            (Some(Err(own)), _) => Err(own),
+            (Some(Err(own_error)), _) => Err(own_error),
             (_, Err(failure)) => Err(failure),
             (Some(Ok(value)), Ok(())) => Ok(value),
             (None, Ok(())) => Err(not_run()),
@@ -152,7 +152,7 @@ impl<J> Threads<J> {
     async fn close(&self) {
         drop(self.sender.lock().take());
         let threads = std::mem::take(&mut *self.threads.lock());
-        // The join waits for what is queued; blocking is for the blocking pool.
+        // Joining blocks until the queued jobs are done, so it runs on the blocking pool.
         let joined =
             tokio::task::spawn_blocking(move || threads.into_iter().for_each(|t| drop(t.join())))
                 .await;
@@ -200,7 +200,7 @@ impl Writer {
         }))
     }
 
-    /// Runs a write; past the deadline it is either withdrawn or of unknown outcome.
+    /// Runs a write. At the deadline, a queued write is cancelled, and one that has started returns `Unknown`.
     pub(crate) fn run<T, F>(&self, work: F) -> Outcome<'_, T>
     where
         T: Send + 'static,
@@ -269,7 +269,7 @@ fn write_loop(connection: &Connection, receiver: &Receiver<Box<dyn Write>>, wait
             job.finish(outcome.clone());
         }
     }
-    // Leaves a file without a log behind, as a copy by hand expects it.
+    // Empty the write-ahead log, so that a manual copy of the database file is complete.
     drop(connection.execute_batch("PRAGMA optimize; PRAGMA wal_checkpoint(TRUNCATE)"));
 }
 
@@ -279,21 +279,21 @@ fn next(
     state: &mut WriterState,
     receiver: &Receiver<Box<dyn Write>>,
 ) -> Option<Box<dyn Write>> {
-    let mut due = state.unindexed >= WORDS_STEP_TEXTS;
+    let mut should_index = state.unindexed >= WORDS_STEP_TEXTS;
     loop {
-        if due {
+        if should_index {
             let indexed = index_words(connection);
             if let Err(failure) = &indexed {
                 tracing::warn!(%failure, "cannot update the full-text index; searches are slower until it has caught up");
             }
-            // After a failure the next texts try again.
+            // After a failure, indexing is retried when more texts arrive.
             state.unindexed = u32::from(indexed.unwrap_or(false)) * WORDS_STEP_TEXTS;
         }
         if state.unindexed == 0 {
             return receiver.recv().ok();
         }
-        match receiver.recv_timeout(IDLE) {
-            Err(RecvTimeoutError::Timeout) => due = true,
+        match receiver.recv_timeout(INDEX_AFTER_IDLE) {
+            Err(RecvTimeoutError::Timeout) => should_index = true,
             next => return next.ok(),
         }
     }
@@ -331,7 +331,7 @@ fn run_group(
         if alone {
             return run("ROLLBACK");
         }
-        // A disk that is full has ended the transaction by itself: then the others fail too.
+        // After a full disk, SQLite has already rolled back the transaction. This then fails, and so do the other writes.
         run("ROLLBACK TO one")?;
         run("RELEASE one")?;
     }
@@ -470,7 +470,7 @@ fn interruptible(
         .map_err(error)?;
     connection.execute_batch("BEGIN").map_err(error)?;
     let result = work(connection);
-    // A reader's transaction has nothing to lose; an interrupted one is over already.
+    // End the read transaction, unless an interruption has already ended it.
     if !connection.is_autocommit() {
         connection.execute_batch("COMMIT").map_err(error)?;
     }
