@@ -27,13 +27,12 @@ use statements::{Namespace, Statements};
 pub const MAX_ROW_BYTES: usize = 16 << 20;
 const MAX_COLUMNS: usize = 1_000;
 const MAX_TABLES: usize = 2_000;
-/// How much text is examined for what a dump does not declare.
+/// How much of a dump is sampled to detect its escaping and encoding (see [`Survey`]).
 const SURVEY_BYTES: u64 = 16 << 20;
 
 /// Why a dump cannot be read any further.
 #[derive(Debug)]
 pub struct Error {
-    /// The dump.
     pub path: PathBuf,
     /// Zero if the error concerns the whole file.
     pub line: u64,
@@ -74,10 +73,10 @@ pub struct Dump {
     charset: Arc<Charset>,
 }
 
-/// What only the values of a dump reveal.
+/// The properties of a dump that it does not declare, and that are guessed from a sample of its values.
 #[derive(Clone, Copy, Default)]
 struct Survey {
-    /// `export2sql` escapes with backslashes unless ejabberd's `sql_type` is `sqlite`.
+    /// Whether backslashes in strings are literal. `export2sql` writes such strings only if ejabberd's `sql_type` is `sqlite`.
     plain_strings: bool,
     doubly_encoded: bool,
 }
@@ -107,7 +106,6 @@ impl Dump {
         })
     }
 
-    /// The path that was opened.
     pub fn path(&self) -> &Path {
         &self.path
     }
@@ -141,7 +139,7 @@ impl Dump {
         self.pass((!tables.is_empty()).then_some(wanted), survey)
     }
 
-    /// What the operator should know about the text that all passes have read so far.
+    /// Warnings for the operator, mostly about the encoding of the text that has been read so far.
     pub fn warnings(&self) -> Vec<String> {
         self.charset.warnings()
     }
@@ -172,7 +170,7 @@ impl Dump {
         }
     }
 
-    /// Errors are left for the real pass to report.
+    /// Samples the start of the dump. Errors are ignored, because the real pass reports them.
     fn run_survey(&self) -> Survey {
         let mut survey = Survey::default();
         if self.is_sqlite {
@@ -195,7 +193,7 @@ impl Dump {
             let is_ejabberd = dump.dialect() == Dialect::Ejabberd;
             for text in row.texts() {
                 survey.plain_strings |= is_ejabberd && !lexer::could_be_escaped(text);
-                if charset::decode_again(text).is_some() {
+                if charset::undo_double_encoding(text).is_some() {
                     doubly += 1;
                 } else if !text.is_ascii() {
                     singly += 1;
@@ -230,7 +228,7 @@ pub struct Rows {
     ended: bool,
     /// See [`Rows::of_one_database`].
     is_imported: fn(&str) -> bool,
-    /// Of the first row of an imported table.
+    /// The database and schema of the first imported row.
     namespace: Option<Namespace>,
 }
 

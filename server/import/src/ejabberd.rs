@@ -45,7 +45,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
         counted = counted.max(rows.position());
     }
     reader.line = 0;
-    if tables::OF_MONGOOSEIM
+    if tables::MONGOOSEIM_TABLES
         .iter()
         .any(|name| rows.tables().contains(*name))
     {
@@ -70,7 +70,7 @@ struct Reader<'a> {
     source: &'a Source,
     sink: &'a mut dyn Sink,
     held: &'a Held,
-    /// Of the row that is being read.
+    /// The line of the row that is being read.
     line: u64,
     /// The known tables whose columns have been checked.
     checked_tables: BTreeSet<&'static str>,
@@ -89,7 +89,7 @@ impl<'a> Reader<'a> {
         if self.checked_tables.insert(table.name) {
             self.check_columns(table, row.columns())?;
         }
-        // An empty table proves nothing, because each module may use Mnesia instead. These rows also hold other kinds.
+        // Only a row shows that the dump is complete for a kind of data: a module with an empty table may be using Mnesia.
         let covered: &[Kind] = match name {
             "rosterusers" => &[Kind::Contact, Kind::Request],
             "privacy_default_list" => &[Kind::Blocked, Kind::PrivacyList],
@@ -123,7 +123,7 @@ impl<'a> Reader<'a> {
             Some((name, service)) => Owner::room(name, service),
             None => Owner::account(user, self.host(row).unwrap_or_default()),
         };
-        self.settle(&owner, table.kind, outcome)
+        self.report_outcome(&owner, table.kind, outcome)
     }
 
     fn check_columns(&mut self, table: &tables::Table, columns: &[String]) -> Result<(), Error> {
@@ -145,7 +145,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reports the row if it was skipped.
-    fn settle(&mut self, owner: &Owner, kind: Kind, outcome: Outcome) -> Result<(), Error> {
+    fn report_outcome(&mut self, owner: &Owner, kind: Kind, outcome: Outcome) -> Result<(), Error> {
         match outcome {
             Ok(()) => Ok(()),
             Err(Failure::Skipped(reason)) => self.sink.skip_of(self.place(), owner, kind, &reason),
@@ -165,7 +165,7 @@ impl<'a> Reader<'a> {
             self.line = row.line;
             let outcome = convert(self, &row);
             let [host, name] = row.values();
-            self.settle(&Owner::account(name, host), kind, outcome)
+            self.report_outcome(&Owner::account(name, host), kind, outcome)
         })
     }
 

@@ -64,9 +64,10 @@ pub fn parse(input: &[u8]) -> Result<Term, String> {
     };
     let term = parser.term(0).and_then(|term| {
         parser.take(".");
-        match parser.rest.trim_ascii().is_empty() {
-            true => Ok(term),
-            false => Err("text after its end".to_owned()),
+        if parser.rest.trim_ascii().is_empty() {
+            Ok(term)
+        } else {
+            Err("text after its end".to_owned())
         }
     });
     let offset = input.len() - parser.rest.len();
@@ -88,9 +89,10 @@ impl<'a> Parser<'a> {
     }
 
     fn expect(&mut self, token: &str) -> Result<(), String> {
-        match self.take(token) {
-            true => Ok(()),
-            false => Err(format!("no `{token}`")),
+        if self.take(token) {
+            Ok(())
+        } else {
+            Err(format!("no `{token}`"))
         }
     }
 
@@ -178,9 +180,10 @@ impl<'a> Parser<'a> {
         loop {
             if self.take("\"") {
                 let text = self.quoted(b'"')?;
-                match self.take("/utf8") {
-                    true => bytes.extend(unicode(text).into_bytes()),
-                    false => bytes.extend(text),
+                if self.take("/utf8") {
+                    bytes.extend(unicode(text).into_bytes());
+                } else {
+                    bytes.extend(text);
                 }
             } else {
                 let byte = self.run(3, u8::is_ascii_digit).parse::<u8>();

@@ -26,7 +26,7 @@ const AMBIGUOUS_TABLES: [&str; 3] = ["users", "archive", "spool"];
 /// The starts of Mnesia's text dump, and of the Erlang disk log that a backup is.
 const MNESIA_STARTS: [&[u8]; 2] = [b"{tables,", b"\x01\x02\x03\x04"];
 
-/// The readers.
+/// The supported source formats, each of which has a reader module.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
     /// Also Snikket and Metronome.
@@ -40,7 +40,7 @@ pub enum Format {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Recognised {
     pub format: Format,
-    /// What the reader is given.
+    /// The path to pass to the reader.
     pub path: PathBuf,
     /// The size of the files that it will read.
     pub bytes: u64,
@@ -88,7 +88,7 @@ pub fn recognise(path: &Path) -> Result<Recognised, Error> {
     };
     if metadata.is_dir() {
         if dump::is_dump(path) {
-            // The directory format of pg_dump, for which this explains the conversion.
+            // This is pg_dump's directory format. Opening it fails with instructions for converting it.
             Dump::open(path)?;
         }
         let mut survey = Survey::default();

@@ -9,7 +9,7 @@ use crate::sink::Error;
 pub(crate) struct Held(Connection);
 
 pub(crate) struct HeldRow {
-    /// What joins it to rows of other tables.
+    /// The key that joins this row to rows of other tables.
     pub key: String,
     pub line: u64,
     values: Vec<String>,

@@ -12,12 +12,10 @@ pub const MAX_BYTES: usize = 64 << 20;
 /// The entries of all tables in one value, which bounds the memory that it takes.
 pub const MAX_ENTRIES: usize = 2_000_000;
 
-/// A Lua value.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Value {
     /// `nil`, which also stands for a missing entry.
     Nil,
-    /// `true` or `false`.
     Bool(bool),
     /// An integer or a float. Times in seconds and counts fit without loss.
     Number(f64),
@@ -70,7 +68,6 @@ impl Value {
         found.into_iter().map(|(_, value)| value).collect()
     }
 
-    /// The bytes of a string.
     pub fn bytes(&self) -> Option<&[u8]> {
         match self {
             Value::Bytes(bytes) => Some(bytes),
@@ -143,7 +140,6 @@ pub struct List<R> {
 }
 
 impl<R: BufRead> List<R> {
-    /// Starts at the beginning of a file.
     pub fn new(input: R) -> List<R> {
         List {
             input,
@@ -232,9 +228,9 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn take_while(&mut self, most: usize, wanted: impl Fn(u8) -> bool) -> &'a [u8] {
+    fn take_while(&mut self, limit: usize, wanted: impl Fn(u8) -> bool) -> &'a [u8] {
         let rest = self.rest();
-        let length = rest.iter().take(most).take_while(|b| wanted(**b)).count();
+        let length = rest.iter().take(limit).take_while(|b| wanted(**b)).count();
         self.at += length;
         &rest[..length]
     }
@@ -259,9 +255,10 @@ impl<'a> Parser<'a> {
     }
 
     fn expect(&mut self, token: &str, problem: &'static str) -> Result<(), Error> {
-        match self.accept(token) {
-            true => Ok(()),
-            false => Err(self.unexpected(problem)),
+        if self.accept(token) {
+            Ok(())
+        } else {
+            Err(self.unexpected(problem))
         }
     }
 

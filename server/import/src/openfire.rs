@@ -68,14 +68,15 @@ struct Reader<'a> {
     line: u64,
     /// Empty during the first pass.
     host: String,
-    /// Decides whether a lockout with a start or an end is in force.
+    /// The dump file's modification time, which decides whether a temporary account lockout is in force.
     dumped_at: i64,
     properties: BTreeMap<&'static str, String>,
     passwords: passwords::Passwords,
 }
 
 impl<'a> Reader<'a> {
-    /// Returns the dump's tables. Each of the two passes is half of the progress.
+    /// Visits the rows of the `wanted` tables, and returns all table names. Each of the two passes counts as half of the
+    /// progress.
     fn pass(
         &mut self,
         dump: &Dump,
@@ -92,7 +93,7 @@ impl<'a> Reader<'a> {
             self.line = row.line();
             match visit(self, &row) {
                 Ok(()) => {}
-                // The second pass meets the same row, and knows the host.
+                // The second pass reports this row, once the host is known.
                 Err(Failure::Skipped(_)) if self.host.is_empty() => {}
                 Err(Failure::Skipped(reason)) => {
                     let kind = tables::find(row.table()).map_or(Kind::Other, |table| table.kind);
@@ -248,7 +249,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// A table can be held under several keys, as `TABLE` and `TABLE by COLUMN`.
+/// The table behind a name in `tables::HELD`, which is `TABLE`, or `TABLE by COLUMN` for a second key.
 fn table_of(held: &str) -> &str {
     held.split(' ').next().unwrap_or(held)
 }

@@ -125,7 +125,7 @@ fn scratch_error(error: rusqlite::Error) -> Error {
     Error::Sink(error.to_string())
 }
 
-/// The store that is being read, and where.
+/// The reader's current location: the host, store and user, and the file and line.
 #[derive(Clone, Copy)]
 struct At<'a> {
     host: &'a str,

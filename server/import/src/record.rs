@@ -63,7 +63,7 @@ pub enum Record {
         namespace: String,
         xml: String,
     },
-    /// A PEP node. Items without one get a node that only the owner can read.
+    /// A PEP node. Items without such a record get a node that only the owner can read.
     Node(Node),
     Item(Item),
     /// One entry of the block list (XEP-0191).
@@ -87,7 +87,7 @@ pub enum Record {
         at: i64,
         status: String,
     },
-    /// Without one, the room's other records are skipped.
+    /// A room's settings. Without this record, the room's other records are skipped.
     Room(Room),
     Affiliation(Affiliation),
     /// A message in the archive of an account or a room.
@@ -100,7 +100,7 @@ pub enum Record {
         name: String,
         members: Vec<String>,
     },
-    /// What an account or a room has only on Eider, from Eider's own export. The value is JSON.
+    /// An Eider-specific setting of an account or a room, from Eider's own export. The value is JSON.
     Setting {
         name: String,
         value: String,
@@ -249,7 +249,7 @@ pub struct Upload {
     pub expires_at: Option<i64>,
 }
 
-/// The rows of the report, in the order in which an owner's records are stored.
+/// The kinds of records, in the order in which they are stored. Each is a row of the import report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {

@@ -1,4 +1,5 @@
-//! What a reader is given, and where it puts what it finds.
+//! The input ([`Source`]) and the output ([`Sink`]) of the reader for each format. An import can be repeated: a later run also
+//! removes data that has disappeared from the source, if the source is known to be complete.
 //!
 //! Each reader has an entry point `read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error>`.
 
@@ -105,8 +106,8 @@ pub trait Sink {
     fn skip(&mut self, place: Place<'_>, host: &str, kind: Kind, reason: &str)
     -> Result<(), Error>;
 
-    /// [`Sink::skip`] if the owner is known. A later pass removes nothing of a kind that it could not read completely, and
-    /// this limits that to one owner instead of the whole host.
+    /// Like [`Sink::skip`], with a known owner. A repeated import removes no data of a kind that it could not read completely.
+    /// Naming the owner limits that restriction to one account or room, instead of the whole host.
     fn skip_of(
         &mut self,
         place: Place<'_>,
@@ -117,8 +118,8 @@ pub trait Sink {
         self.skip(place, &owner.host, kind, reason)
     }
 
-    /// Declares that the source has all of an owner's or a host's data of these kinds, even if it has no such record. A later
-    /// pass may then remove what is absent. For [`Kind::Account`], it means that the source would show a disabled account.
+    /// Declares that the source has all of an owner's or a host's data of these kinds, even if it has no such record. A repeated
+    /// import may then remove what is absent. For [`Kind::Account`], it means that the source would show a disabled account.
     fn covers(&mut self, _owner: &Owner, _kinds: &[Kind]) -> Result<(), Error> {
         Ok(())
     }

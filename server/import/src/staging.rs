@@ -20,9 +20,9 @@ pub use self::report::{Counts, Fate, Note};
 use crate::record::{Account, Kind, Owner, Record};
 use crate::sink::{Error, Place, Sink};
 
-/// A batch with one such record still fits into a request.
+/// The size limit of a record, so that a batch with it still fits into one request to the server.
 const RECORD_BYTES_MAX: usize = 1024 * 1024;
-/// The counts of each host are kept in memory.
+/// The limit on the report's counters, which are kept in memory for each host and kind.
 const COUNTS_MAX: usize = 200_000;
 
 /// `owner.head` is its account or room record, and `spelling` the name under which that was found. `record.key` and
@@ -64,7 +64,7 @@ pub struct Staging {
 }
 
 /// A file's id and a line.
-type Spot = (i64, i64);
+type FileLine = (i64, i64);
 
 impl From<rusqlite::Error> for Error {
     fn from(error: rusqlite::Error) -> Error {
@@ -130,7 +130,7 @@ impl Staging {
             .is_none_or(|only| only == host || parent.is_some_and(|(_, parent)| parent == only))
     }
 
-    fn spot(&mut self, place: Place<'_>) -> Result<Spot, Error> {
+    fn file_line(&mut self, place: Place<'_>) -> Result<FileLine, Error> {
         let line = place.line as i64;
         if let Some((path, id)) = &self.last_file
             && path.as_os_str() == place.file.as_os_str()
@@ -180,7 +180,7 @@ impl Staging {
         Ok((id, host))
     }
 
-    /// Takes the place of the owner's earlier account or room record, with which an account is merged. If the two may be
+    /// Replaces the owner's *head*, its account or room record. Two records of an account are merged. If they may belong to
     /// different users or rooms, neither is imported, and the reason is returned.
     fn merge_head(
         &self,
@@ -219,7 +219,7 @@ impl Staging {
         if let Record::Account(account) = record {
             account.keys.sort_by_key(|keys| keys.hash);
             account.keys.dedup_by_key(|keys| keys.hash);
-            // Only these accounts limit the mechanisms of their host.
+            // `hashes` has a bit for each usable SCRAM hash. Only enabled accounts with keys but no password can lack one.
             if !account.disabled && account.password.is_none() && !account.keys.is_empty() {
                 let hashes: i64 = account.keys.iter().map(|keys| 1 << keys.hash as u8).sum();
                 self.run("UPDATE owner SET hashes = ? WHERE id = ?", [hashes, id])?;
@@ -230,7 +230,13 @@ impl Staging {
         Ok(None)
     }
 
-    fn insert(&self, id: i64, spot: Spot, record: &Record, json: &str) -> Result<(), Error> {
+    fn insert(
+        &self,
+        id: i64,
+        file_line: FileLine,
+        record: &Record,
+        json: &str,
+    ) -> Result<(), Error> {
         let (at, size) = match record {
             Record::Archived(message) | Record::Offline(message) => (message.at, 0),
             Record::Item(item) => (item.at.unwrap_or(0), 0),
@@ -249,8 +255,8 @@ impl Staging {
                 key,
                 digest,
                 size,
-                spot.0,
-                spot.1,
+                file_line.0,
+                file_line.1,
                 json
             ],
         )
@@ -313,8 +319,8 @@ impl Sink for Staging {
             Ok(_) => return self.skip_of(place, owner, kind, "it is larger than 1 MiB"),
             Err(error) => return self.skip_of(place, owner, kind, &error.to_string()),
         };
-        let spot = self.spot(place)?;
-        self.insert(id, spot, &record, &json)?;
+        let file_line = self.file_line(place)?;
+        self.insert(id, file_line, &record, &json)?;
         if is_head {
             let sql = "UPDATE owner SET head = last_insert_rowid(), spelling = ? WHERE id = ?";
             self.run(sql, params![owner.name, id])?;
@@ -346,14 +352,15 @@ impl Sink for Staging {
         if self.counts.len() > COUNTS_MAX {
             return Err(Error::invalid(place, "the data names too many hosts"));
         }
-        // One bad row must not make everybody receive their delivered messages again.
+        // One bad offline message without an owner must not mark the whole host as incomplete. A repeated import would then keep
+        // all offline messages, including those that the old server has since delivered.
         if kind != Kind::Offline || !owner.name.is_empty() || place.line == 0 {
             let name = prepare_localpart(&owner.name).unwrap_or(owner.name.as_str().into());
             let sql = "INSERT OR IGNORE INTO unread VALUES (?, ?, ?)";
             self.run(sql, params![host, name, kind as u8])?;
         }
-        let spot = self.spot(place)?;
-        self.add_skip(&host, kind, spot, reason)
+        let file_line = self.file_line(place)?;
+        self.add_skip(&host, kind, file_line, reason)
     }
 
     fn covers(&mut self, owner: &Owner, kinds: &[Kind]) -> Result<(), Error> {
@@ -370,7 +377,7 @@ impl Sink for Staging {
     }
 
     fn warn(&mut self, place: Place<'_>, text: &str) -> Result<(), Error> {
-        let spot = self.spot(place)?;
-        self.add_warning(spot, text)
+        let file_line = self.file_line(place)?;
+        self.add_warning(file_line, text)
     }
 }

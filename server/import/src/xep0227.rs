@@ -32,9 +32,10 @@ const TIGASE_MUC: &str = "tigase:xep-0227:muc:0";
 /// Reads a file with the files that it includes, or each `server-data` document directly in a directory.
 pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
     let path = source.path.as_path();
-    let root = match path.is_dir() {
-        true => path,
-        false => path.parent().unwrap_or(path),
+    let root = if path.is_dir() {
+        path
+    } else {
+        path.parent().unwrap_or(path)
     };
     let whole = Place {
         file: path,
@@ -69,12 +70,13 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
             has_found = true;
         }
     }
-    match has_found {
-        true => Ok(()),
-        false => Err(Error::invalid(
+    if has_found {
+        Ok(())
+    } else {
+        Err(Error::invalid(
             whole,
             "no file in it has the root element server-data",
-        )),
+        ))
     }
 }
 
@@ -99,7 +101,8 @@ struct Reader<'a> {
 }
 
 /// Handles a child, of which only the start tag has been read. It need not read the rest.
-type Each<'e, 'a> = &'e mut dyn FnMut(&mut Reader<'a>, &mut Document, Element) -> Result<(), Error>;
+type Visit<'e, 'a> =
+    &'e mut dyn FnMut(&mut Reader<'a>, &mut Document, Element) -> Result<(), Error>;
 
 impl<'a> Reader<'a> {
     fn new(source: &'a Source, root: Option<&'a Path>, sink: &'a mut dyn Sink) -> Reader<'a> {
@@ -125,19 +128,25 @@ impl<'a> Reader<'a> {
     }
 
     /// Visits the children of the current element, and the top elements of the files that it includes (§5).
-    fn children(&mut self, document: &mut Document, each: Each<'_, 'a>) -> Result<(), Error> {
+    fn children(&mut self, document: &mut Document, each: Visit<'_, 'a>) -> Result<(), Error> {
         let depth = document.depth();
         while let Some(child) = document.child()? {
-            match child.is("include", ns::XINCLUDE) {
-                true => self.include(document, &child, each)?,
-                false => each(self, document, child)?,
+            if child.is("include", ns::XINCLUDE) {
+                self.include(document, &child, each)?;
+            } else {
+                each(self, document, child)?;
             }
             document.leave(depth)?;
         }
         Ok(())
     }
 
-    fn include(&mut self, from: &Document, tag: &Element, each: Each<'_, 'a>) -> Result<(), Error> {
+    fn include(
+        &mut self,
+        from: &Document,
+        tag: &Element,
+        each: Visit<'_, 'a>,
+    ) -> Result<(), Error> {
         let refused = |reason: String| Error::invalid(from.place(), reason);
         if tag.attr("xpointer").is_some() || tag.attr("parse").is_some_and(|parse| parse != "xml") {
             return Err(refused(
@@ -183,14 +192,13 @@ impl<'a> Reader<'a> {
     /// A file may also start with a host, or with a user if `--host` is given.
     fn top(&mut self, document: &mut Document, tag: Element) -> Result<(), Error> {
         match (tag.ns(), tag.name()) {
-            (ns::PIE, "server-data") => {
-                self.children(document, &mut |reader, document, child| match child
-                    .is("host", ns::PIE)
-                {
-                    true => reader.host(document, &child),
-                    false => reader.unknown(document, "", &child),
-                })
-            }
+            (ns::PIE, "server-data") => self.children(document, &mut |reader, document, child| {
+                if child.is("host", ns::PIE) {
+                    reader.host(document, &child)
+                } else {
+                    reader.unknown(document, "", &child)
+                }
+            }),
             (ns::PIE, "host") => self.host(document, &tag),
             (ns::PIE, "user") => {
                 let source = self.source;
@@ -211,7 +219,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// §4.1.
+    /// §4.1: reads a `host` element.
     fn host(&mut self, document: &mut Document, tag: &Element) -> Result<(), Error> {
         let source = self.source;
         let host = tag.attr("jid").or(source.host.as_deref());
@@ -321,7 +329,7 @@ fn required(element: &Element, name: &str) -> Result<String, String> {
 
 fn namespaced<'e>(element: &'e Element, name: &str, namespace: &str) -> Option<&'e str> {
     let mut attributes = element.attrs().iter();
-    let found = attributes.find(|one| one.name == name && one.ns.as_deref() == Some(namespace));
+    let found = attributes.find(|attr| attr.name == name && attr.ns.as_deref() == Some(namespace));
     found.map(|attribute| attribute.value.as_str())
 }
 

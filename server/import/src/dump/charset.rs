@@ -1,4 +1,4 @@
-//! Turns the bytes of a value into text, and notes what the operator should know about them.
+//! Decodes the bytes of a value as text, and collects signs of encoding problems to warn the operator about.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,13 +11,14 @@ const WINDOWS_1252: [char; 32] = [
     '\u{90}', '‘', '’', '“', '”', '•', '–', '—', '˜', '™', 'š', '›', 'œ', '\u{9d}', 'ž', 'Ÿ',
 ];
 
+/// An observation about a dump that may lead to a warning.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Sign {
     /// MySQL converted the text to a character set without emoji.
     NarrowConnection,
     Emoji,
     QuestionMark,
-    /// One for each byte of an emoji.
+    /// An emoji that was lost leaves one question mark for each of its four bytes.
     FourQuestionMarks,
     Latin1,
     DoublyEncoded,
@@ -71,7 +72,9 @@ impl Charset {
         if text.is_ascii() {
             return Value::Text(text);
         }
-        let repaired = doubly_encoded.then(|| decode_again(&text)).flatten();
+        let repaired = doubly_encoded
+            .then(|| undo_double_encoding(&text))
+            .flatten();
         if repaired.is_some() {
             self.note(Sign::DoublyEncoded, line);
         }
@@ -143,7 +146,7 @@ impl Charset {
 }
 
 /// The original text, if this is what UTF-8 looks like after it was read as Windows-1252.
-pub(super) fn decode_again(text: &str) -> Option<String> {
+pub(super) fn undo_double_encoding(text: &str) -> Option<String> {
     if text.is_ascii() {
         return None;
     }

@@ -15,7 +15,8 @@ pub(super) fn row(line: &[u8]) -> Literals {
     Ok(fields.map(value).collect())
 }
 
-/// Also decodes the `escape` format of `bytea`, which has only `\\` and octal escapes.
+/// Decodes the backslash escapes of a value. This also handles the `escape` format of `bytea`, which has only `\\` and octal
+/// escapes.
 pub(super) fn unescape(mut rest: &[u8]) -> Vec<u8> {
     let mut text = Vec::with_capacity(rest.len());
     while let Some(at) = memchr::memchr(b'\\', rest) {

@@ -19,9 +19,9 @@ pub(super) struct Input {
     reader: BufReader<Bytes>,
     position: Progress,
     pub line: u64,
-    /// Bytes of text, as opposed to bytes of the file.
+    /// The number of bytes read after decompression and decoding.
     pub consumed: u64,
-    /// The file's line ends were converted, including those within strings.
+    /// Whether the file's line ends were converted to CRLF, including those within strings.
     pub crlf: bool,
 }
 
@@ -74,19 +74,19 @@ impl Input {
     }
 
     /// Reads through the next `first`, `second` or line feed, and returns which it was. The
-    /// bytes before it are appended to `kept` while that is no longer than `limit`.
+    /// bytes before it are appended to `output` while that is no longer than `limit`.
     pub fn until(
         &mut self,
         [first, second]: [u8; 2],
-        kept: &mut Vec<u8>,
+        output: &mut Vec<u8>,
         limit: usize,
     ) -> Result<Option<u8>, String> {
         loop {
             let buffer = self.reader.fill_buf().map_err(describe)?;
             let found = memchr::memchr3(first, second, b'\n', buffer);
             let length = found.unwrap_or(buffer.len());
-            let room = (limit + 1).saturating_sub(kept.len());
-            kept.extend_from_slice(&buffer[..length.min(room)]);
+            let room = (limit + 1).saturating_sub(output.len());
+            output.extend_from_slice(&buffer[..length.min(room)]);
             self.reader.consume(length);
             self.consumed += length as u64;
             if found.is_some() || length == 0 {
@@ -95,12 +95,12 @@ impl Input {
         }
     }
 
-    /// Replaces `kept` with the rest of the line. False if the file ends without a line feed.
-    pub fn rest_of_line(&mut self, kept: &mut Vec<u8>, limit: usize) -> Result<bool, String> {
-        kept.clear();
-        let complete = self.until([b'\n'; 2], kept, limit)?.is_some();
-        if kept.len() <= limit && kept.ends_with(b"\r") {
-            kept.pop();
+    /// Replaces `output` with the rest of the line. False if the file ends without a line feed.
+    pub fn rest_of_line(&mut self, output: &mut Vec<u8>, limit: usize) -> Result<bool, String> {
+        output.clear();
+        let complete = self.until([b'\n'; 2], output, limit)?.is_some();
+        if output.len() <= limit && output.ends_with(b"\r") {
+            output.pop();
         }
         Ok(complete)
     }

@@ -35,7 +35,7 @@ pub(super) struct Lexer {
     pub dialect: Dialect,
     /// Whether a backslash escapes the next character of an ordinary string.
     pub backslashes: bool,
-    /// At most one byte more than [`MAX_ROW_BYTES`], which shows that it was cut.
+    /// The last token's content. If it is longer than [`MAX_ROW_BYTES`], it may have been truncated.
     pub text: Vec<u8>,
     /// The line on which the last token starts.
     pub line: u64,
@@ -57,7 +57,7 @@ impl Lexer {
         }
     }
 
-    /// The first sign of a dialect decides.
+    /// Sets the dialect, unless an earlier call has set one.
     pub fn recognise(&mut self, dialect: Dialect, backslashes: bool) {
         if self.dialect == Dialect::Unknown {
             self.dialect = dialect;
@@ -93,7 +93,7 @@ impl Lexer {
         }
     }
 
-    /// The next token within a statement, which the file must not end in.
+    /// The next token within a statement. The end of the file is an error.
     pub fn required(&mut self) -> Result<Token, String> {
         match self.token()? {
             Token::End => Err(TRUNCATED.to_owned()),
@@ -287,8 +287,8 @@ pub(super) fn could_be_escaped(text: &str) -> bool {
     true
 }
 
-/// Replaces `\uXXXX`, which may be half of a surrogate pair. SQLite's `unistr` also doubles
-/// backslashes, while HSQLDB leaves those as they are that no `u` follows.
+/// Replaces `\uXXXX`, which may be half of a surrogate pair. SQLite's `unistr` also doubles backslashes, while HSQLDB keeps a
+/// backslash unchanged unless a `u` follows.
 pub(super) fn unescape_unicode(mut rest: &[u8], doubled: bool) -> Vec<u8> {
     fn unit(bytes: &[u8]) -> Option<u16> {
         let digits = std::str::from_utf8(bytes.strip_prefix(b"\\u")?.get(..4)?).ok()?;

@@ -147,7 +147,7 @@ fn describe(error: rusqlite::Error) -> String {
     )
 }
 
-/// Ordinary tables only: views and virtual tables would run what the file defines.
+/// Lists the ordinary tables, and whether each lacks a rowid. Views and virtual tables would run SQL that the file defines.
 fn list(connection: &Connection) -> rusqlite::Result<VecDeque<(String, bool)>> {
     let mut statement = connection.prepare(&format!(
         "SELECT name, wr FROM pragma_table_list WHERE schema = 'main' AND type = 'table' \
@@ -175,7 +175,7 @@ fn connect(path: &Path) -> Result<Connection, String> {
         Path::new(&name).exists()
     };
     let is_wal = header[18] == 2;
-    // Without an index of the WAL no server is running. An exclusive connection keeps its own in memory.
+    // Without the WAL index (`-shm`), no server is running. An exclusive connection builds its own index in memory.
     let is_copy_with_wal = is_wal && exists("-wal") && !exists("-shm");
     let mut uri = String::from("file:");
     for byte in path.as_os_str().as_bytes() {

@@ -26,7 +26,7 @@ enum State {
 pub(super) struct Namespace {
     database: String,
     schema: String,
-    /// Dumps that were joined name no database, but define their tables again.
+    /// How often a table was defined again. This reveals concatenated dumps, which name no database.
     redefinitions: u64,
 }
 
@@ -39,9 +39,9 @@ pub(super) struct Statements {
     charset: Arc<Charset>,
     defined: HashMap<String, Arc<Table>>,
     pub seen: BTreeSet<String>,
-    /// Of the table that was named last.
+    /// The database and schema of the table that was named last.
     pub namespace: Namespace,
-    /// The tool's first line was read, and its last line not yet.
+    /// Whether the dump tool's header has been read but not its trailer. If the file ends now, it is truncated.
     awaits_trailer: bool,
 }
 
@@ -131,7 +131,7 @@ impl Statements {
                 "mysqldump" | "pg_dump" | "mariadb" => {
                     self.lexer.input.rest_of_line(&mut Vec::new(), 0)?;
                 }
-                // Its partitions can have `VALUES`.
+                // Not handled by `skip_unknown`, because partition definitions may contain `VALUES`.
                 "alter" => self.skip_statement()?,
                 word => {
                     match word {
@@ -224,7 +224,7 @@ impl Statements {
         self.skip_unless(&[]).map(drop)
     }
 
-    /// A damaged `INSERT` or `COPY`, or stray text before one, must not lose its rows unnoticed.
+    /// Skips an unknown statement. Fails if it looks like a damaged `INSERT` or `COPY`, whose rows would be lost unnoticed.
     fn skip_unknown(&mut self) -> Result<(), String> {
         // With no-break spaces, the start of the statement is one word.
         if !self.lexer.name().starts_with("insert") && self.skip_unless(&["values", "stdin"])? {
@@ -297,7 +297,7 @@ impl Statements {
             .is_none_or(|names| names.contains(name))
     }
 
-    /// Reads these words as far as they follow. True if all do.
+    /// Consumes these words in order until one does not match. Returns true if all match.
     fn take_words(&mut self, words: &[&str]) -> Result<bool, String> {
         for word in words {
             if !self.lexer.take_word(&[*word])? {

@@ -1,4 +1,4 @@
-//! Accounts with their passwords or keys, vCards, private XML and last activity.
+//! Reads ejabberd's accounts with their passwords or keys, vCards, private XML and last activity.
 
 use eider_xmpp::datetime;
 
@@ -13,7 +13,7 @@ const BANNED_PASSWORD: &str = "BANNED_ACCOUNT--";
 const BANNED_NAMESPACE: &str = "jabber:ejabberd:banned";
 /// The column `type` of a row that holds the password itself.
 const PLAIN: i64 = 1;
-/// How the password hashes of other applications start. Taken for a password, the hash itself would log in.
+/// Prefixes of other applications' password hashes. If one were imported as a password, anyone with the hash could log in.
 const FOREIGN_HASHES: [&str; 7] = ["$2a$", "$2b$", "$2y$", "$5$", "$6$", "$argon2", "pbkdf2_"];
 /// A shorter text is not such a hash.
 const HASH_BYTES_MIN: usize = 48;
@@ -43,7 +43,7 @@ impl Reader<'_> {
         } else {
             account.password = non_empty(password);
         }
-        // For groups with `@all@`.
+        // Remember the name for shared groups that contain all accounts (`@all@`).
         self.hold(row, &owner.host, &[&owner.name])?;
         self.hold_upload_directories(&owner)?;
         self.emit(&owner, Record::Account(account))
@@ -86,7 +86,7 @@ impl Reader<'_> {
     }
 }
 
-/// The length of the keys tells the hash, whatever the prefix or the column `type` says.
+/// Reads a row's SCRAM keys. Their length determines the hash, regardless of their prefix or the column `type`.
 fn keys(row: &Row, iterations: i64) -> Result<Keys, String> {
     let stored = row.text("password")?;
     let stored = stored.split_once(':').map_or(stored, |(_, key)| key);

@@ -3,7 +3,7 @@
 //! After the version byte, each element is a code, its attributes, and its children. Frequent elements and attributes have
 //! codes of their own, and some attribute values refer to the address of the archive or of the peer.
 
-use Value::{Any, Fixed, Own, OwnAnd, Peer, PeerAnd};
+use Value::{Any, Archive, ArchivePrefix, Fixed, Peer, PeerPrefix};
 use eider_xmpp::limits::MAX_DEPTH;
 use eider_xmpp::ns::CLIENT;
 use quick_xml::escape::escape;
@@ -30,11 +30,11 @@ const FALLBACK_TEXT: &str = "I sent you an OMEMO encrypted message but your clie
 enum Value {
     Any,
     Fixed(&'static str),
-    Own,
+    Archive,
     /// The archive's address, followed by a string.
-    OwnAnd,
+    ArchivePrefix,
     Peer,
-    PeerAnd,
+    PeerPrefix,
 }
 
 /// The attributes that have a code in one element, in the order of their codes.
@@ -57,8 +57,8 @@ const BY_AND_ID: Attributes = &[("by", Any), ("id", Any)];
 const ELEMENTS: &[(u8, &str, &str, Attributes)] = &[
     (5, OMEMO, "key", &[("prekey", Fixed("true")), ("prekey", Any), ("rid", Any)]),
     (6, CLIENT, "message", &[
-        ("from", Peer), ("from", OwnAnd), ("from", Any), ("id", Any),
-        ("to", Own), ("to", Peer), ("to", OwnAnd), ("to", Any),
+        ("from", Peer), ("from", ArchivePrefix), ("from", Any), ("id", Any),
+        ("to", Archive), ("to", Peer), ("to", ArchivePrefix), ("to", Any),
         ("type", Fixed("chat")), ("type", Fixed("groupchat")), ("type", Fixed("normal")), ("type", Any),
         ("xml:lang", Fixed("en")), ("xml:lang", Any),
     ]),
@@ -73,17 +73,17 @@ const ELEMENTS: &[(u8, &str, &str, Attributes)] = &[
     (16, "urn:xmpp:eme:0", "encryption", &[
         ("name", Fixed("OMEMO")), ("name", Any), ("namespace", Fixed(OMEMO)), ("namespace", Any),
     ]),
-    (17, "urn:xmpp:delay", "delay", &[("from", Own), ("from", Any), ("stamp", Any)]),
-    (18, ADDRESS, "address", &[("jid", OwnAnd), ("jid", Any), ("type", Fixed("ofrom")), ("type", Any)]),
+    (17, "urn:xmpp:delay", "delay", &[("from", Archive), ("from", Any), ("stamp", Any)]),
+    (18, ADDRESS, "address", &[("jid", ArchivePrefix), ("jid", Any), ("type", Fixed("ofrom")), ("type", Any)]),
     (19, ADDRESS, "addresses", &[]),
-    (20, MARKERS, "displayed", &[("id", Any), ("sender", OwnAnd), ("sender", PeerAnd), ("sender", Any)]),
+    (20, MARKERS, "displayed", &[("id", Any), ("sender", ArchivePrefix), ("sender", PeerPrefix), ("sender", Any)]),
     (21, "urn:xmpp:mam:tmp", "archived", BY_AND_ID),
     (22, SID, "stanza-id", BY_AND_ID),
     (23, RECEIPTS, "request", &[]),
     (24, MARKERS, "received", ID),
     (25, RECEIPTS, "received", ID),
     (26, CHAT_STATES, "active", &[]),
-    (27, MUC_USER, "invite", &[("from", OwnAnd), ("from", Any)]),
+    (27, MUC_USER, "invite", &[("from", ArchivePrefix), ("from", Any)]),
     (28, MUC_USER, "reason", &[]),
     (29, MUC_USER, "x", &[]),
     (30, "jabber:x:conference", "x", &[("jid", Peer), ("jid", Any)]),
@@ -104,12 +104,12 @@ pub fn is_compressed(stored: &[u8]) -> bool {
 }
 
 /// Returns XML that still has to be parsed, or `None` if the input is damaged, too deep or too long.
-/// `own` is the bare address of the archive, and `peer` is the column of that name.
-pub fn expand(stored: &[u8], own: &str, peer: &str) -> Option<String> {
+/// `archive` is the bare address of the archive, and `peer` is the column of that name.
+pub fn expand(stored: &[u8], archive: &str, peer: &str) -> Option<String> {
     let mut expander = Expander {
         rest: stored.strip_prefix(&[VERSION])?,
         xml: String::new(),
-        own,
+        archive,
         peer,
     };
     let code = expander.byte()?;
@@ -120,7 +120,7 @@ pub fn expand(stored: &[u8], own: &str, peer: &str) -> Option<String> {
 struct Expander<'a> {
     rest: &'a [u8],
     xml: String,
-    own: &'a str,
+    archive: &'a str,
     peer: &'a str,
 }
 
@@ -131,7 +131,8 @@ impl<'a> Expander<'a> {
         (self.xml.len() <= MAX_BYTES).then_some(*byte)
     }
 
-    /// The length comes first, lowest bits first: six in each of two bytes that can announce another, then eight.
+    /// Reads a string after its length of 1 to 3 bytes, low bits first. The first two have six bits each, and 0x40 if more
+    /// follow.
     fn string(&mut self) -> Option<&'a str> {
         let mut length = 0;
         for shift in [0, 6, 12] {
@@ -190,10 +191,10 @@ impl<'a> Expander<'a> {
             let (start, end) = match value {
                 Any => ("", self.string()?),
                 Fixed(text) => (text, ""),
-                Own => (self.own, ""),
-                OwnAnd => (self.own, self.string()?),
+                Archive => (self.archive, ""),
+                ArchivePrefix => (self.archive, self.string()?),
                 Peer => (self.peer, ""),
-                PeerAnd => (self.peer, self.string()?),
+                PeerPrefix => (self.peer, self.string()?),
             };
             self.write_attribute(name, start, end);
         }

@@ -1,4 +1,5 @@
-//! Rosters and subscription requests.
+//! Reads ejabberd's rosters and subscription requests. Rows are held until the end of the dump, and then joined with their
+//! groups.
 
 use eider_xmpp::{Element, ns};
 

@@ -12,7 +12,7 @@ use crate::sink::Error;
 /// The most members that a group can have on Eider.
 const MEMBERS_MAX: usize = 500;
 
-// Held under the key of a group, once for each group that displays it.
+// Names of temporary tables in `Held`. Under a group's key, they have a row for each group that displays it.
 const SHOWN_TO_MEMBERS: &str = "shown to members";
 const SHOWN_TO_OTHERS: &str = "shown to others";
 
@@ -35,12 +35,12 @@ impl Reader<'_> {
         let has_everybody = is_on(&options, "all_users") || is_on(&options, "online_users");
         let displayed = options.property("displayed_groups").map(Term::elements);
         for shown in displayed.unwrap_or_default().iter().filter_map(Term::text) {
-            let (shown, its_host) = shown.split_once('@').unwrap_or((shown, host));
-            let key = format!("{its_host}/{shown}");
-            if its_host == host && (shown == id || has_everybody) {
+            let (shown, shown_host) = shown.split_once('@').unwrap_or((shown, host));
+            let key = format!("{shown_host}/{shown}");
+            if shown_host == host && (shown == id || has_everybody) {
                 self.held.add(SHOWN_TO_MEMBERS, &key, self.line, &[])?;
             }
-            if (shown, its_host) != (id, host) {
+            if (shown, shown_host) != (id, host) {
                 self.held.add(SHOWN_TO_OTHERS, &key, self.line, &[])?;
             }
         }
@@ -116,7 +116,7 @@ impl Reader<'_> {
                 Some((user, domain)) if domain == host => members.push(user.to_owned()),
                 _ => {
                     let reason = format!("{jid} in the group {id} is not an account of its host");
-                    self.settle(&Owner::host(host), Kind::Group, Err(reason.into()))?;
+                    self.report_outcome(&Owner::host(host), Kind::Group, Err(reason.into()))?;
                 }
             }
         }

@@ -1,4 +1,4 @@
-//! Archives, their preferences, and offline messages.
+//! Reads ejabberd's archives, archive preferences and offline messages.
 
 use eider_xmpp::{Element, datetime, ns};
 
@@ -14,10 +14,10 @@ impl Reader<'_> {
             Some((name, service)) => Owner::room(name, service),
             None => self.owner(row)?,
         };
-        let own = format!("{}@{}", owner.name, owner.host);
+        let owner_jid = format!("{}@{}", owner.name, owner.host);
         let (stored, peer) = (row.bytes("xml")?, row.text("peer")?);
         let mut stanza = if compressed::is_compressed(stored) {
-            let xml = compressed::expand(stored, &own, peer);
+            let xml = compressed::expand(stored, &owner_jid, peer);
             message(xml.ok_or("its compressed XML is damaged")?.as_bytes())?
         } else {
             message(row.text("xml")?.as_bytes())?
@@ -26,7 +26,7 @@ impl Reader<'_> {
             // ejabberd stores the message as it was sent, with the sender's real address.
             let nick = optional(row, "nick")?;
             let slash = if nick.is_empty() { "" } else { "/" };
-            stanza.set_attr("from", [&own, slash, nick].concat());
+            stanza.set_attr("from", [&owner_jid, slash, nick].concat());
             stanza.remove_attr("to");
         }
         let at = row.integer("timestamp")?;
@@ -42,7 +42,7 @@ impl Reader<'_> {
     /// The time is only in the `delay` that ejabberd has added. An archived message also carries its stanza-id.
     pub(super) fn offline(&mut self, row: &Row) -> Outcome {
         let owner = self.owner(row)?;
-        let own = format!("{}@{}", owner.name, owner.host);
+        let owner_jid = format!("{}@{}", owner.name, owner.host);
         let mut stanza = message(row.text("xml")?.as_bytes())?;
         let is_servers_delay = |child: &Element| {
             child.is("delay", ns::DELAY) && child.attr("from") == Some(&owner.host)
@@ -53,7 +53,9 @@ impl Reader<'_> {
         let at = stamp.and_then(|stamp| datetime::parse(stamp).ok());
         let id = stanza
             .children()
-            .find(|child| child.is("stanza-id", ns::STANZA_ID) && child.attr("by") == Some(&own))
+            .find(|child| {
+                child.is("stanza-id", ns::STANZA_ID) && child.attr("by") == Some(&owner_jid)
+            })
             .and_then(|child| non_empty(child.attr("id")?));
         stanza.retain_children(|child| !is_servers_delay(child));
         let message = Message {

@@ -1,4 +1,5 @@
-//! PEP nodes and their items. They share their tables with the pubsub services.
+//! Reads ejabberd's PEP nodes and items, which share their tables with pubsub services. Rows are held until the end of the dump,
+//! and then joined by node id.
 
 use super::{Outcome, Reader, field_values, non_empty, optional, parse_xml, standalone};
 use crate::dump::Row;
@@ -45,11 +46,11 @@ impl Reader<'_> {
             let owner = Owner::account(user, host);
             let outcome = match user {
                 _ if nodes.is_empty() => Err("its node is missing".into()),
-                // Its node has been reported.
+                // An item of a pubsub service, whose node has already been reported as skipped.
                 "" => Ok(()),
                 _ => self.item(&row, &owner, node),
             };
-            self.settle(&owner, Kind::Item, outcome)
+            self.report_outcome(&owner, Kind::Item, outcome)
         })
     }
 
@@ -63,7 +64,7 @@ impl Reader<'_> {
             config: self.node_options(&row.key)?,
             ..Node::default()
         };
-        let own = format!("{user}@{host}");
+        let owner_jid = format!("{user}@{host}");
         for state in self.held.with_key("pubsub_state", &row.key)? {
             let [jid, affiliation, subscriptions] = state.values();
             let affiliation = match affiliation {
@@ -73,12 +74,15 @@ impl Reader<'_> {
                 "c" => Some("outcast"),
                 _ => None,
             };
-            if let Some(affiliation) = affiliation.filter(|_| jid != own) {
+            if let Some(affiliation) = affiliation.filter(|_| jid != owner_jid) {
                 let pair = (jid.to_owned(), affiliation.to_owned());
                 node.affiliations.push(pair);
             }
             // A list of `STATE:ID`.
-            if subscriptions.split(',').any(|one| one.starts_with("s:")) {
+            if subscriptions
+                .split(',')
+                .any(|entry| entry.starts_with("s:"))
+            {
                 node.subscribers.push(jid.to_owned());
             }
         }

@@ -1,4 +1,4 @@
-//! Rooms. One Erlang term holds a room's options, affiliations and subject.
+//! Reads ejabberd's rooms. One Erlang term holds a room's options, affiliations and subject.
 
 use super::{Outcome, Reader, address, field_values, non_empty, parse_xml, standalone};
 use crate::dump::Row;
@@ -7,7 +7,7 @@ use crate::held::HeldRow;
 use crate::record::{Affiliation, Fields, Kind, Owner, Record, Room, Subject};
 use crate::sink::Error;
 
-/// Each option with its field, after `muc#roomconfig_`, and with ejabberd's default.
+/// For each room option: ejabberd's name, the form field without `muc#roomconfig_`, and ejabberd's default.
 const OPTIONS: [(&str, &str, &str); 17] = [
     ("title", "roomname", ""),
     ("description", "roomdesc", ""),
@@ -28,7 +28,7 @@ const OPTIONS: [(&str, &str, &str); 17] = [
     ("public", "publicroom", "1"),
 ];
 
-/// Read by other means, or without an effect that outlasts the move.
+/// Options that cause no warning, because they are read separately or do not matter after the import.
 #[rustfmt::skip]
 const OTHER_OPTIONS: &[&str] = &[
     "affiliations", "allow_private_messages", "allow_subscription", "captcha_whitelist", "enable_hats", "hats_defs",
@@ -36,8 +36,7 @@ const OTHER_OPTIONS: &[&str] = &[
     "vcard_xupdate", "voice_request_min_interval",
 ];
 
-/// Features and restrictions that are lost, each with the value that it has in a room that does not use it. For lists, that is
-/// the empty one.
+/// Options that cannot be imported, each with the value that means "not in use" (empty for lists). Other values cause a warning.
 const UNSUPPORTED: [(&str, &str); 9] = [
     ("allow_private_messages_from_visitors", "anyone"),
     ("allow_query_users", "true"),
@@ -98,7 +97,7 @@ impl Reader<'_> {
         let affiliations = options.property("affiliations");
         for entry in affiliations.map(Term::elements).unwrap_or_default() {
             let outcome = self.affiliation(&owner, entry);
-            self.settle(&owner, Kind::Affiliation, outcome)?;
+            self.report_outcome(&owner, Kind::Affiliation, outcome)?;
         }
         let vcard = options.property("vcard").and_then(Term::text);
         let outcome = match vcard
@@ -114,7 +113,7 @@ impl Reader<'_> {
             Some(Err(reason)) => Err(reason.into()),
             None => Ok(()),
         };
-        Ok(self.settle(&owner, Kind::VCard, outcome)?)
+        Ok(self.report_outcome(&owner, Kind::VCard, outcome)?)
     }
 
     /// `{Address, Affiliation}` or `{Address, {Affiliation, Reason}}`.

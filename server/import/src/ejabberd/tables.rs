@@ -4,7 +4,7 @@ use crate::record::Kind;
 
 pub(super) struct Table {
     pub name: &'static str,
-    /// What is lost if a row is skipped.
+    /// The kind of data that a skipped row is reported as.
     pub kind: Kind,
     /// Separated by spaces, without [`COMMON_COLUMNS`].
     columns: &'static str,
@@ -46,7 +46,8 @@ pub(super) const IGNORED: &[&str] = &[
 ];
 
 /// MongooseIM shares other tables with ejabberd, but stores passwords and hosts differently.
-pub(super) const OF_MONGOOSEIM: [&str; 3] = ["mam_message", "mam_server_user", "offline_message"];
+pub(super) const MONGOOSEIM_TABLES: [&str; 3] =
+    ["mam_message", "mam_server_user", "offline_message"];
 
 const fn table(name: &'static str, kind: Kind, columns: &'static str) -> Table {
     Table {

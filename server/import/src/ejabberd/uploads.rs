@@ -50,7 +50,7 @@ impl Reader<'_> {
         self.walk(root, root, &[])
     }
 
-    /// `names` lead from the docroot to `path`.
+    /// Imports the files at or below `path`. `names` are the components of `path` relative to the docroot.
     fn walk(&mut self, root: &Path, path: &Path, names: &[&str]) -> Result<(), Error> {
         let place = Place {
             file: path,

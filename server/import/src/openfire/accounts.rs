@@ -1,4 +1,4 @@
-//! Accounts with their credentials, vCards, private XML and last activity.
+//! Reads Openfire's accounts with their credentials, vCards, private XML and last activity.
 
 use eider_xmpp::{Element, ns};
 
@@ -18,7 +18,7 @@ impl Reader<'_> {
                 .filter(|text| !text.is_empty()),
         };
         let mut keys = Vec::new();
-        // The keys may be older than the password, which administrators reset by SQL.
+        // Prefer the password: if an administrator has reset it by SQL, the keys are outdated.
         if password.is_none() {
             let [stored, server, salt, iterations] =
                 ["storedkey", "serverkey", "salt", "iterations"]
@@ -79,7 +79,7 @@ impl Reader<'_> {
         self.emit(&owner, Record::VCard { xml })
     }
 
-    /// Before Openfire 4.3. Later versions keep private XML in PEP.
+    /// Reads private XML as stored before Openfire 4.3. Later versions keep it in PEP.
     pub(super) fn private(&mut self, row: &Row) -> Outcome {
         let element = parse(row.text("privatedata")?)?;
         self.emit(&self.user(row)?, private(&element))

@@ -1,4 +1,4 @@
-//! Rosters, shared groups and privacy lists.
+//! Reads Openfire's rosters, shared groups and privacy lists.
 
 use eider_xmpp::Element;
 
@@ -34,7 +34,7 @@ impl Reader<'_> {
                     .map(standalone),
             };
             self.emit(&owner, request)?;
-            // Openfire keeps a stranger's request in an item that the user does not see.
+            // Openfire keeps a non-contact's subscription request in a hidden roster item.
             if !to && !contact.ask && contact.name.is_none() && contact.groups.is_empty() {
                 return Ok(());
             }

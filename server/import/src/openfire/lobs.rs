@@ -1,4 +1,4 @@
-//! Large values of the embedded database. Its script has only their numbers; the text is in the `.lobs` file beside it.
+//! Reads large objects (LOBs) of Openfire's embedded HSQLDB. Its script has only their ids; the text is in the `.lobs` file.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};

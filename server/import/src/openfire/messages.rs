@@ -1,4 +1,4 @@
-//! Offline messages, the rooms' logs, and the archive of the monitoring plugin.
+//! Reads Openfire's offline messages, room logs, and the archive of its monitoring plugin.
 
 use eider_xmpp::{Element, ns};
 
@@ -7,7 +7,7 @@ use crate::dump::Row;
 use crate::record::{Message, Owner, Record};
 
 /// A room's log and the plugin record the same message at most this many microseconds apart.
-const SAME_MOMENT: i64 = 2_000_000;
+const DUPLICATE_WINDOW_US: i64 = 2_000_000;
 
 impl Reader<'_> {
     pub(super) fn offline(&mut self, row: &Row) -> Outcome {
@@ -94,7 +94,11 @@ impl Reader<'_> {
             .first()
             .ok_or("its room was temporary or has been deleted")?;
         let (nick, at) = (optional(row, "tojidresource")?, sent_at(row, "sentdate")?);
-        for near in [at - SAME_MOMENT, at, at.saturating_add(SAME_MOMENT)] {
+        for near in [
+            at - DUPLICATE_WINDOW_US,
+            at,
+            at.saturating_add(DUPLICATE_WINDOW_US),
+        ] {
             let key = log_key(id, nick, near, optional(row, "body")?);
             if !self.held.with_key("logged", &key)?.is_empty() {
                 return Ok(());
@@ -127,7 +131,7 @@ impl Reader<'_> {
 
 fn log_key(room: &str, nick: &str, at: i64, body: &str) -> String {
     let start: String = body.chars().take(100).collect();
-    format!("{room}\n{nick}\n{}\n{start}", at / SAME_MOMENT)
+    format!("{room}\n{nick}\n{}\n{start}", at / DUPLICATE_WINDOW_US)
 }
 
 fn sent_at(row: &Row, column: &str) -> Result<i64, String> {

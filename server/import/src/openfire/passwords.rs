@@ -23,8 +23,8 @@ impl Passwords {
         }
     }
 
-    /// False if there are encrypted passwords and the key does not fit. A wrong key yields valid
-    /// padding now and then, so most samples must decrypt before any result is trusted.
+    /// Finds the key in the property `passwordKey`, which may itself be encrypted. Returns false if it does not fit the samples.
+    /// A wrong key yields valid padding now and then, so most samples must decrypt before any result is trusted.
     pub fn choose_key(&mut self, property: Option<&String>) -> bool {
         let decrypted = property.and_then(|key| decrypt(&*cipher(DEFAULT_KEY)?, key));
         let mut ciphers = property

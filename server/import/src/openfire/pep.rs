@@ -1,4 +1,4 @@
-//! PEP nodes and items. The `serviceID` of an account's nodes is its bare JID.
+//! Reads Openfire's PEP nodes and items. The `serviceID` of an account's nodes is its bare JID.
 
 use super::{Outcome, Reader, accounts, non_empty, optional, parse, standalone, time};
 use crate::dump::Row;
@@ -6,7 +6,7 @@ use crate::record::{Fields, Item, Node, Record};
 
 const NOT_PEP: &str = "it belongs to a publish-subscribe service, not to an account";
 
-/// Boolean columns, and their fields after `pubsub#`.
+/// Boolean columns, and their form fields without the prefix `pubsub#`.
 const SWITCHES: [(&str, &str); 4] = [
     ("deliverpayloads", "deliver_payloads"),
     ("notifyconfigchanges", "notify_config"),

@@ -1,4 +1,4 @@
-//! Rooms with their configuration and affiliations.
+//! Reads Openfire's rooms with their configuration and affiliations.
 
 use eider_xmpp::ns;
 
@@ -6,7 +6,7 @@ use super::{Failure, Outcome, Reader, non_empty, optional, parse, time};
 use crate::dump::Row;
 use crate::record::{Affiliation, Fields, Owner, Record, Room, Subject};
 
-/// Boolean columns, and their fields after `muc#roomconfig_`.
+/// Boolean columns, and their form fields without the prefix `muc#roomconfig_`.
 const SWITCHES: [(&str, &str); 5] = [
     ("canchangesubject", "changesubject"),
     ("publicroom", "publicroom"),
@@ -15,7 +15,7 @@ const SWITCHES: [(&str, &str); 5] = [
     ("caninvite", "allowinvites"),
 ];
 
-/// The same for Openfire's own fields, which start with `x-muc#roomconfig_`.
+/// Boolean columns for Openfire's own fields, which start with `x-muc#roomconfig_`.
 const OWN_SWITCHES: [(&str, &str); 3] = [
     ("usereservednick", "reservednick"),
     ("canchangenick", "canchangenick"),
@@ -97,7 +97,7 @@ impl Reader<'_> {
             None => (vec![jid.to_owned()], non_empty(optional(row, "nickname")?)),
         };
         for jid in jids {
-            // With groups, one user can have several affiliations.
+            // Through groups, one user can have several affiliations. The lowest `rank` wins.
             let key = format!("{}\n{jid}", row.text("roomid")?);
             let earlier = self.held_values("ranks", &key)?;
             if earlier

@@ -6,13 +6,13 @@ use crate::record::Kind;
 
 pub(super) struct Table {
     name: &'static str,
-    /// What a row that is left out counts as.
+    /// The kind of data that a skipped row is reported as.
     pub kind: Kind,
     pub read: fn(&mut Reader<'_>, &Row) -> Outcome,
     pub columns: &'static str,
 }
 
-/// What the first pass holds: the table, the columns of the key, and the columns of the value.
+/// The rows that the first pass saves for lookups in the second: the table, the key columns, and the value columns.
 pub(super) const HELD: [(&str, &str, &str); 15] = [
     (
         "ofuserscram",
@@ -35,7 +35,7 @@ pub(super) const HELD: [(&str, &str, &str); 15] = [
     ("lob_ids", "lob_id", "lob_length"),
 ];
 
-/// A dump that lacks one of these was made of selected tables.
+/// A dump that lacks one of these tables is partial, which causes a warning.
 pub(super) const EXPECTED: [(&str, Kind); 5] = [
     ("ofRoster", Kind::Contact),
     ("ofVCard", Kind::VCard),
@@ -52,7 +52,7 @@ pub(super) const COVERING: [(&str, &[Kind]); 4] = [
     ("ofoffline", &[Kind::Offline]),
 ];
 
-/// Tables with nothing of users' own.
+/// Tables without user data, which are skipped without a warning.
 pub(super) const IGNORED: &str = "ofid ofversion ofsecurityauditlog ofmucserviceprop ofpubsubdefaultconf \
     ofpubsubnodejids ofsaslauthorized ofconversation ofconparticipant ofrrds";
 
@@ -75,7 +75,7 @@ const fn table(
 }
 
 /// The first pass has used the row. This only reports it if it is damaged.
-fn held(_: &mut Reader<'_>, row: &Row) -> Outcome {
+fn check_only(_: &mut Reader<'_>, row: &Row) -> Outcome {
     for column in row.columns() {
         row.optional_text(column)?;
     }
@@ -86,7 +86,7 @@ static TABLES: &[Table] = &[
     table(
         "ofproperty",
         Kind::Other,
-        held,
+        check_only,
         "name propvalue encrypted iv",
     ),
     table(
@@ -99,13 +99,13 @@ static TABLES: &[Table] = &[
     table(
         "ofuserscram",
         Kind::Other,
-        held,
+        check_only,
         "username mechanism storedkey serverkey salt iterations",
     ),
     table(
         "ofuserflag",
         Kind::Other,
-        held,
+        check_only,
         "username name starttime endtime",
     ),
     table(
@@ -135,7 +135,7 @@ static TABLES: &[Table] = &[
     table(
         "ofrostergroups",
         Kind::Other,
-        held,
+        check_only,
         "rosterid rank groupname",
     ),
     table(
@@ -150,11 +150,16 @@ static TABLES: &[Table] = &[
         |reader, row| reader.group(row),
         "groupname description",
     ),
-    table("ofgroupprop", Kind::Other, held, "groupname name propvalue"),
+    table(
+        "ofgroupprop",
+        Kind::Other,
+        check_only,
+        "groupname name propvalue",
+    ),
     table(
         "ofgroupuser",
         Kind::Other,
-        held,
+        check_only,
         "groupname username administrator",
     ),
     table(
@@ -173,7 +178,7 @@ static TABLES: &[Table] = &[
     table(
         "ofmucservice",
         Kind::Other,
-        held,
+        check_only,
         "serviceid subdomain description ishidden",
     ),
     table(
@@ -223,19 +228,19 @@ static TABLES: &[Table] = &[
     table(
         "ofpubsubnodegroups",
         Kind::Other,
-        held,
+        check_only,
         "serviceid nodeid rostergroup",
     ),
     table(
         "ofpubsubaffiliation",
         Kind::Other,
-        held,
+        check_only,
         "serviceid nodeid jid affiliation",
     ),
     table(
         "ofpubsubsubscription",
         Kind::Other,
-        held,
+        check_only,
         "serviceid nodeid id jid owner state deliver digest digest_frequency expire includebody \
          showvalues subscriptiontype subscriptiondepth keyword",
     ),

@@ -18,7 +18,7 @@ impl Reader<'_> {
         (self.sink).record(at.place, &at.account(), Record::Archived(message))
     }
 
-    /// The entry's own key never reaches a client. If the message is in the archive too, it carries the id that it has there.
+    /// Reads an offline message. Its id is its stanza-id in the archive, if any, because clients never saw the entry's key.
     pub(super) fn offline(&mut self, at: At<'_>, entry: Entry) -> Result<(), Error> {
         let account = format!("{}@{}", at.user, at.host);
         let mut children = entry.element.children();

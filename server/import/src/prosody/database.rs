@@ -65,7 +65,8 @@ impl Reader<'_> {
                     let (place, kind) = (Place { file, line }, stores::kind(&table.store));
                     let owner = Owner::account(&table.user, &table.host);
                     self.sink.skip_of(place, &owner, kind, &reason)?;
-                    // Without one of its rows, a disabled account might be enabled, or a private room open.
+                    // Without one of its rows, a disabled account might be enabled, or a private room open. A `Nil` key marks the
+                    // table as incomplete.
                     if matches!(kind, Kind::Account | Kind::Room) {
                         table.entries.insert(0, (Value::Nil, Value::Nil));
                     }

@@ -33,9 +33,10 @@ pub(super) fn stores(root: &Path, sink: &mut dyn Sink) -> Result<Vec<Store>, Err
         }
         for path in children(&host_path)? {
             let is_directory = path.is_dir();
-            let name = match is_directory {
-                true => decode(&file_name(&path)),
-                false => decode(&file_name(&path.with_extension(""))),
+            let name = if is_directory {
+                decode(&file_name(&path))
+            } else {
+                decode(&file_name(&path.with_extension("")))
             };
             if !is_inside(root, &path, &host, &name, sink)? {
                 continue;
@@ -104,15 +105,18 @@ pub(super) fn decode(name: &str) -> String {
 
 /// Encodes a part of a file name as Prosody does.
 pub(super) fn encode(name: &str) -> String {
-    let encoded = name.bytes().map(|byte| match byte.is_ascii_alphanumeric() {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02x}"),
+    let encoded = name.bytes().map(|byte| {
+        if byte.is_ascii_alphanumeric() {
+            char::from(byte).to_string()
+        } else {
+            format!("%{byte:02x}")
+        }
     });
     encoded.collect()
 }
 
 impl Reader<'_> {
-    /// Prosody deletes a file when it becomes empty, and leaves its directory.
+    /// Declares these stores complete if their directory exists: Prosody deletes empty files, so a missing one means no data.
     pub(super) fn cover_stores(&mut self, stores: &[Store]) -> Result<(), Error> {
         for store in stores.iter().filter(|store| store.is_directory) {
             let kind = stores::kind(&store.name);
@@ -144,7 +148,7 @@ impl Reader<'_> {
             while let Some((line, item)) = list.next_item().map_err(|e| Error::read(file, e))? {
                 at.place.line = item.as_ref().err().map_or(line, |error| error.line);
                 match item {
-                    Ok(item) if at.store == "http_upload" => reader.older_upload(at, &item)?,
+                    Ok(item) if at.store == "http_upload" => reader.legacy_upload(at, &item)?,
                     Ok(item) => reader.entry(at, entry(&item))?,
                     Err(error) => reader.entry(at, Err(error.to_string()))?,
                 }
@@ -160,15 +164,17 @@ impl Reader<'_> {
         read: impl Fn(&mut Self, At<'_>, Box<dyn BufRead>) -> Result<(), Error>,
     ) -> Result<(), Error> {
         for store in stores {
-            let mut paths = match store.is_directory {
-                true => children(&store.path)?,
-                false => vec![store.path.clone()],
+            let mut paths = if store.is_directory {
+                children(&store.path)?
+            } else {
+                vec![store.path.clone()]
             };
             paths.retain(|path| path.extension().is_some_and(|found| found == extension));
             for file in &paths {
-                let user = match store.is_directory {
-                    true => decode(&file_name(&file.with_extension(""))),
-                    false => String::new(),
+                let user = if store.is_directory {
+                    decode(&file_name(&file.with_extension("")))
+                } else {
+                    String::new()
                 };
                 let at = At {
                     host: &store.host,

@@ -34,7 +34,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// `pep/USER` has one table for each node, with its items. The node's name stands where the user's usually does.
+    /// `pep/USER` has one table for each node, with its items. Here `at.user` is the node's name.
     pub(super) fn metronome_node(
         &mut self,
         at: At<'_>,

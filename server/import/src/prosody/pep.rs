@@ -32,7 +32,7 @@ const FIELDS: [(&str, &str, Option<&str>); 17] = [
 
 impl Reader<'_> {
     pub(super) fn nodes(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
-        // Metronome's list of a user's nodes has the same path.
+        // Skip Metronome's list of a user's nodes, which is stored at the same path.
         if table.get("nodes").is_true() && !table.get("nodes").get("config").is_true() {
             return Ok(());
         }

@@ -40,7 +40,7 @@ impl Senders {
         let Some(id) = last("occupant-id", ns::OCCUPANT_ID).and_then(|id| id.attr("id")) else {
             return logged.map(str::to_owned);
         };
-        // A sender can put any address in its own message.
+        // Verify the logged address, because a sender could have forged it.
         let logged = logged.filter(|jid| self.occupant_id(jid) == id);
         (logged.map(str::to_owned)).or_else(|| self.by_occupant_id.get(id).cloned())
     }

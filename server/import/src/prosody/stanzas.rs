@@ -30,7 +30,7 @@ fn element_in(table: &Value, parent_ns: &str) -> Result<Element, String> {
     }
     let name = table.get("name").text().ok_or("it is not an XML element")?;
     let namespace = table.get("attr").get("xmlns").text().unwrap_or(parent_ns);
-    let mut element = Element::new(checked(name)?, namespace.to_owned());
+    let mut element = Element::new(checked_name(name)?, namespace.to_owned());
     // Lua's order changes whenever the file is written, and a second import must find the same text.
     let mut attributes: Vec<_> = table.get("attr").named().collect();
     if attributes.len() > MAX_ATTRIBUTES {
@@ -41,10 +41,14 @@ fn element_in(table: &Value, parent_ns: &str) -> Result<Element, String> {
         let value = text(value)?;
         let qualified = name.rsplit_once(['\u{1}', '|']);
         match qualified.or_else(|| Some((ns::XML, name.strip_prefix("xml:")?))) {
-            Some((ns::XML, local)) => element.set_attr(format!("xml:{}", checked(local)?), value),
-            Some((space, local)) => element.push_attr_ns(checked(local)?, space.to_owned(), value),
+            Some((ns::XML, local)) => {
+                element.set_attr(format!("xml:{}", checked_name(local)?), value)
+            }
+            Some((space, local)) => {
+                element.push_attr_ns(checked_name(local)?, space.to_owned(), value)
+            }
             None if name == "xmlns" || name.starts_with("xmlns:") => {}
-            None => element.set_attr(checked(&name)?, value),
+            None => element.set_attr(checked_name(&name)?, value),
         }
     }
     for child in table.list() {
@@ -69,7 +73,7 @@ fn text(value: &Value) -> Result<String, String> {
 }
 
 /// Names are written without escaping, so one with markup in it would change the XML around it.
-fn checked(name: &str) -> Result<String, String> {
+fn checked_name(name: &str) -> Result<String, String> {
     let allowed = |c: char| !c.is_ascii() || c.is_ascii_alphanumeric() || "-_.".contains(c);
     if name.is_empty() || !name.chars().all(allowed) {
         return Err("its XML has an invalid name".to_owned());

@@ -4,7 +4,7 @@ use super::{At, Entry, Reader, is_among};
 use crate::lua::Value;
 use crate::{Error, Kind};
 
-/// Caches, indexes and the state of sessions, which nobody misses.
+/// Stores with caches, indexes and session state, which are skipped silently.
 const INTERNAL: &str = "archive_cleanup accounts_cleanup audit_status bob_cache cron csi_config muc_log_cleanup offline_cleanup
     persistent push_account_list server_presence skeletons smacks_h stanza_log_metada stanza_log_metadata state
     update_notifications upload_stats vcard_hash";
@@ -47,9 +47,10 @@ impl Reader<'_> {
         }
         if !is_among(store, INTERNAL) && self.reported.insert((host.into(), store.into())) {
             let text = format!("the store {store:?} is not imported");
-            match is_among(store, REPLACEABLE) {
-                true => self.sink.warn(at.place, &text)?,
-                false => self.skip(at, Kind::Other, &text)?,
+            if is_among(store, REPLACEABLE) {
+                self.sink.warn(at.place, &text)?;
+            } else {
+                self.skip(at, Kind::Other, &text)?;
             }
         }
         Ok(false)

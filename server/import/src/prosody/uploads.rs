@@ -15,7 +15,7 @@ const SNIKKET_FILES: [&str; 3] = [
 ];
 
 impl Reader<'_> {
-    /// The entry is the client's request for a slot.
+    /// Reads an upload of `mod_http_file_share`. The entry is the client's request for a slot.
     pub(super) fn upload(&mut self, at: At<'_>, entry: Entry) -> Result<(), Error> {
         let uploader = entry.with.as_deref().and_then(|jid| jid.split_once('@'));
         let (Some(slot), Some(name), Some((user, host))) =
@@ -39,7 +39,7 @@ impl Reader<'_> {
         self.uploaded_file(At { host, user, ..at }, &directory, upload)
     }
 
-    pub(super) fn older_upload(&mut self, at: At<'_>, item: &Value) -> Result<(), Error> {
+    pub(super) fn legacy_upload(&mut self, at: At<'_>, item: &Value) -> Result<(), Error> {
         // Early versions store the file's whole path, and no `dir`.
         let mut parts = item.get("filename").text().unwrap_or_default().rsplit('/');
         let name = parts.next().unwrap_or_default();
@@ -47,9 +47,10 @@ impl Reader<'_> {
         let (Some(slot), Some(when)) = (slot, time(item.get("time"))) else {
             return self.skip(at, Kind::Upload, "it lacks its directory or time");
         };
-        let (directory, prefix) = match self.root.join("http_file_upload").exists() {
-            true => ("http_file_upload", "/share"),
-            false => ("http_upload", "/upload"),
+        let (directory, prefix) = if self.root.join("http_file_upload").exists() {
+            ("http_file_upload", "/share")
+        } else {
+            ("http_upload", "/upload")
         };
         let upload = Upload {
             url_path: format!("{}/{slot}/{name}", self.url_prefix(prefix)),
@@ -70,7 +71,8 @@ impl Reader<'_> {
         rest[rest.find('/').unwrap_or(rest.len())..].trim_end_matches('/')
     }
 
-    /// `upload.file` is relative to `directory`, and that to the data directory, unless `--uploads` replaces it.
+    /// Finds the file and emits its record. `upload.file` is relative to `--uploads`, or else to `directory` in the data
+    /// directory.
     fn uploaded_file(
         &mut self,
         at: At<'_>,

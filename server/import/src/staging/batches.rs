@@ -4,11 +4,11 @@ use std::ops::RangeInclusive;
 
 use rusqlite::params;
 
-use super::{Spot, Staged, Staging};
+use super::{FileLine, Staged, Staging};
 use crate::record::{Kind, Record};
 use crate::sink::Error;
 
-/// A batch ends with the record that takes it to one of these limits, because it shares channels with chat.
+/// A batch ends with the record that takes it to one of these limits, so that it does not delay live chat traffic.
 const BATCH_BYTES: usize = 256 * 1024;
 const BATCH_RECORDS: usize = 1_000;
 
@@ -20,7 +20,7 @@ type Position = (u8, i64, i64);
 pub struct Origin {
     pub kind: Kind,
     pub bytes: usize,
-    pub(super) spot: Spot,
+    pub(super) file_line: FileLine,
 }
 
 impl Origin {
@@ -88,7 +88,7 @@ impl Staging {
             origins.push(Origin {
                 kind: record.kind(),
                 bytes: json.len(),
-                spot: (file, line),
+                file_line: (file, line),
             });
             records.push(record);
         }
@@ -97,7 +97,13 @@ impl Staging {
     }
 
     /// The members of a group, without those whose accounts were skipped.
-    fn members(&self, owner: i64, key: i64, group: &str, spot: Spot) -> Result<Vec<String>, Error> {
+    fn members(
+        &self,
+        owner: i64,
+        key: i64,
+        group: &str,
+        file_line: FileLine,
+    ) -> Result<Vec<String>, Error> {
         let sql = "SELECT member.name, account.id IS NOT NULL FROM member JOIN owner host ON host.id = member.owner
             LEFT JOIN owner account ON (account.host, account.is_room, account.name) = (host.host, 0, member.name)
             WHERE member.owner = ? AND key = ?";
@@ -107,7 +113,7 @@ impl Staging {
             match member? {
                 (name, true) => members.push(name),
                 _ => self.add_warning(
-                    spot,
+                    file_line,
                     &format!("a member of the group {group} has no imported account"),
                 )?,
             }

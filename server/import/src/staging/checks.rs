@@ -1,4 +1,5 @@
-//! Decides which owners can be imported, and answers the questions that come before anything is written.
+//! Decides which accounts and rooms (*owners*) can be imported, and computes the totals that are checked before the import
+//! starts.
 
 use rusqlite::params;
 
@@ -9,8 +10,8 @@ use crate::sink::Error;
 /// An export without any of these is probably incomplete.
 const USUAL_KINDS: [Kind; 4] = [Kind::Contact, Kind::VCard, Kind::Item, Kind::Archived];
 
-/// Of records with the same key, the last stays. Accounts with the fewest keys are sent first, so that a host loses a mechanism
-/// with its first account, and a continued import finds nothing more to withdraw. Rooms and groups follow the accounts.
+/// Finds records with the same key, of which the last wins, and ranks the owners for sending. Accounts with the fewest SCRAM
+/// hashes come first: the host then stops offering a mechanism at the start, not in a resumed import. Rooms and groups come last.
 const FINISH: &str = "
     CREATE TABLE repeated AS
         SELECT owner, kind, key, max(seq) AS last, digest, file FROM record GROUP BY 1, 2, 3 HAVING count(*) > 1;
@@ -132,7 +133,7 @@ impl Staging {
         self.skip_owners("host = ? AND problem IS NOT NULL", [domain])
     }
 
-    /// The hosts, and with `true` the room services.
+    /// All domains in the data, each with `true` if it is a room service.
     pub fn domains(&self) -> Result<Vec<(String, bool)>, Error> {
         let mut query = self
             .db
@@ -199,7 +200,7 @@ impl Staging {
         Ok(missing)
     }
 
-    /// The kinds of which the source may have more for this owner than could be read. Earlier imports of them must stay.
+    /// The kinds of this owner's data that could not be read completely. Previously imported data of these kinds must be kept.
     pub fn unread_kinds(&self, owner: &Owner) -> Result<Vec<Kind>, Error> {
         let sql = "SELECT DISTINCT kind FROM unread WHERE host IN (?, '') AND name IN (?, '') ORDER BY kind";
         let mut query = self.db.prepare_cached(sql)?;
@@ -227,18 +228,18 @@ impl Staging {
 
     /// What maintenance would remove from the owners of a host or a service.
     pub fn excess(&self, domain: &str, limits: Limits) -> Result<Excess, Error> {
-        let beyond = |measure: &str, kind: Kind, since: Option<i64>, most: Option<u64>| {
+        let beyond = |measure: &str, kind: Kind, since: Option<i64>, max: Option<u64>| {
             let sql = format!(
                 "SELECT CAST(total(part) AS INTEGER) FROM (
                     SELECT max(total({measure} * (at < ?)), total({measure}) - ?) AS part
                     FROM owner CROSS JOIN record ON owner = id WHERE host = ? AND kind = ? GROUP BY id)"
             );
-            let most = most
-                .and_then(|most| i64::try_from(most).ok())
+            let max = max
+                .and_then(|max| i64::try_from(max).ok())
                 .unwrap_or(i64::MAX);
             self.number(
                 &sql,
-                params![since.unwrap_or(i64::MIN), most, domain, kind as u8],
+                params![since.unwrap_or(i64::MIN), max, domain, kind as u8],
             )
         };
         Ok(Excess {

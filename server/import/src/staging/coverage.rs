@@ -1,4 +1,5 @@
-//! Decides which kinds of an owner's data a pass has completely, so that it may remove what is absent.
+//! Decides which kinds of an account's or room's data the sources *cover*, that is, contain completely. Only for these kinds may
+//! a repeated import remove data that is no longer in the source.
 //!
 //! A source covers a kind on a host if it has a record of that kind there, or if its reader says so. That applies only to the
 //! owners of which the same source has records.
@@ -29,7 +30,7 @@ impl Staging {
         Ok(())
     }
 
-    /// An account record is no evidence, because not every format can say that an account is disabled.
+    /// Marks the kinds that have records as covered, except accounts: not every format shows that an account is disabled.
     pub(super) fn cover_present_kinds(&self) -> Result<(), Error> {
         let sql = "INSERT OR IGNORE INTO covered SELECT host, '', source, kind FROM present JOIN owner ON id = owner WHERE kind != ?";
         self.run(sql, [Kind::Account as u8])

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rusqlite::params;
 use serde::Serialize;
 
-use super::{Origin, Spot, Staging};
+use super::{FileLine, Origin, Staging};
 use crate::record::{Kind, Owner};
 use crate::sink::Error;
 
@@ -61,7 +61,7 @@ impl Staging {
             Fate::Skipped(reason) => {
                 let separator = if owner.name.is_empty() { "" } else { ": " };
                 let reason = format!("{}{separator}{reason}", owner.name);
-                self.add_skip(&owner.host, origin.kind, origin.spot, &reason)?;
+                self.add_skip(&owner.host, origin.kind, origin.file_line, &reason)?;
             }
         }
         Ok(())
@@ -69,12 +69,12 @@ impl Staging {
 
     /// Adds a warning about a record that has been sent.
     pub fn remark(&self, origin: Origin, text: &str) -> Result<(), Error> {
-        self.add_warning(origin.spot, text)
+        self.add_warning(origin.file_line, text)
     }
 
-    pub(super) fn add_warning(&self, spot: Spot, text: &str) -> Result<(), Error> {
+    pub(super) fn add_warning(&self, file_line: FileLine, text: &str) -> Result<(), Error> {
         let sql = "INSERT INTO warning VALUES (?, 1, ?, ?) ON CONFLICT (text) DO UPDATE SET count = count + 1";
-        self.run(sql, params![text, spot.0, spot.1])
+        self.run(sql, params![text, file_line.0, file_line.1])
     }
 
     fn counts_of(&mut self, host: &str, kind: Kind) -> &mut Counts {
@@ -85,12 +85,15 @@ impl Staging {
         &mut self,
         host: &str,
         kind: Kind,
-        spot: Spot,
+        file_line: FileLine,
         reason: &str,
     ) -> Result<(), Error> {
         self.counts_of(host, kind).skipped += 1;
         let sql = "INSERT INTO skip VALUES (?, ?, 1, ?, ?, ?)";
-        self.run(sql, params![host, kind as u8, spot.0, spot.1, reason])
+        self.run(
+            sql,
+            params![host, kind as u8, file_line.0, file_line.1, reason],
+        )
     }
 
     /// Runs a statement that inserts skips, and counts them.
@@ -115,7 +118,7 @@ impl Staging {
         Ok(())
     }
 
-    /// By host and kind.
+    /// The counts by host and kind.
     pub fn counts(&self) -> &BTreeMap<(String, Kind), Counts> {
         &self.counts
     }

@@ -29,7 +29,10 @@ pub fn add(account: &mut Account, element: &Element) -> Result<(), String> {
         _ => {
             account.disabled |= element.attr("disabled") == Some("true");
             account.created_at = time(element.attr("created"));
-            for keys in element.children().filter(|one| one.ns() == ns::PIE_SCRAM) {
+            for keys in element
+                .children()
+                .filter(|entry| entry.ns() == ns::PIE_SCRAM)
+            {
                 add(account, keys)?;
             }
         }

@@ -15,11 +15,11 @@ use crate::sink::{Error, Place};
 const FILE_DEPTH_MAX: usize = 1_000;
 /// The longest text or tag of a file. Beyond it, the file is refused.
 const TOKEN_BYTES_MAX: u64 = 16 << 20;
-/// The deepest nesting of a stanza or an item. Beyond it, that alone is skipped.
+/// The deepest nesting of a stanza or an item. Beyond it, only that element is skipped.
 const ELEMENT_DEPTH_MAX: usize = eider_xmpp::limits::MAX_DEPTH;
-/// The largest stanza or item. Beyond it, that alone is skipped.
+/// The largest stanza or item. Beyond it, only that element is skipped.
 const ELEMENT_BYTES_MAX: usize = 4 << 20;
-/// What each element counts towards that, beside its names and text.
+/// The bytes that each element adds towards [`ELEMENT_BYTES_MAX`], besides its names and text.
 const ELEMENT_OVERHEAD: usize = 32;
 /// The most attributes of an element in a stanza or an item. Checking for duplicates takes quadratic time.
 const ATTRIBUTES_MAX: usize = 256;
@@ -47,7 +47,7 @@ pub struct Document {
     /// Whether [`Document::leave`] is running, which needs no names.
     is_leaving: bool,
     /// The limit that the last start tag exceeds. Anybody can send such a message, so it must not stop the import.
-    excess: Option<String>,
+    exceeded_limit: Option<String>,
     /// The line of the start tag that [`Document::child`] has returned last.
     line: u64,
 }
@@ -70,7 +70,7 @@ impl Document {
             depth: 0,
             has_root: false,
             is_leaving: false,
-            excess: None,
+            exceeded_limit: None,
             line: 1,
         }
     }
@@ -118,12 +118,12 @@ impl Document {
         let outside = self.depth.saturating_sub(1);
         let (mut current, mut parents, mut bytes) = (tag, Vec::new(), 0);
         let reason = loop {
-            if let Some(reason) = self.excess.take() {
+            if let Some(reason) = self.exceeded_limit.take() {
                 break reason;
             }
             match self.token()? {
                 Token::Start(child) => {
-                    bytes += weight(&child);
+                    bytes += memory_size(&child);
                     parents.push(std::mem::replace(&mut current, child));
                 }
                 Token::Text(text) => {
@@ -166,8 +166,8 @@ impl Document {
             Event::Start(tag) => {
                 self.depth += 1;
                 self.has_root = true;
-                self.excess = excess(&tag);
-                match &self.excess {
+                self.exceeded_limit = exceeded_limit(&tag);
+                match &self.exceeded_limit {
                     Some(reason) if self.depth == 1 => return Err(reason.clone()),
                     None if !self.is_leaving => Token::Start(start(self.reader.resolver(), &tag)?),
                     _ => Token::Start(Element::new("oversized", "")),
@@ -194,15 +194,18 @@ impl Document {
     }
 }
 
-/// About what a start tag takes in memory. A namespace is declared once, but is copied for each use.
-fn weight(tag: &Element) -> usize {
-    let attributes = tag.attrs().iter().map(|one| {
-        ELEMENT_OVERHEAD + one.name.len() + one.value.len() + one.ns.as_deref().map_or(0, str::len)
+/// Estimates the memory of a start tag. A namespace is declared once, but is copied for each use.
+fn memory_size(tag: &Element) -> usize {
+    let attributes = tag.attrs().iter().map(|attr| {
+        ELEMENT_OVERHEAD
+            + attr.name.len()
+            + attr.value.len()
+            + attr.ns.as_deref().map_or(0, str::len)
     });
     ELEMENT_OVERHEAD + tag.name().len() + tag.ns().len() + attributes.sum::<usize>()
 }
 
-fn excess(tag: &BytesStart<'_>) -> Option<String> {
+fn exceeded_limit(tag: &BytesStart<'_>) -> Option<String> {
     let mut attributes = tag.attributes();
     for (count, attribute) in attributes
         .with_checks(false)
@@ -227,7 +230,7 @@ fn excess(tag: &BytesStart<'_>) -> Option<String> {
 
 fn start(resolver: &NamespaceResolver, tag: &BytesStart<'_>) -> Result<Element, String> {
     let (namespace, name) = resolver.resolve_element(tag.name());
-    let namespace = bound(namespace)?.unwrap_or_else(|| "".into());
+    let namespace = bound_namespace(namespace)?.unwrap_or_else(|| "".into());
     let mut element = Element::new(name.into_inner().to_owned(), namespace);
     for attribute in tag.attributes() {
         let attribute = attribute.map_err(|error| error.to_string())?;
@@ -237,7 +240,7 @@ fn start(resolver: &NamespaceResolver, tag: &BytesStart<'_>) -> Result<Element, 
         let value = attribute.normalized_value(XmlVersion::Implicit1_0);
         let value = value.map_err(|error| error.to_string())?;
         let (namespace, name) = resolver.resolve_attribute(attribute.key);
-        match bound(namespace)?.filter(|namespace| &**namespace != ns::XML) {
+        match bound_namespace(namespace)?.filter(|namespace| &**namespace != ns::XML) {
             Some(namespace) => element.push_attr_ns(name.into_inner().to_owned(), namespace, value),
             None => element.set_attr(attribute.key.0.to_owned(), value),
         }
@@ -245,7 +248,7 @@ fn start(resolver: &NamespaceResolver, tag: &BytesStart<'_>) -> Result<Element, 
     Ok(element)
 }
 
-fn bound(result: ResolveResult<'_>) -> Result<Option<Namespace>, String> {
+fn bound_namespace(result: ResolveResult<'_>) -> Result<Option<Namespace>, String> {
     match result {
         ResolveResult::Unbound => Ok(None),
         ResolveResult::Bound(name) if name.0 == OLD_PIE => Ok(Some(ns::PIE.into())),

@@ -13,7 +13,7 @@ use crate::sink::Error;
 const NODES_MAX: usize = 10_000;
 
 impl Reader<'_> {
-    /// §4.10.1: a node's three elements may come in any order.
+    /// §4.10.1: reads the nodes. A node's `configure`, `affiliations` and `subscriptions` may come in any order.
     pub(super) fn nodes(&mut self, document: &mut Document, owner: &Owner) -> Result<(), Error> {
         let mut nodes = BTreeMap::<String, Node>::new();
         while let Some(tag) = document.child()? {
@@ -43,13 +43,13 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// §4.10.2.
+    /// §4.10.2: reads the items of all nodes.
     pub(super) fn items(&mut self, document: &mut Document, owner: &Owner) -> Result<(), Error> {
         let depth = document.depth();
         while let Some(tag) = document.child()? {
             match (tag.name(), tag.attr("node")) {
                 ("items", Some(node)) => {
-                    self.each(document, owner, Kind::Item, &|one| item(&one, node))?
+                    self.each(document, owner, Kind::Item, &|entry| item(&entry, node))?
                 }
                 // Tigase writes an archive of earlier items for each node.
                 ("archive", _) if document.child()?.is_none() => {}
@@ -62,21 +62,23 @@ impl Reader<'_> {
 }
 
 fn add(node: &mut Node, part: &Element, owner: &Owner) -> Result<(), String> {
-    let own = format!("{}@{}", owner.name, owner.host);
+    let owner_jid = format!("{}@{}", owner.name, owner.host);
     match part.name() {
         "configure" => node.config = fields(part),
         "affiliations" => {
-            let pair = |one: &Element| optional(one, "jid").zip(optional(one, "affiliation"));
+            let pair = |entry: &Element| optional(entry, "jid").zip(optional(entry, "affiliation"));
             let pairs = part.children().filter_map(pair);
-            node.affiliations = pairs.filter(|(jid, _)| *jid != own).collect();
+            node.affiliations = pairs.filter(|(jid, _)| *jid != owner_jid).collect();
         }
         "subscriptions" => {
             // Prosody misspells the attribute.
-            let is_subscribed = |one: &&Element| {
-                one.attr("subscription").or(one.attr("subscribed")) == Some("subscribed")
+            let is_subscribed = |entry: &&Element| {
+                entry.attr("subscription").or(entry.attr("subscribed")) == Some("subscribed")
             };
             let subscribed = part.children().filter(is_subscribed);
-            node.subscribers = subscribed.filter_map(|one| optional(one, "jid")).collect();
+            node.subscribers = subscribed
+                .filter_map(|entry| optional(entry, "jid"))
+                .collect();
         }
         other => return Err(format!("the element {other:?} is unknown")),
     }

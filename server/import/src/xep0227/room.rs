@@ -46,22 +46,22 @@ impl Reader<'_> {
             document.leave(depth)?;
         }
         let place = Place { file: &file, line };
-        match room.config.is_empty() {
+        if room.config.is_empty() {
             // The defaults might open a private room.
-            true => self
-                .sink
-                .skip(place, service, Kind::Room, "it has no configuration"),
-            false => self.sink.record(place, &owner, Record::Room(room)),
+            self.sink
+                .skip(place, service, Kind::Room, "it has no configuration")
+        } else {
+            self.sink.record(place, &owner, Record::Room(room))
         }
     }
 
     fn affiliations(&mut self, document: &mut Document, owner: &Owner) -> Result<(), Error> {
-        self.each(document, owner, Kind::Affiliation, &|one| {
+        self.each(document, owner, Kind::Affiliation, &|entry| {
             Ok(Record::Affiliation(Affiliation {
-                jid: required(&one, "jid")?,
-                affiliation: required(&one, "affiliation")?,
-                nick: optional(&one, "nick"),
-                reason: optional(&one, "reason"),
+                jid: required(&entry, "jid")?,
+                affiliation: required(&entry, "affiliation")?,
+                nick: optional(&entry, "nick"),
+                reason: optional(&entry, "reason"),
             }))
         })
     }

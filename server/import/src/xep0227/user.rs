@@ -115,7 +115,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// §4.8.
+    /// §4.8: reads the privacy lists.
     fn privacy_lists(
         &mut self,
         document: &mut Document,
@@ -175,7 +175,7 @@ fn with_unique_orders(list: &Element) -> Element {
         .with_children(items)
 }
 
-/// §4.4.
+/// §4.4: a roster item.
 fn contact(item: Element) -> Result<Record, String> {
     let (to, from) = match item.attr("subscription").unwrap_or("none") {
         "none" => (false, false),
@@ -196,7 +196,7 @@ fn contact(item: Element) -> Result<Record, String> {
     }))
 }
 
-/// §4.6.
+/// §4.6: an element of private XML storage.
 fn private(element: Element) -> Result<Record, String> {
     Ok(Record::Private {
         name: element.name().to_owned(),
@@ -205,12 +205,12 @@ fn private(element: Element) -> Result<Record, String> {
     })
 }
 
-/// §4.7.
+/// §4.7: a vCard.
 pub fn vcard(element: Element) -> Result<Record, String> {
     Ok(Record::VCard { xml: xml(&element) })
 }
 
-/// §4.9.
+/// §4.9: a pending subscription request.
 fn request(presence: Element) -> Result<Record, String> {
     if presence.attr("type") != Some("subscribe") {
         return Err("it is not of the type subscribe".into());
