@@ -24,11 +24,11 @@ use parking_lot::RwLock;
 pub use rules::{Rules, Subject, within};
 pub use traffic::{Class, Classes, Meter, Verdict};
 
-/// The rules and traffic classes valid now.
+/// The current access rules and traffic classes.
 #[derive(Debug)]
 pub struct Policy {
     current: RwLock<Arc<Compiled>>,
-    /// Which addresses the hosts keep apart.
+    /// The hosts' restrictions on which XMPP addresses may communicate with each other.
     pub barriers: Arc<Barriers>,
 }
 
@@ -55,7 +55,7 @@ impl Policy {
         self.barriers.reload(config);
     }
 
-    /// Whether the rules allow this.
+    /// Whether the access rules allow `subject` to perform `action`.
     pub fn allows(&self, action: Action, subject: &Subject<'_>) -> bool {
         self.current.read().rules.allows(action, subject)
     }

@@ -19,7 +19,8 @@ use serde::{Deserialize, Serialize};
 pub use self::addresses::{is_local, own_public_addresses};
 use self::relay::Running;
 
-/// How many members a client is told of. Allocations die with their member, so the second one is for the next attempt.
+/// How many members' relays are offered to a client. A call's TURN allocation is lost if its member fails, and the client then
+/// uses the second one.
 const MEMBERS_OFFERED: usize = 2;
 
 /// A STUN or TURN server, as clients reach it. Members publish theirs as JSON.

@@ -62,7 +62,7 @@ pub async fn serve<B, N, S, F>(
     let limits = Arc::new(ListenerLimits::default());
     let stop = parts.stop.clone();
     let (listener, at_start) = (bound.listener, bound.settings.clone());
-    show_in_metrics(&parts, listener, limits.clone());
+    register_metrics(&parts, listener, limits.clone());
     // The listener's current configuration. A reload never removes or reorders listeners.
     let settings = || {
         let now = parts.config.borrow().listeners.accepting(listener);
@@ -116,15 +116,15 @@ pub async fn serve<B, N, S, F>(
     }
 }
 
-/// Has the metrics show how close a listener is to its `max_connections`.
-fn show_in_metrics(parts: &StreamParts, listener: Listener, limits: Arc<ListenerLimits>) {
-    let (section, place) = match listener {
-        Listener::C2s(place) => ("c2s", place),
-        Listener::Web(place) => ("web", place),
-        Listener::S2s(place) => ("s2s", place),
-        Listener::Component(place) => ("component", place),
+/// Reports a listener's use of its `max_connections` in the metrics.
+fn register_metrics(parts: &StreamParts, listener: Listener, limits: Arc<ListenerLimits>) {
+    let (section, index) = match listener {
+        Listener::C2s(index) => ("c2s", index),
+        Listener::Web(index) => ("web", index),
+        Listener::S2s(index) => ("s2s", index),
+        Listener::Component(index) => ("component", index),
     };
-    let name = format!("listeners.{section}[{place}].max_connections");
+    let name = format!("listeners.{section}[{index}].max_connections");
     let config = parts.config.clone();
     parts.metrics.on_scrape(move |metrics| {
         if let Some(settings) = config.borrow().listeners.accepting(listener) {

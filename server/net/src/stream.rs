@@ -113,7 +113,7 @@ pub struct Authenticated {
     pub tls: TlsInfo,
     /// Counts the client's traffic against its traffic class.
     pub meter: Meter,
-    /// Set if the stream already has a session, which has moved to another home.
+    /// Set if the stream already has a session, which has moved to another cluster member.
     pub goes_on: Option<Box<GoesOn>>,
     /// Set if the client asked to bind or resume with its SASL2 login. It is then still waiting for `<success/>`.
     pub inline: Option<Box<Inline>>,
@@ -198,7 +198,7 @@ pub struct StreamParts {
     pub metrics: Arc<Metrics>,
     /// Derives keys from passwords, off the runtime's worker threads.
     pub passwords: PasswordWorkers,
-    /// The secrets for decoys and tokens.
+    /// The secrets for FAST tokens, and for the decoy keys that hide whether an account exists.
     pub keys: LoginKeys,
     /// The SCRAM keys that the accounts of each host lack.
     pub withheld: Arc<Withheld>,

@@ -45,7 +45,7 @@ pub struct Client {
 }
 
 /// The domain in the `Host` header, in lower case. It need not be a local host.
-fn asked_domain(headers: &HeaderMap) -> Option<String> {
+fn requested_domain(headers: &HeaderMap) -> Option<String> {
     let authority: Authority = headers.get(header::HOST)?.to_str().ok()?.parse().ok()?;
     Some(authority.host().to_ascii_lowercase())
 }
@@ -58,7 +58,7 @@ fn host_at<'a>(config: &'a Config, domain: &str) -> Option<&'a Host> {
 
 /// The host for a page: the one in the request, its parent domain (`chat.example.org` serves `example.org`), or the first.
 pub fn host_for<'a>(config: &'a Config, headers: &HeaderMap) -> Option<&'a Host> {
-    let domain = asked_domain(headers).unwrap_or_default();
+    let domain = requested_domain(headers).unwrap_or_default();
     let parent = domain.split_once('.').map_or("", |(_, parent)| parent);
     let host = host_at(config, &domain).or_else(|| host_at(config, parent));
     host.or(config.hosts.first())
@@ -66,15 +66,15 @@ pub fn host_for<'a>(config: &'a Config, headers: &HeaderMap) -> Option<&'a Host>
 
 /// Lets a handler upgrade its connection to WebSocket after the response.
 #[derive(Debug, Clone)]
-struct Switch {
+struct UpgradeHandle {
     client: Client,
-    asked: Arc<OnceLock<Client>>,
+    upgraded_client: Arc<OnceLock<Client>>,
 }
 
-impl Switch {
-    fn ask(&self) {
+impl UpgradeHandle {
+    fn request_upgrade(&self) {
         // No request follows an upgrade, so this is set only once.
-        let _ = self.asked.set(self.client);
+        let _ = self.upgraded_client.set(self.client);
     }
 }
 
@@ -89,21 +89,21 @@ pub fn routes(config: ConfigWatch, bosh: Arc<Bosh>) -> Router {
 pub async fn begin(
     parts: Arc<StreamParts>,
     connection: Admitted,
-    (place, tls): (usize, WebTls),
+    (listener_index, tls): (usize, WebTls),
     router: Router,
 ) -> Option<Authenticated> {
     let http = Http {
         parts: parts.clone(),
         router,
-        place,
+        listener_index,
         peer: connection.peer,
         via_proxy: connection.via_proxy,
         has_tls: tls == WebTls::Direct,
     };
     let accepted = match tls {
         WebTls::None => {
-            let nothing = (TlsInfo::unknown(), ChannelBindings::default());
-            http.serve(connection.socket, connection.permit, nothing)
+            let no_tls = (TlsInfo::unknown(), ChannelBindings::default());
+            http.serve(connection.socket, connection.permit, no_tls)
                 .await
         }
         WebTls::Direct => {

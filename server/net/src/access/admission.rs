@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use super::counted_address;
 
 const SECOND: Duration = Duration::from_secs(1);
-/// From this many addresses on, those without a connection are forgotten once a second.
+/// Once this many addresses are tracked, those without a connection are removed once a second.
 const SWEEP_ENTRIES: usize = 4_096;
 
 /// The limit that refused something, named as in the configuration.
@@ -55,8 +55,8 @@ impl Refusal {
     }
 }
 
-/// Whether `count` more than `used` is over a limit, where 0 is none.
-fn over(used: u64, limit: u64) -> bool {
+/// Whether `used` exceeds `limit`. A limit of 0 means no limit.
+fn exceeds(used: u64, limit: u64) -> bool {
     limit != 0 && used > limit
 }
 
@@ -70,29 +70,30 @@ pub struct ListenerLimits {
 struct ListenerState {
     open: u32,
     addresses: HashMap<IpAddr, ListenerAddress>,
-    swept: Option<Instant>,
+    last_sweep: Option<Instant>,
 }
 
 impl ListenerState {
     /// Forgets addresses without connections whose rate window has expired. It runs at most once a second, so that not every new
     /// connection scans all addresses.
     fn sweep(&mut self, now: Instant) -> bool {
-        let is_over = |since: Instant| now.saturating_duration_since(since) >= SECOND;
-        let due = self.addresses.len() >= SWEEP_ENTRIES && self.swept.is_none_or(is_over);
-        if due {
-            self.swept = Some(now);
+        let is_expired = |since: Instant| now.saturating_duration_since(since) >= SECOND;
+        let should_sweep =
+            self.addresses.len() >= SWEEP_ENTRIES && self.last_sweep.is_none_or(is_expired);
+        if should_sweep {
+            self.last_sweep = Some(now);
             self.addresses
-                .retain(|_, entry| entry.open > 0 || !is_over(entry.second));
+                .retain(|_, entry| entry.open > 0 || !is_expired(entry.window_start));
         }
-        due
+        should_sweep
     }
 }
 
 #[derive(Debug)]
 struct ListenerAddress {
     open: u32,
-    second: Instant,
-    in_second: u32,
+    window_start: Instant,
+    connections_in_window: u32,
 }
 
 /// Counts one connection against its listener's limits until it is dropped.
@@ -143,20 +144,20 @@ impl ConnectionPermit {
         state.sweep(now);
         let entry = state.addresses.entry(address).or_insert(ListenerAddress {
             open: 0,
-            second: now,
-            in_second: 0,
+            window_start: now,
+            connections_in_window: 0,
         });
-        if now.saturating_duration_since(entry.second) >= SECOND {
-            (entry.second, entry.in_second) = (now, 0);
+        if now.saturating_duration_since(entry.window_start) >= SECOND {
+            (entry.window_start, entry.connections_in_window) = (now, 0);
         }
-        entry.in_second = entry.in_second.saturating_add(1);
-        if over(
-            entry.in_second.into(),
+        entry.connections_in_window = entry.connections_in_window.saturating_add(1);
+        if exceeds(
+            entry.connections_in_window.into(),
             limits.connections_per_second_per_address.into(),
         ) {
             return Err(Refusal::RatePerAddress);
         }
-        if over(
+        if exceeds(
             u64::from(entry.open) + 1,
             limits.max_connections_per_address.into(),
         ) {
@@ -181,7 +182,7 @@ impl Drop for ConnectionPermit {
     }
 }
 
-/// What is counted over all listeners.
+/// Counts the connections and bytes before login, and the sessions, across all listeners.
 #[derive(Debug, Default)]
 pub struct Admission {
     state: Mutex<AdmissionState>,
@@ -211,7 +212,7 @@ impl AdmissionState {
     }
 }
 
-/// A connection that is not logged in; what it used is free again when dropped.
+/// Counts a connection that has not logged in, and the bytes that it has sent, until it is dropped.
 #[derive(Debug)]
 pub struct PreLoginPermit {
     admission: Arc<Admission>,
@@ -238,17 +239,20 @@ impl Admission {
     ) -> Result<PreLoginPermit, Refusal> {
         let address = counted_address(address);
         let mut state = self.state.lock();
-        if over(
+        if exceeds(
             state.before_login + 1,
             limits.connections_before_login.into(),
         ) {
             return Err(Refusal::ConnectionsBeforeLogin);
         }
-        let here = state
+        let used_by_address = state
             .addresses
             .get(&address)
             .map_or(0, |used| used.before_login);
-        if over(here + 1, limits.connections_before_login_per_address.into()) {
+        if exceeds(
+            used_by_address + 1,
+            limits.connections_before_login_per_address.into(),
+        ) {
             return Err(Refusal::ConnectionsBeforeLoginPerAddress);
         }
         state.before_login += 1;
@@ -272,11 +276,11 @@ impl Admission {
     ) -> Result<SessionPermit, Refusal> {
         let address = counted_address(address);
         let mut state = self.state.lock();
-        let here = state
+        let used_by_address = state
             .addresses
             .get(&address)
             .map_or(0, |used| used.sessions);
-        if over(here + 1, limits.sessions_per_address.into()) {
+        if exceeds(used_by_address + 1, limits.sessions_per_address.into()) {
             return Err(Refusal::SessionsPerAddress);
         }
         state.update(address, |used| used.sessions += 1);
@@ -333,23 +337,23 @@ impl PreLoginPermit {
     /// Counts bytes received.
     ///
     /// # Errors
-    /// The limit that is passed; the connection is to be closed.
+    /// The limit that was exceeded. The caller must close the connection.
     pub fn receive(&mut self, bytes: usize, limits: &Limits) -> Result<(), Refusal> {
         let bytes = bytes as u64;
         self.bytes += bytes;
         let mut state = self.admission.state.lock();
         state.bytes_before_login += bytes;
         let total = state.bytes_before_login;
-        let mut here = 0;
+        let mut used_by_address = 0;
         state.update(self.address, |used| {
             used.bytes_before_login += bytes;
-            here = used.bytes_before_login;
+            used_by_address = used.bytes_before_login;
         });
-        if over(self.bytes, limits.bytes_before_login.into()) {
+        if exceeds(self.bytes, limits.bytes_before_login.into()) {
             Err(Refusal::BytesBeforeLogin)
-        } else if over(here, limits.bytes_before_login_per_address) {
+        } else if exceeds(used_by_address, limits.bytes_before_login_per_address) {
             Err(Refusal::BytesBeforeLoginPerAddress)
-        } else if over(total, limits.bytes_before_login_total) {
+        } else if exceeds(total, limits.bytes_before_login_total) {
             Err(Refusal::BytesBeforeLoginTotal)
         } else {
             Ok(())
@@ -384,8 +388,8 @@ mod tests {
 
     use super::*;
 
-    const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1));
-    const THERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 2));
+    const IP_A: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1));
+    const IP_B: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 2));
 
     #[test]
     fn a_listener_counts_connections_in_all_and_by_address() {
@@ -404,16 +408,16 @@ mod tests {
             listener.accept(&limits).map(|_| ()),
             Err(Refusal::Connections)
         );
-        assert_eq!(first.from_address(HERE, &limits, now), Ok(()));
-        assert_eq!(second.from_address(HERE, &limits, now), Ok(()));
+        assert_eq!(first.from_address(IP_A, &limits, now), Ok(()));
+        assert_eq!(second.from_address(IP_A, &limits, now), Ok(()));
         assert_eq!(
-            third.from_address(HERE, &limits, now),
+            third.from_address(IP_A, &limits, now),
             Err(Refusal::ConnectionsPerAddress)
         );
-        assert_eq!(third.from_address(THERE, &limits, now), Ok(()));
+        assert_eq!(third.from_address(IP_B, &limits, now), Ok(()));
         drop(first);
         let mut fourth = listener.accept(&limits).expect("free again");
-        assert_eq!(fourth.from_address(HERE, &limits, now), Ok(()));
+        assert_eq!(fourth.from_address(IP_A, &limits, now), Ok(()));
         drop((second, third, fourth));
         assert_eq!(listener.open(), 0);
     }
@@ -432,23 +436,23 @@ mod tests {
                 .expect("free")
                 .from_address(address, &limits, now)
         };
-        assert_eq!(connect(HERE, start), Ok(()));
-        assert_eq!(connect(HERE, start), Ok(()));
-        assert_eq!(connect(HERE, start), Err(Refusal::RatePerAddress));
-        assert_eq!(connect(THERE, start), Ok(()));
-        assert_eq!(connect(HERE, start + SECOND), Ok(()));
+        assert_eq!(connect(IP_A, start), Ok(()));
+        assert_eq!(connect(IP_A, start), Ok(()));
+        assert_eq!(connect(IP_A, start), Err(Refusal::RatePerAddress));
+        assert_eq!(connect(IP_B, start), Ok(()));
+        assert_eq!(connect(IP_A, start + SECOND), Ok(()));
     }
 
     #[test]
-    fn however_many_addresses_are_known_they_are_looked_through_once_a_second() {
+    fn idle_addresses_are_swept_at_most_once_a_second() {
         let start = Instant::now();
         let mut state = ListenerState::default();
         for number in 0..SWEEP_ENTRIES {
             let bits = u32::try_from(number).expect("fits");
             let entry = ListenerAddress {
                 open: u32::from(number % 2 == 0),
-                second: start,
-                in_second: 1,
+                window_start: start,
+                connections_in_window: 1,
             };
             state.addresses.insert(IpAddr::V4(bits.into()), entry);
         }
@@ -472,17 +476,17 @@ mod tests {
             bytes_before_login_total: 220,
             ..Limits::default()
         };
-        let mut one = admission.connect(HERE, &limits).expect("free");
+        let mut one = admission.connect(IP_A, &limits).expect("free");
         assert_eq!(one.receive(100, &limits), Ok(()));
-        let mut two = admission.connect(HERE, &limits).expect("free");
+        let mut two = admission.connect(IP_A, &limits).expect("free");
         assert_eq!(
             two.receive(51, &limits),
             Err(Refusal::BytesBeforeLoginPerAddress)
         );
-        let mut three = admission.connect(THERE, &limits).expect("free");
+        let mut three = admission.connect(IP_B, &limits).expect("free");
         assert_eq!(three.receive(101, &limits), Err(Refusal::BytesBeforeLogin));
         drop(three);
-        let mut four = admission.connect(THERE, &limits).expect("free");
+        let mut four = admission.connect(IP_B, &limits).expect("free");
         assert_eq!(
             four.receive(70, &limits),
             Err(Refusal::BytesBeforeLoginTotal)
@@ -503,24 +507,24 @@ mod tests {
             sessions_per_address: 1,
             ..Limits::default()
         };
-        let first = admission.connect(HERE, &limits).expect("free");
+        let first = admission.connect(IP_A, &limits).expect("free");
         assert_eq!(
-            admission.connect(HERE, &limits).map(|_| ()),
+            admission.connect(IP_A, &limits).map(|_| ()),
             Err(Refusal::ConnectionsBeforeLoginPerAddress)
         );
-        let _second = admission.connect(THERE, &limits).expect("free");
+        let _second = admission.connect(IP_B, &limits).expect("free");
         let third = IpAddr::from([192, 0, 2, 3]);
         assert_eq!(
             admission.connect(third, &limits).map(|_| ()),
             Err(Refusal::ConnectionsBeforeLogin)
         );
-        let session = admission.log_in(HERE, &limits).expect("free");
+        let session = admission.log_in(IP_A, &limits).expect("free");
         drop(first);
         assert_eq!(
-            admission.log_in(HERE, &limits).map(|_| ()),
+            admission.log_in(IP_A, &limits).map(|_| ()),
             Err(Refusal::SessionsPerAddress)
         );
         drop(session);
-        assert!(admission.log_in(HERE, &limits).is_ok());
+        assert!(admission.log_in(IP_A, &limits).is_ok());
     }
 }

@@ -1,6 +1,7 @@
 //! Limits on login attempts per account and per address, and the time that a refused client must wait.
 //!
-//! A wrong password counts against both its account and its address. `lane.rs` paces attempts before a limit is reached.
+//! A wrong password counts against both its account and its address. The recent failures of one account or address are called its
+//! lane. `lane.rs` delays attempts before a limit is reached, and `news.rs` shares the results with other cluster members.
 
 mod lane;
 mod news;
@@ -21,7 +22,7 @@ use parking_lot::Mutex;
 
 pub use self::lane::Mark;
 use self::lane::{Lane, Rate, Ticket, Wrong};
-use self::news::{News, What};
+use self::news::{News, Outcome};
 pub use self::windows::Windows;
 use self::windows::{MAX_ENTRIES, median};
 use super::counted_address;
@@ -29,20 +30,20 @@ use super::counted_address;
 const MINUTE: Duration = Duration::from_secs(60);
 /// The maximum concurrent attempts for one account (or its session limit, if higher) and from one address (IPv6: one /64). All
 /// clients of a network must be able to reconnect at once after an outage.
-const ACCOUNT_AT_ONCE: u32 = 1_000;
-const ADDRESS_AT_ONCE: u32 = 4_000;
+const MAX_CONCURRENT_PER_ACCOUNT: u32 = 1_000;
+const MAX_CONCURRENT_PER_ADDRESS: u32 = 4_000;
 /// The retry delay if too many attempts are in progress, or if an attempt must wait for its turn.
-const SOON: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// How long an address from which an account has logged in is remembered.
-const KNOWN_TIME: Duration = Duration::from_secs(30 * 24 * 3_600);
+const KNOWN_ADDRESS_TTL: Duration = Duration::from_secs(30 * 24 * 3_600);
 /// The maximum delay of a failure response. Some clients time out after five seconds.
-const HELD_BACK: Duration = Duration::from_secs(4);
+const MAX_FAILURE_DELAY: Duration = Duration::from_secs(4);
 /// This many failures for one account from one address within this time suggest an outdated password or guessing. They are logged
 /// once.
-const STUBBORN_TRIES: u32 = 10;
-const STUBBORN_TIME: Duration = Duration::from_secs(3_600);
-/// Only the worst cases are listed. More than this many are not just forgotten devices.
-const STUBBORN_NAMED: usize = 10;
+const REPORT_THRESHOLD: u32 = 10;
+const REPORT_WINDOW: Duration = Duration::from_secs(3_600);
+/// The maximum number of entries that [`Attempts::stubborn`] returns.
+const MAX_REPORTED: usize = 10;
 
 /// The current limits. 0 means no limit.
 #[derive(Clone, Copy, Debug)]
@@ -65,7 +66,7 @@ impl AttemptLimits {
             per_address: login.attempts_per_address,
             window: Duration::from_secs(u64::from(login.attempts_window_seconds.max(1))),
             logins_per_minute: login.logins_per_account_per_minute,
-            account_at_once: limits.sessions_per_account.max(ACCOUNT_AT_ONCE),
+            account_at_once: limits.sessions_per_account.max(MAX_CONCURRENT_PER_ACCOUNT),
         }
     }
 
@@ -81,14 +82,15 @@ impl AttemptLimits {
 #[derive(Debug, Default)]
 pub struct Attempts {
     state: Mutex<State>,
-    /// Distinguishes attempts with unknown passwords, also between members.
+    /// Hashes the time of an attempt whose password is unknown into a [`Mark`]. The key is random, so the marks of two members
+    /// differ.
     tries: RandomState,
 }
 
 /// An account, with the client's address if the account has recently logged in from it. Such attempts are counted separately, so
 /// that guessing from other addresses cannot lock the owner out.
 type AccountKey = (String, Option<IpAddr>);
-/// An address, and whether the account has recently logged in from it. Such accounts have a separate limit, which strangers at
+/// An address, and whether the account has recently logged in from it. Such accounts have a separate limit, which other users of
 /// the same address cannot exhaust.
 type AddressKey = (IpAddr, bool);
 
@@ -97,20 +99,20 @@ struct State {
     accounts: Lanes<AccountKey>,
     addresses: Lanes<AddressKey>,
     logins: Windows<String>,
-    /// Where accounts have logged in lately.
+    /// The addresses from which each account has recently logged in.
     known: Windows<(String, IpAddr)>,
-    /// Wrong attempts by account and address.
+    /// The number of failures by account and address, for reporting repeated ones to the operator.
     stubborn: Windows<(String, IpAddr)>,
     /// Results to send to the other members; `None` on a single server.
     news: Option<Vec<News>>,
 }
 
-/// An account for which wrong passwords come again and again from one address.
+/// An account that repeatedly gets wrong passwords from one address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stubborn {
     /// The bare JID that was tried; there need not be such an account.
     pub account: String,
-    /// The address; of IPv6 the /64.
+    /// The client's address, or its /64 network for IPv6.
     pub address: IpAddr,
     /// Wrong attempts within the last hour.
     pub tries: u32,
@@ -124,13 +126,14 @@ pub struct Attempt {
     account: AccountKey,
     address: AddressKey,
     limits: AttemptLimits,
-    /// Set while it waits for its turn.
+    /// Set while the attempt waits for its password check.
     ticket: Option<Ticket>,
     has_turn: bool,
-    /// Until when it is expected back, should it go now.
+    /// Set after a failure: until this time, the next attempt for the account is assumed to be this client's retry, and is
+    /// delayed.
     expected_until: Option<Instant>,
     /// Whether it was counted in `State::stubborn`. One round of mechanisms counts once.
-    is_noticed: bool,
+    is_counted_for_report: bool,
 }
 
 impl Attempts {
@@ -151,20 +154,26 @@ impl Attempts {
         if let Some(wait) = state.logins.wait(account, logins, MINUTE, now) {
             return Err(wait);
         }
-        let here = (account.to_owned(), address);
-        let is_known = state.known.wait(&here, 1, KNOWN_TIME, now).is_some();
-        let account = (here.0, is_known.then_some(address));
+        let known_key = (account.to_owned(), address);
+        let is_known = state
+            .known
+            .wait(&known_key, 1, KNOWN_ADDRESS_TTL, now)
+            .is_some();
+        let account = (known_key.0, is_known.then_some(address));
         let address = (address, is_known);
-        let is_full = |under_way: u32, limit: u32, bound: u32| limit != 0 && under_way >= bound;
+        let is_full = |in_progress: u32, limit: u32, bound: u32| limit != 0 && in_progress >= bound;
         let (per_account, per_address) = (limits.per_account, limits.per_address);
         let (of_account, of_address) = (&state.accounts, &state.addresses);
         if is_full(
-            of_account.under_way(&account),
+            of_account.in_progress(&account),
             per_account,
             limits.account_at_once,
-        ) || is_full(of_address.under_way(&address), per_address, ADDRESS_AT_ONCE)
-        {
-            return Err(SOON);
+        ) || is_full(
+            of_address.in_progress(&address),
+            per_address,
+            MAX_CONCURRENT_PER_ADDRESS,
+        ) {
+            return Err(RETRY_DELAY);
         }
         state.accounts.begin(&account, limits.window, now);
         state.addresses.begin(&address, limits.window, now);
@@ -177,14 +186,16 @@ impl Attempts {
             ticket: None,
             has_turn: false,
             expected_until: None,
-            is_noticed: false,
+            is_counted_for_report: false,
         })
     }
 
-    /// Accounts for which wrong passwords came again and again lately, worst first.
+    /// The accounts that have recently had repeated failures from one address, most failures first.
     pub fn stubborn(&self, now: Instant) -> Vec<Stubborn> {
         let state = self.state.lock();
-        let found = state.stubborn.at_least(STUBBORN_TRIES, STUBBORN_TIME, now);
+        let found = state
+            .stubborn
+            .at_least(REPORT_THRESHOLD, REPORT_WINDOW, now);
         let mut found: Vec<Stubborn> = found
             .map(|((account, address), tries)| Stubborn {
                 account: account.clone(),
@@ -193,7 +204,7 @@ impl Attempts {
             })
             .collect();
         found.sort_by(|a, b| (b.tries, &a.account).cmp(&(a.tries, &b.account)));
-        found.truncate(STUBBORN_NAMED);
+        found.truncate(MAX_REPORTED);
         found
     }
 }
@@ -205,20 +216,20 @@ impl State {
         let account = self.accounts.lanes.get_mut(&attempt.account)?;
         let of_account = account.wait(limits.rate(limits.per_account), now);
         // An account that is known at this address and has no failures is exempt from the address's limit.
-        let is_past = attempt.address.1 && account.is_clean();
+        let is_exempt = attempt.address.1 && account.is_clean();
         let address = self.addresses.lanes.get_mut(&attempt.address)?;
         let of_address = address.wait(limits.rate(limits.per_address), now);
-        of_account.max(of_address.filter(|_| !is_past))
+        of_account.max(of_address.filter(|_| !is_exempt))
     }
 
-    /// Counts by account and address, and tells the operator once.
-    fn notice(&mut self, attempt: &mut Attempt, now: Instant) {
-        if std::mem::replace(&mut attempt.is_noticed, true) {
+    /// Counts a failure by account and address, and logs a warning when the count reaches `REPORT_THRESHOLD`.
+    fn count_for_report(&mut self, attempt: &mut Attempt, now: Instant) {
+        if std::mem::replace(&mut attempt.is_counted_for_report, true) {
             return;
         }
         let (account, address) = (&attempt.account.0, attempt.address.0);
         let key = (account.clone(), address);
-        if self.stubborn.count(key, STUBBORN_TIME, now) == STUBBORN_TRIES {
+        if self.stubborn.count(key, REPORT_WINDOW, now) == REPORT_THRESHOLD {
             tracing::warn!(
                 account,
                 %address,
@@ -252,18 +263,22 @@ impl Attempt {
         };
         match self.ticket.take() {
             None => self.ticket = lane.arrive(now),
-            Some(ticket) if lane.may_go(&ticket, now) => lane.leave(ticket),
+            Some(ticket) if lane.may_proceed(&ticket, now) => lane.leave(ticket),
             waits => self.ticket = waits,
         }
         self.has_turn = self.ticket.is_none();
-        if self.has_turn { Ok(()) } else { Err(SOON) }
+        if self.has_turn {
+            Ok(())
+        } else {
+            Err(RETRY_DELAY)
+        }
     }
 
     /// Checks the limits. Call it before any response that depends on whether the password is right.
     ///
     /// # Errors
     /// How long to wait before the next attempt. The response must reveal nothing else.
-    pub fn may_tell(&self, now: Instant) -> Result<(), Duration> {
+    pub fn may_reveal_result(&self, now: Instant) -> Result<(), Duration> {
         let mut state = self.attempts.state.lock();
         let logins = self.limits.logins_per_minute;
         let of_logins = state.logins.wait(&self.account.0, logins, MINUTE, now);
@@ -281,11 +296,11 @@ impl Attempt {
         if let Some(wait) = state.wait(self, now) {
             return Err(wait);
         }
-        state.notice(self, now);
+        state.count_for_report(self, now);
         let limits = self.limits;
         let wrong = Wrong {
             at: now,
-            mark: password.unwrap_or_else(|| attempts.mark_of_try(now)),
+            mark: password.unwrap_or_else(|| attempts.mark_of_attempt(now)),
             again: 0,
             address: self.address.0,
         };
@@ -297,7 +312,7 @@ impl Attempt {
             lane.count(wrong, limits.rate(limits.per_address));
         }
         let Wrong { mark, again, .. } = wrong;
-        state.tell(self, now, What::Wrong { mark, again });
+        state.share_result(self, now, Outcome::Wrong { mark, again });
         drop(state);
         // Delay only once per round of mechanisms.
         let is_first = self.expected_until.is_none();
@@ -306,7 +321,7 @@ impl Attempt {
             self.expected_until = Some(from + expected);
         }
         Ok(if is_first {
-            expected.min(HELD_BACK)
+            expected.min(MAX_FAILURE_DELAY)
         } else {
             Duration::ZERO
         })
@@ -319,26 +334,26 @@ impl Attempt {
         let mut state = attempts.state.lock();
         let lane = state.accounts.lanes.get_mut(&self.account)?;
         let times = lane.again(password, now)?;
-        state.notice(self, now);
+        state.count_for_report(self, now);
         let (mark, again) = (password, times);
-        state.tell(self, now, What::Wrong { mark, again });
+        state.share_result(self, now, Outcome::Wrong { mark, again });
         drop(state);
         self.expected_until = None;
         // The first repetition may be manual, and is not delayed.
-        Some(Duration::from_secs(u64::from(times) - 1).min(HELD_BACK))
+        Some(Duration::from_secs(u64::from(times) - 1).min(MAX_FAILURE_DELAY))
     }
 
     /// Removes the failure that was counted at `at`, because another failure had the same password.
-    pub fn give_back(&self, at: Instant) {
-        let mark = self.attempts.mark_of_try(at);
+    pub fn retract_failure(&self, at: Instant) {
+        let mark = self.attempts.mark_of_attempt(at);
         let mut state = self.attempts.state.lock();
         if let Some(lane) = state.accounts.lanes.get_mut(&self.account) {
-            lane.give_back(mark);
+            lane.retract_failure(mark);
         }
         if let Some(lane) = state.addresses.lanes.get_mut(&self.address) {
-            lane.give_back(mark);
+            lane.retract_failure(mark);
         }
-        state.tell(self, at, What::GivenBack { mark });
+        state.share_result(self, at, Outcome::GivenBack { mark });
     }
 
     /// Counts a login; its account's failed attempts are forgotten.
@@ -347,14 +362,14 @@ impl Attempt {
         let (account, address) = (&self.account.0, self.address.0);
         let mut state = self.attempts.state.lock();
         if let Some(lane) = state.accounts.lanes.get_mut(&self.account) {
-            lane.forgive(now);
+            lane.clear_failures(now);
         }
         if self.limits.logins_per_minute != 0 {
             state.logins.count(account.clone(), MINUTE, now);
         }
-        let here = (account.clone(), address);
-        state.known.restart(here, KNOWN_TIME, now);
-        state.tell(&self, now, What::LoggedIn);
+        let known_key = (account.clone(), address);
+        state.known.restart(known_key, KNOWN_ADDRESS_TTL, now);
+        state.share_result(&self, now, Outcome::LoggedIn);
     }
 }
 
@@ -389,16 +404,16 @@ impl<K> Default for Lanes<K> {
 }
 
 impl<K: Eq + Hash + Clone> Lanes<K> {
-    fn under_way(&self, key: &K) -> u32 {
-        self.lanes.get(key).map_or(0, |lane| lane.under_way)
+    fn in_progress(&self, key: &K) -> u32 {
+        self.lanes.get(key).map_or(0, |lane| lane.in_progress)
     }
 
     /// Counts an attempt in progress. Its lane is kept until it ends.
     fn begin(&mut self, key: &K, window: Duration, now: Instant) {
         if self.lanes.len() >= MAX_ENTRIES && !self.lanes.contains_key(key) {
-            self.forget(window, now);
+            self.evict(window, now);
         }
-        self.lanes.entry(key.clone()).or_default().under_way += 1;
+        self.lanes.entry(key.clone()).or_default().in_progress += 1;
     }
 
     /// Changes a lane outside an attempt.
@@ -410,7 +425,7 @@ impl<K: Eq + Hash + Clone> Lanes<K> {
 
     fn end(&mut self, key: &K) {
         if let Some(lane) = self.lanes.get_mut(key) {
-            lane.under_way -= 1;
+            lane.in_progress -= 1;
             if lane.is_idle() {
                 self.lanes.remove(key);
             }
@@ -418,15 +433,15 @@ impl<K: Eq + Hash + Clone> Lanes<K> {
     }
 
     /// Drops expired lanes, and the older half if that frees too few. Lanes with attempts in progress stay.
-    fn forget(&mut self, window: Duration, now: Instant) {
-        let is_open = |at: Instant| now.saturating_duration_since(at) < window;
+    fn evict(&mut self, window: Duration, now: Instant) {
+        let is_unexpired = |at: Instant| now.saturating_duration_since(at) < window;
         self.lanes
-            .retain(|_, lane| lane.under_way > 0 || lane.last().is_some_and(is_open));
+            .retain(|_, lane| lane.in_progress > 0 || lane.last().is_some_and(is_unexpired));
         let times: Vec<Instant> = self.lanes.values().filter_map(Lane::last).collect();
         if times.len() > MAX_ENTRIES / 2 {
             let median = median(times);
             self.lanes
-                .retain(|_, lane| lane.under_way > 0 || lane.last() > Some(median));
+                .retain(|_, lane| lane.in_progress > 0 || lane.last() > Some(median));
         }
     }
 }

@@ -10,7 +10,7 @@ use eider_storage::ContactPolicy;
 use eider_xmpp::jid::Jid;
 use parking_lot::RwLock;
 
-/// The barriers around hosts. If no host has any, a check is one atomic read.
+/// The hosts' restrictions on communication, called barriers. If no host has any, a check is one atomic read.
 #[derive(Debug, Default)]
 pub struct Barriers {
     is_used: AtomicBool,

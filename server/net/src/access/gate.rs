@@ -23,20 +23,20 @@ struct State {
     waiting: BTreeMap<(Reverse<u32>, u64), oneshot::Sender<()>>,
 }
 
-/// The server is saturated with heavier work; to be tried again later.
+/// The request was refused because the queue is full. The caller can try again later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the server is overloaded")]
 pub struct Shed;
 
-/// A place, free again when dropped.
+/// A permit of a [`WeightedGate`]. Dropping it releases the permit.
 #[derive(Debug)]
 pub struct Pass(Arc<WeightedGate>);
 
 impl WeightedGate {
-    /// A gate with so many places and so many that may wait for one.
-    pub fn new(places: usize, max_waiting: usize) -> Arc<Self> {
+    /// Creates a gate with this number of permits, and a queue of at most `max_waiting` waiters.
+    pub fn new(permits: usize, max_waiting: usize) -> Arc<Self> {
         let state = State {
-            free: places,
+            free: permits,
             arrivals: 0,
             waiting: BTreeMap::new(),
         };
@@ -46,7 +46,7 @@ impl WeightedGate {
         })
     }
 
-    /// Takes a place at once where one is free.
+    /// Takes a permit if one is free, without waiting.
     pub fn try_enter(self: &Arc<Self>) -> Option<Pass> {
         let mut state = self.state.lock();
         if state.free == 0 {
@@ -56,7 +56,7 @@ impl WeightedGate {
         Some(Pass(self.clone()))
     }
 
-    /// Takes a place, waiting for one if need be.
+    /// Takes a permit, and waits for one if necessary.
     ///
     /// # Errors
     /// [`Shed`] if too many wait and this one is the lightest.
@@ -69,8 +69,8 @@ impl WeightedGate {
                 return Ok(Pass(self.clone()));
             }
             state.arrivals += 1;
-            let place = (Reverse(weight), state.arrivals);
-            state.waiting.insert(place, served);
+            let queue_key = (Reverse(weight), state.arrivals);
+            state.waiting.insert(queue_key, served);
             if state.waiting.len() > self.max_waiting {
                 state.waiting.pop_last();
             }

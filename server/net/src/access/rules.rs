@@ -9,11 +9,11 @@ use ipnet::IpNet;
 /// What is known about the client that requests an action.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Subject<'a> {
-    /// The bare JID, once it is proven.
+    /// The bare JID, once the client has authenticated.
     pub account: Option<&'a str>,
     /// The host of the account.
     pub host: Option<&'a str>,
-    /// Where the client connects from, behind a proxy the client's own.
+    /// The client's IP address. Behind a proxy, it is the one that the proxy reports.
     pub address: Option<IpAddr>,
 }
 
@@ -34,7 +34,7 @@ impl Selector {
         }
     }
 
-    pub fn fits(&self, subject: &Subject<'_>) -> bool {
+    pub fn matches(&self, subject: &Subject<'_>) -> bool {
         let listed = |set: &HashSet<String>, value: Option<&str>| {
             set.is_empty() || value.is_some_and(|value| set.contains(value))
         };
@@ -57,7 +57,7 @@ pub fn within(networks: &[IpNet], address: IpAddr) -> bool {
 struct Rule {
     actions: Vec<Action>,
     allow: bool,
-    who: Selector,
+    selector: Selector,
 }
 
 /// The rules in order, and who administers which host.
@@ -68,12 +68,12 @@ pub struct Rules {
 }
 
 impl Rules {
-    /// From the configuration, whose JIDs and hosts are prepared.
+    /// Compiles the rules of a configuration, whose JIDs and hosts are already normalised.
     pub fn new(config: &Config) -> Self {
         let rule = |rule: &AccessRule| Rule {
             actions: rule.actions.clone(),
             allow: rule.allow,
-            who: Selector::new(&rule.accounts, &rule.hosts, &rule.networks),
+            selector: Selector::new(&rule.accounts, &rule.hosts, &rule.networks),
         };
         let admins = config
             .hosts
@@ -91,7 +91,7 @@ impl Rules {
         let rule = self
             .rules
             .iter()
-            .find(|rule| rule.actions.contains(&action) && rule.who.fits(subject));
+            .find(|rule| rule.actions.contains(&action) && rule.selector.matches(subject));
         match (rule, action) {
             (Some(rule), _) => rule.allow,
             (None, Action::Administer) => self.is_admin(subject),
@@ -99,12 +99,13 @@ impl Rules {
         }
     }
 
-    /// Whether an account, never an anonymous one, may administer `host`: as the first rule that fits
-    /// the account and its own host says, else as one of the `admins` of `host`.
+    /// Whether an account may administer `host`. The first rule that matches the account and its own host decides. Without one,
+    /// the account must be among the `admins` of `host`. Anonymous users never may.
     pub fn may_administer(&self, host: &str, subject: &Subject<'_>) -> bool {
-        let fits =
-            |rule: &&Rule| rule.actions.contains(&Action::Administer) && rule.who.fits(subject);
-        let rule = self.rules.iter().find(fits).map(|rule| rule.allow);
+        let matches = |rule: &&Rule| {
+            rule.actions.contains(&Action::Administer) && rule.selector.matches(subject)
+        };
+        let rule = self.rules.iter().find(matches).map(|rule| rule.allow);
         let at_host = Subject {
             host: Some(host),
             ..*subject
@@ -119,9 +120,13 @@ impl Rules {
             address: Some(address),
             ..Subject::default()
         };
-        let fits =
-            |rule: &&Rule| rule.actions.contains(&Action::Administer) && rule.who.fits(&subject);
-        self.rules.iter().find(fits).is_none_or(|rule| rule.allow)
+        let matches = |rule: &&Rule| {
+            rule.actions.contains(&Action::Administer) && rule.selector.matches(&subject)
+        };
+        self.rules
+            .iter()
+            .find(matches)
+            .is_none_or(|rule| rule.allow)
     }
 
     /// Whether the account is among the `admins` of its host.
@@ -225,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn who_administers_a_host_is_told_by_the_accounts_own_host() {
+    fn administer_rules_match_the_accounts_own_host() {
         let of_a = AccessRule {
             actions: vec![Action::Administer],
             hosts: vec!["a.example".to_owned()],

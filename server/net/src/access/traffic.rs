@@ -8,9 +8,9 @@ use eider_config::{Config, OverRate, TrafficClass};
 
 use super::rules::{Rules, Selector, Subject};
 
-/// The class given where the configuration says nothing else.
+/// The default traffic class.
 const NORMAL: &str = "normal";
-/// The class of a host's admins without assignments.
+/// The default traffic class of a host's admins.
 const ADMIN: &str = "admin";
 
 /// One traffic class, shared by its sessions.
@@ -18,7 +18,7 @@ const ADMIN: &str = "admin";
 pub struct Class {
     /// Its name in the configuration.
     pub name: String,
-    /// Share under saturation; heavier is served first.
+    /// The priority under overload. A higher weight is served first.
     pub weight: u32,
     /// What happens to a client that exceeds the rate.
     pub over: OverRate,
@@ -62,8 +62,8 @@ impl Classes {
             )
         });
         let of_hosts = config.hosts.iter().filter_map(|host| {
-            let who = Selector::new(&[], std::slice::from_ref(&host.name), &[]);
-            Some((who, host.traffic_class.clone()?))
+            let selector = Selector::new(&[], std::slice::from_ref(&host.name), &[]);
+            Some((selector, host.traffic_class.clone()?))
         });
         Classes {
             classes: classes
@@ -85,7 +85,7 @@ impl Classes {
         let assigned = self
             .assign
             .iter()
-            .find(|(who, _)| who.fits(subject))
+            .find(|(selector, _)| selector.matches(subject))
             .map(|(_, name)| name);
         let default = if rules.is_admin(subject) {
             ADMIN
@@ -100,7 +100,7 @@ impl Classes {
     }
 }
 
-/// A token bucket that refills steadily, up to one window's worth. Taking more than it has leaves a debt.
+/// A token bucket that refills steadily, up to one window's worth. Taking more than it has makes its balance negative.
 #[derive(Clone, Debug)]
 struct Bucket {
     tokens: f64,
@@ -108,27 +108,26 @@ struct Bucket {
 }
 
 impl Bucket {
-    /// Holds no more than one window's worth; a debt stays.
-    fn cut_to(&mut self, per_window: u64) {
+    /// Limits the balance to one window's worth. A negative balance is unchanged.
+    fn cap_at(&mut self, per_window: u64) {
         self.tokens = self.tokens.min(per_window as f64);
     }
 
-    /// The same with so many tokens less.
-    fn less(mut self, count: u64) -> Bucket {
+    fn minus(mut self, count: u64) -> Bucket {
         self.tokens -= count as f64;
         self
     }
 
-    /// Takes `count` and returns how long it takes until the debt is paid.
+    /// Takes `count` tokens, and returns the time until the balance is no longer negative.
     fn take(&mut self, count: u64, per_window: u64, window: Duration, now: Instant) -> Duration {
         if per_window == 0 {
             return Duration::ZERO;
         }
         let capacity = per_window as f64;
         let rate = capacity / window.as_secs_f64();
-        let passed = now.saturating_duration_since(self.at).as_secs_f64();
+        let elapsed = now.saturating_duration_since(self.at).as_secs_f64();
         self.at = now;
-        self.tokens = (self.tokens + passed * rate).min(capacity) - count as f64;
+        self.tokens = (self.tokens + elapsed * rate).min(capacity) - count as f64;
         if self.tokens >= 0.0 {
             return Duration::ZERO;
         }
@@ -139,7 +138,7 @@ impl Bucket {
 /// What a session does after reading something.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// Read on.
+    /// Continue reading.
     Go,
     /// Do not read from the socket for this long.
     Wait(Duration),
@@ -147,7 +146,7 @@ pub enum Verdict {
     Disconnect,
 }
 
-/// One session's use of its class.
+/// Measures one session's traffic against the limits of its class.
 #[derive(Clone, Debug)]
 pub struct Meter {
     class: Arc<Class>,
@@ -173,17 +172,17 @@ impl Meter {
         }
     }
 
-    /// Counts against another class from now on, or the same as it is now. What was sent stays counted.
+    /// Replaces the class, for example after a reload. Earlier traffic stays counted.
     pub fn set_class(&mut self, class: Arc<Class>) {
-        self.bytes.cut_to(class.bytes_per_window);
-        self.stanzas.cut_to(class.stanzas_per_window);
+        self.bytes.cap_at(class.bytes_per_window);
+        self.stanzas.cap_at(class.stanzas_per_window);
         self.class = class;
     }
 
     /// Continues the count from the session's previous stream.
     pub fn go_on_from(&mut self, earlier: &Meter) {
-        self.bytes = earlier.bytes.clone().less(self.total_bytes);
-        self.stanzas = earlier.stanzas.clone().less(self.total_stanzas);
+        self.bytes = earlier.bytes.clone().minus(self.total_bytes);
+        self.stanzas = earlier.stanzas.clone().minus(self.total_stanzas);
         self.add_totals(earlier.totals());
         self.set_class(self.class.clone());
     }
@@ -193,13 +192,12 @@ impl Meter {
         (self.total_bytes, self.total_stanzas)
     }
 
-    /// Adds what was sent before.
+    /// Adds the bytes and stanzas that the session sent on earlier streams.
     pub fn add_totals(&mut self, (bytes, stanzas): (u64, u64)) {
         self.total_bytes = self.total_bytes.saturating_add(bytes);
         self.total_stanzas = self.total_stanzas.saturating_add(stanzas);
     }
 
-    /// The class counted against.
     pub fn class(&self) -> &Arc<Class> {
         &self.class
     }
@@ -209,9 +207,9 @@ impl Meter {
         let class = &self.class;
         self.total_bytes = self.total_bytes.saturating_add(bytes);
         self.total_stanzas = self.total_stanzas.saturating_add(stanzas);
-        let over = |total: u64, limit: u64| limit != 0 && total > limit;
-        if over(self.total_bytes, class.lifetime_bytes)
-            || over(self.total_stanzas, class.lifetime_stanzas)
+        let exceeds = |total: u64, limit: u64| limit != 0 && total > limit;
+        if exceeds(self.total_bytes, class.lifetime_bytes)
+            || exceeds(self.total_stanzas, class.lifetime_stanzas)
         {
             return Verdict::Disconnect;
         }
@@ -242,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn pressure_grows_with_the_debt_and_time_pays_it() {
+    fn the_wait_grows_with_the_excess_and_shrinks_with_time() {
         let start = Instant::now();
         let at = |millis: u64| start + Duration::from_millis(millis);
         let class = TrafficClass {
@@ -296,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_is_counted_on_over_its_next_stream_and_in_another_class() {
+    fn counts_carry_over_to_the_next_stream_and_class() {
         let now = Instant::now();
         let class = TrafficClass {
             bytes_per_window: 100,

@@ -8,7 +8,8 @@ use eider_base::networks::is_allowed;
 use eider_config::Config;
 use ipnet::IpNet;
 
-/// For each family, the wildcard, and an address for documentation that only the default route leads to.
+/// For IPv4 and IPv6: the wildcard address to bind, and a reserved documentation address to connect to, which selects the default
+/// route.
 const ROUTES: [(IpAddr, IpAddr); 2] = [
     (
         IpAddr::V4(Ipv4Addr::UNSPECIFIED),
@@ -45,7 +46,8 @@ pub fn own_public_addresses(listening: Option<IpAddr>) -> Vec<IpAddr> {
     own
 }
 
-/// The same, and behind NAT the IPv4 address of this machine's name.
+/// Like [`without_dns`], but if that finds no public IPv4 address, as behind NAT, adds the one that this machine's name resolves
+/// to.
 ///
 /// # Errors
 /// If the name was needed, and the DNS did not answer.

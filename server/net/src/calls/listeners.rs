@@ -70,18 +70,18 @@ fn bind_first<S>(
     port: u16,
     bind: impl Fn(SocketAddr) -> io::Result<S>,
 ) -> io::Result<S> {
-    let mut last = io::Error::from(io::ErrorKind::InvalidInput);
+    let mut last_error = io::Error::from(io::ErrorKind::InvalidInput);
     for address in settings.socket_addresses(port).unwrap_or_default() {
         match bind(address) {
             Ok(socket) => return Ok(socket),
-            Err(error) => last = error,
+            Err(error) => last_error = error,
         }
-        if last.kind() == io::ErrorKind::AddrInUse {
+        if last_error.kind() == io::ErrorKind::AddrInUse {
             break;
         }
     }
-    let what = format!("calls.{option}, {}:{port}: {last}", settings.address);
-    Err(io::Error::new(last.kind(), what))
+    let message = format!("calls.{option}, {}:{port}: {last_error}", settings.address);
+    Err(io::Error::new(last_error.kind(), message))
 }
 
 async fn accept(listener: TcpListener, relay: Relay, context: Option<Arc<TlsContext>>) {

@@ -14,31 +14,31 @@ use tokio::time::{sleep, timeout};
 
 use super::proxy_protocol;
 
-/// Connections at once; further ones wait.
-const CONNECTIONS: usize = 500;
+/// The maximum number of concurrent connections. Additional ones wait.
+const MAX_CONNECTIONS: usize = 500;
 /// The maximum lifetime of a connection.
-const LASTS: Duration = Duration::from_secs(20);
+const CONNECTION_TIMEOUT: Duration = Duration::from_secs(20);
 /// The request buffer's size, which is hyper's minimum.
 const HEADER_BYTES: usize = 8 * 1024;
 /// The pause after a failed accept, for example if file descriptors have run out.
-const RETRY: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Serves one request per connection, forever. A load balancer's PROXY protocol header is skipped.
 pub async fn serve(listener: TcpListener, router: &Router) {
-    let places = Arc::new(Semaphore::new(CONNECTIONS));
+    let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     loop {
-        let place = places.clone().acquire_owned().await;
+        let permit = permits.clone().acquire_owned().await;
         match listener.accept().await {
             Ok((socket, _)) => {
                 let answering = answer(socket, router.clone());
                 tasks::spawn(async move {
-                    let _ = timeout(LASTS, answering).await;
-                    drop(place);
+                    let _ = timeout(CONNECTION_TIMEOUT, answering).await;
+                    drop(permit);
                 });
             }
             Err(error) => {
                 tracing::debug!("plain HTTP: {error}");
-                sleep(RETRY).await;
+                sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
     }
@@ -50,7 +50,7 @@ async fn answer(mut socket: TcpStream, router: Router) {
     }
     let served = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(LASTS)
+        .header_read_timeout(CONNECTION_TIMEOUT)
         .max_buf_size(HEADER_BYTES)
         .keep_alive(false)
         .serve_connection(TokioIo::new(socket), TowerToHyperService::new(router));
@@ -66,7 +66,7 @@ mod tests {
 
     use super::*;
 
-    /// As a balancer's own checks carry it (LOCAL), and as it tells of a client.
+    /// PROXY protocol headers of version 2: one of a load balancer's health check, and one with a client's address.
     const LOCAL: &[u8] = b"\r\n\r\n\0\r\nQUIT\n\x20\0\0\0";
     const CLIENT: &[u8] =
         b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c\xc0\0\x02\x01\xc0\0\x02\x02\0\x07\0\x08";
@@ -74,12 +74,12 @@ mod tests {
     #[tokio::test]
     async fn a_proxy_header_may_come_first() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let place = listener.local_addr().unwrap();
+        let address = listener.local_addr().unwrap();
         let router = Router::new().route("/", get(|| async { "here" }));
         let serving = tokio::spawn(async move { serve(listener, &router).await });
         for header in [b"".as_slice(), LOCAL, CLIENT, b"PROXY UNKNOWN\r\n"] {
-            let mut socket = TcpStream::connect(place).await.unwrap();
-            // Byte by byte: nothing says that a header comes in one piece.
+            let mut socket = TcpStream::connect(address).await.unwrap();
+            // Byte by byte, because a header may arrive in pieces.
             for byte in header {
                 socket.write_all(&[*byte]).await.unwrap();
             }

@@ -13,15 +13,15 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// Longest header of version 1, in bytes, its line end included.
 const MAX_V1_BYTES: usize = 107;
 /// Starts a header of version 1.
-const V1_BEGINS: &[u8] = b"PROXY ";
+const V1_PREFIX: &[u8] = b"PROXY ";
 /// How often an incomplete header of version 1 is checked for more bytes.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Starts a header of version 2.
 const V2_SIGNATURE: [u8; 12] = *b"\r\n\r\n\0\r\nQUIT\n";
 /// The length of the fixed part of a version 2 header.
 const V2_FIXED_BYTES: usize = 16;
-/// The longest addresses of version 2 that are looked at, those of IPv6. What stands behind them is skipped: paths of
-/// unix sockets, and extensions, among them whole certificates of clients.
+/// The size of the address block for IPv6 in version 2, which is the longest one that is parsed. The rest of a header is skipped:
+/// Unix socket paths, and extensions, which can contain whole client certificates.
 const V2_ADDRESS_BYTES: usize = 36;
 
 /// Why a header was not accepted.
@@ -38,8 +38,8 @@ pub enum Error {
     Timeout,
 }
 
-/// Reads the header and not a byte more. `None`: the proxy speaks for itself (a health check), or its client has no
-/// address that it could tell, as on a unix socket; such clients count as the proxy.
+/// Reads exactly the header, and returns the client's address. Returns `None` for the proxy's own connections (health checks) and
+/// for clients without an IP address (Unix sockets). These count as coming from the proxy.
 ///
 /// # Errors
 /// [`Error`]; the connection is to be closed.
@@ -60,21 +60,21 @@ pub async fn read(
 /// [`Error`]; the connection is to be closed.
 pub async fn skip(socket: &mut TcpStream, accepted_at: Instant) -> Result<(), Error> {
     let deadline = accepted_at + TIMEOUT;
-    let begins = async {
-        let mut seen = [0; V1_BEGINS.len()];
+    let has_header = async {
+        let mut seen = [0; V1_PREFIX.len()];
         loop {
             let length = socket.peek(&mut seen).await?;
-            let like = |header: &[u8]| header.starts_with(&seen[..length]);
-            // What has come so far may be the end, or go on either way.
+            let is_prefix_of = |header: &[u8]| header.starts_with(&seen[..length]);
+            // Wait for more bytes while those received could still be the start of a header.
             match length {
                 0 => return Ok(false),
-                _ if !like(&V2_SIGNATURE) && !like(V1_BEGINS) => return Ok(false),
+                _ if !is_prefix_of(&V2_SIGNATURE) && !is_prefix_of(V1_PREFIX) => return Ok(false),
                 _ if length == seen.len() => return Ok(true),
                 _ => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }
     };
-    match timeout_at(deadline.into(), begins).await {
+    match timeout_at(deadline.into(), has_header).await {
         Ok(Ok(true)) => read(socket, accepted_at).await.map(drop),
         Ok(Ok(false)) => Ok(()),
         Ok(Err(error)) => Err(Error::Io(error)),
@@ -99,7 +99,7 @@ async fn read_header(socket: &mut (impl AsyncRead + Unpin)) -> Result<Option<Soc
         }
         return parse_v2(&header);
     }
-    if !header.starts_with(V1_BEGINS) {
+    if !header.starts_with(V1_PREFIX) {
         return Err(Error::Malformed("no header"));
     }
     while !header.ends_with(b"\r\n") {
@@ -143,8 +143,8 @@ pub fn parse_v1(line: &[u8]) -> Result<Option<SocketAddr>, Error> {
         }
     };
     let number = |text: &str| -> Option<u16> {
-        let plain = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-        plain.then(|| text.parse().ok()).flatten()
+        let is_decimal = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+        is_decimal.then(|| text.parse().ok()).flatten()
     };
     address(destination).ok_or_else(malformed)?;
     number(to_port).ok_or_else(malformed)?;
@@ -155,7 +155,7 @@ pub fn parse_v1(line: &[u8]) -> Result<Option<SocketAddr>, Error> {
     )))
 }
 
-/// Parses a header of version 2, as far as its addresses at least.
+/// Parses a header of version 2, which may be truncated after its addresses.
 ///
 /// # Errors
 /// [`Error::Malformed`].

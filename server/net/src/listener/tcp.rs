@@ -37,7 +37,7 @@ pub fn bind(listeners: &Listeners, listener: Listener) -> io::Result<Bound> {
     let settings = listeners.accepting(listener).ok_or_else(invalid)?;
     let ipv6_alone = listeners.is_ipv6_alone(listener);
     let addresses = settings.socket_addresses().ok_or_else(invalid)?;
-    let mut last = invalid();
+    let mut last_error = invalid();
     for address in addresses {
         match bind_address(address, ipv6_alone) {
             Ok(socket) => {
@@ -51,31 +51,31 @@ pub fn bind(listeners: &Listeners, listener: Listener) -> io::Result<Bound> {
                     socket,
                 });
             }
-            Err(error) => last = error,
+            Err(error) => last_error = error,
         }
         // Fall back to IPv4 only if IPv6 is unavailable, not if the port is in use.
-        if last.kind() == io::ErrorKind::AddrInUse {
+        if last_error.kind() == io::ErrorKind::AddrInUse {
             break;
         }
     }
-    Err(last)
+    Err(last_error)
 }
 
 fn kind(listeners: &Listeners, listener: Listener) -> &'static str {
     match listener {
-        Listener::C2s(place) => match listeners.c2s[place].tls {
+        Listener::C2s(index) => match listeners.c2s[index].tls {
             TlsMode::Starttls => "clients, STARTTLS",
             TlsMode::Direct => "clients, direct TLS",
         },
-        Listener::Web(place) => match listeners.web[place].tls {
+        Listener::Web(index) => match listeners.web[index].tls {
             WebTls::Direct => "browsers and clients, direct TLS",
             WebTls::None => "browsers, behind a proxy",
         },
-        Listener::S2s(place) => match listeners.s2s[place].tls {
+        Listener::S2s(index) => match listeners.s2s[index].tls {
             TlsMode::Starttls => "federation, STARTTLS",
             TlsMode::Direct => "federation, direct TLS",
         },
-        Listener::Component(place) => match listeners.component[place].tls {
+        Listener::Component(index) => match listeners.component[index].tls {
             WebTls::Direct => "components, direct TLS",
             WebTls::None => "components",
         },
@@ -115,9 +115,9 @@ impl Bound {
         self,
         mut open: watch::Receiver<bool>,
         per_second: impl Fn() -> u32,
-        mut each: impl FnMut(TcpStream, SocketAddr),
+        mut on_accept: impl FnMut(TcpStream, SocketAddr),
     ) {
-        let (mut second, mut accepted) = (Instant::now(), 0);
+        let (mut window_start, mut accepted) = (Instant::now(), 0);
         let mut socket = self.socket;
         loop {
             let incoming = tokio::select! {
@@ -132,7 +132,7 @@ impl Bound {
             match incoming {
                 Ok((socket, peer)) => {
                     let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
-                    each(socket, peer);
+                    on_accept(socket, peer);
                     accepted += 1;
                 }
                 Err(error) if concerns_one_connection(&error) => {}
@@ -142,11 +142,11 @@ impl Bound {
                     tokio::time::sleep(ERROR_PAUSE).await;
                 }
             }
-            let (passed, per_second) = (second.elapsed(), per_second());
-            if passed >= SECOND {
-                (second, accepted) = (Instant::now(), 0);
+            let (elapsed, per_second) = (window_start.elapsed(), per_second());
+            if elapsed >= SECOND {
+                (window_start, accepted) = (Instant::now(), 0);
             } else if per_second != 0 && accepted >= per_second {
-                tokio::time::sleep(SECOND - passed).await;
+                tokio::time::sleep(SECOND - elapsed).await;
             }
         }
     }
@@ -208,8 +208,8 @@ mod tests {
         let address = bound.address;
         let open = watch::Sender::new(true);
         let (accepted, mut clients) = tokio::sync::mpsc::unbounded_channel();
-        let each = move |socket, _| drop(accepted.send(socket));
-        let accepting = tokio::spawn(bound.accept(open.subscribe(), || 0, each));
+        let on_accept = move |socket, _| drop(accepted.send(socket));
+        let accepting = tokio::spawn(bound.accept(open.subscribe(), || 0, on_accept));
         TcpStream::connect(address).await.expect("it is open");
         clients.recv().await.expect("it is accepted");
         open.send_replace(false);

@@ -96,7 +96,7 @@ fn version_2() {
 async fn nothing_behind_the_header_is_read() {
     let line = b"PROXY TCP4 192.0.2.1 198.51.100.1 56324 5222\r\n";
     let ipv4 = [192, 0, 2, 1, 198, 51, 100, 1, 0xdc, 0x04, 0x14, 0x66];
-    // With all that fits: a client's certificate among the extensions.
+    // A header of the maximum size, as with a client certificate among the extensions.
     let extended = [&ipv4[..], &[7; u16::MAX as usize - 12]].concat();
     for header in [
         line.to_vec(),
@@ -121,7 +121,7 @@ async fn nothing_behind_the_header_is_read() {
     }
 }
 
-/// Every header with every byte changed, and every beginning of it: an answer, no panic.
+/// The parsers must not panic if any one byte of a header is changed, or if the header is truncated.
 #[tokio::test]
 async fn no_mutation_panics() {
     let line = b"PROXY TCP6 2001:db8::1 2001:db8::2 1 5222\r\n".to_vec();

@@ -13,13 +13,13 @@ pub struct StreamAttempts {
     failures: Vec<(Option<Mechanism>, u32)>,
     /// The mechanisms tried in this round.
     tried: Vec<Mechanism>,
-    /// Wrong proofs since then.
+    /// The SCRAM proofs that failed in this round.
     proofs: Vec<WrongProof>,
 }
 
 impl StreamAttempts {
     /// Records a mechanism, and returns whether it starts a new round.
-    pub fn begins_with(&mut self, mechanism: Mechanism) -> bool {
+    pub fn record_mechanism(&mut self, mechanism: Mechanism) -> bool {
         let is_new = self.tried.is_empty() || self.tried.contains(&mechanism);
         if is_new {
             self.tried.clear();
@@ -29,7 +29,7 @@ impl StreamAttempts {
         is_new
     }
 
-    /// Counts a failure; how often that mechanism has failed.
+    /// Counts a failure, and returns how often this mechanism has failed on the stream.
     pub fn failed(&mut self, mechanism: Option<Mechanism>) -> u32 {
         let counted = self.failures.iter_mut().find(|(of, _)| *of == mechanism);
         if let Some((_, count)) = counted {
@@ -53,7 +53,7 @@ impl StreamAttempts {
     }
 }
 
-/// A SCRAM exchange as far as it was answered with a challenge.
+/// The parameters of a SCRAM exchange up to the server's challenge, from which it can be replayed.
 #[derive(Debug)]
 pub struct Exchange {
     pub hash: ScramHash,
@@ -67,8 +67,8 @@ pub struct Exchange {
     pub downgrade: String,
 }
 
-/// An exchange that ended with a wrong proof. A proof does not say which password it was made with, but a password
-/// that comes later says whether it was that one: the exchange is run again with its keys.
+/// A SCRAM exchange that ended with a wrong proof. If the client later sends a password with PLAIN, the exchange is replayed with
+/// that password's keys to find out whether the proof used the same password.
 #[derive(Debug)]
 pub struct WrongProof {
     pub account: BareJid,
@@ -79,7 +79,7 @@ pub struct WrongProof {
 }
 
 impl WrongProof {
-    fn fits(&self, keys: &ScramKeys) -> bool {
+    fn matches(&self, keys: &ScramKeys) -> bool {
         let exchange = &self.exchange;
         let first = ClientFirst::parse(
             exchange.hash,
@@ -103,11 +103,11 @@ pub fn made_with(proofs: &[WrongProof], password: &Password) -> Vec<Instant> {
             let exchange = &proof.exchange;
             let (hash, salt) = (exchange.hash, &exchange.salt);
             let is_derived = |keys: &ScramKeys| keys.hash == hash && keys.salt == *salt;
-            let place = derived.iter().position(is_derived).unwrap_or_else(|| {
+            let index = derived.iter().position(is_derived).unwrap_or_else(|| {
                 derived.push(ScramKeys::derive(hash, form, salt, exchange.iterations));
                 derived.len() - 1
             });
-            if proof.fits(&derived[place]) {
+            if proof.matches(&derived[index]) {
                 found.push(proof.at);
             }
         }

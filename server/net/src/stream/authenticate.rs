@@ -33,7 +33,7 @@ pub struct Proven {
     pub device_password: Option<i64>,
     /// The record of a SASL2 client that has identified itself.
     pub client: Option<KnownClient>,
-    /// The requests of a SASL2 client that the account's home must answer.
+    /// A SASL2 client's requests to bind or resume. The account's home (the cluster member that serves it) answers them.
     pub inline: Option<Box<Inline>>,
 }
 
@@ -46,7 +46,7 @@ impl Negotiation<'_> {
         mechanism: Mechanism,
         initial: Option<Vec<u8>>,
     ) -> Result<(Proven, Option<String>), Failed> {
-        if self.walk.begins_with(mechanism) {
+        if self.stream_attempts.record_mechanism(mechanism) {
             self.attempt = None;
         }
         let message = match (mechanism, initial) {
@@ -120,7 +120,7 @@ impl Negotiation<'_> {
             _ => {
                 let at = Instant::now();
                 let pause = self.check(&account).count_wrong(None, at)?;
-                self.walk.remember(WrongProof {
+                self.stream_attempts.remember(WrongProof {
                     account: account.clone(),
                     exchange,
                     client_final,
@@ -164,15 +164,15 @@ impl Negotiation<'_> {
 
     /// XEP-0178 §2: selects one of the addresses in the client certificate, which the TLS handshake has already verified.
     async fn external(&mut self, host: &Host, message: &[u8]) -> Result<Proven, Failed> {
-        let wished = sasl::requested_identity(message).map_err(Refusal::malformed)?;
+        let requested = sasl::requested_identity(message).map_err(Refusal::malformed)?;
         let invalid = || Refusal::malformed(Failure::InvalidAuthzid);
-        let stated = self.certified(host);
-        let account = match (&wished, &stated[..]) {
-            (Some(wished), _) => {
-                let wished = BareJid::parse(wished).map_err(|_| invalid())?;
-                stated
+        let listed = self.certificate_accounts(host);
+        let account = match (&requested, &listed[..]) {
+            (Some(requested), _) => {
+                let requested = BareJid::parse(requested).map_err(|_| invalid())?;
+                listed
                     .into_iter()
-                    .find(|stated| *stated == wished)
+                    .find(|listed| *listed == requested)
                     .ok_or_else(invalid)?
             }
             (None, [only]) => only.clone(),
@@ -189,13 +189,13 @@ impl Negotiation<'_> {
     }
 
     /// The accounts of this host that the client certificate names.
-    fn certified(&self, host: &Host) -> Vec<BareJid> {
+    fn certificate_accounts(&self, host: &Host) -> Vec<BareJid> {
         let certificate = self
             .tls
             .as_ref()
             .and_then(|tls| tls.client_certificate.as_ref());
-        let stated = certificate.map(|certificate| xmpp_addresses(certificate));
-        let mut accounts: Vec<BareJid> = stated
+        let listed = certificate.map(|certificate| xmpp_addresses(certificate));
+        let mut accounts: Vec<BareJid> = listed
             .unwrap_or_default()
             .iter()
             .filter_map(|address| BareJid::parse(address).ok())
@@ -207,7 +207,7 @@ impl Negotiation<'_> {
 
     /// Whether EXTERNAL can succeed on this connection.
     pub fn has_certificate_for(&self, host: &Host) -> bool {
-        !self.certified(host).is_empty()
+        !self.certificate_accounts(host).is_empty()
     }
 
     /// Admits an authenticated user, if the access rules and the limits allow it.
@@ -251,7 +251,7 @@ impl Negotiation<'_> {
             account,
             peer: self.peer,
             attempt: &mut self.attempt,
-            stream: Some((&mut self.connection, &mut self.walk)),
+            stream: Some((&mut self.connection, &mut self.stream_attempts)),
         }
     }
 
@@ -277,7 +277,7 @@ impl Negotiation<'_> {
 fn scram_refusal(error: ScramError, account: Option<&BareJid>) -> Refusal {
     let mut refusal = Refusal::malformed(error.failure()).text(format!("e={}", error.value()));
     // Requesting an unsupported channel binding type does not count as an attempt.
-    refusal.is_try = error != ScramError::UnsupportedChannelBindingType;
+    refusal.counts_as_attempt = error != ScramError::UnsupportedChannelBindingType;
     refusal.account = account.cloned();
     refusal
 }

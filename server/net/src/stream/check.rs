@@ -38,8 +38,8 @@ pub struct LoginCheck<'a> {
 }
 
 impl LoginCheck<'_> {
-    /// Checks a password that the client has sent as it is. Returns the account, which must still pass [`LoginCheck::allow`],
-    /// and the id of the device password, if it is one.
+    /// Checks a password that the client has sent in plain text. Returns the account, which must still pass
+    /// [`LoginCheck::allow`], and the id of the device password, if it is one.
     pub async fn password(
         &mut self,
         password: Password,
@@ -47,7 +47,7 @@ impl LoginCheck<'_> {
         self.begin()?;
         let source = self.source()?;
         let mut login = self.look_up().await?;
-        // Keys from before the host had a source are kept, but not used.
+        // If an external account source checks the host's passwords, keys stored before that was set up are not used.
         let found = login
             .as_ref()
             .filter(|_| source.is_none())
@@ -60,11 +60,11 @@ impl LoginCheck<'_> {
         let keys = found.unwrap_or_else(|| self.decoy(PLAIN_HASHES[0]));
         let forms: Vec<&str> = password.forms().collect();
         let mark = self.parts.attempts.mark(&keys.salt, &forms);
-        let again = self
+        let repeat_delay = self
             .attempt
             .as_mut()
             .and_then(|a| a.again(mark, Instant::now()));
-        match again {
+        match repeat_delay {
             // Pause before deriving keys: the SCRAM proofs still count meanwhile, which limits the work a client can cause.
             Some(pause) => self.pause(pause).await?,
             None => self.wait_for_turn().await?,
@@ -77,21 +77,23 @@ impl LoginCheck<'_> {
         let is_for_device = password.forms().any(is_generated);
         if let Some(source) = source.as_ref().filter(|_| !is_for_device)
             && let Some(login) = self
-                .ask_source(source, password.as_received(), again.is_some())
+                .ask_source(source, password.as_received(), repeat_delay.is_some())
                 .await?
         {
             return Ok((login, None));
         }
-        let is_wrong = again.is_some() || source.is_some();
-        let (fits, counted) = self.verify(keys, password, is_wrong).await?;
-        if let Some(login) = login.filter(|_| fits) {
+        let is_wrong = repeat_delay.is_some() || source.is_some();
+        let (is_correct, counted) = self.verify(keys, password, is_wrong).await?;
+        if let Some(login) = login.filter(|_| is_correct) {
             return Ok((login, None));
         }
         if let Some(attempt) = self.attempt.as_ref() {
             // One password counts as one attempt, however many mechanisms tried it.
-            counted.into_iter().for_each(|at| attempt.give_back(at));
+            counted
+                .into_iter()
+                .for_each(|at| attempt.retract_failure(at));
         }
-        if again.is_none() {
+        if repeat_delay.is_none() {
             let pause = self.count_wrong(Some(mark), Instant::now())?;
             self.pause(pause).await?;
         }
@@ -109,13 +111,14 @@ impl LoginCheck<'_> {
     ) -> Result<(bool, Vec<Instant>), Refusal> {
         let account = self.account;
         let proofs = match &mut self.stream {
-            Some((_, walk)) => walk.take_proofs(account),
+            Some((_, stream_attempts)) => stream_attempts.take_proofs(account),
             None => Vec::new(),
         };
-        // A right password costs the same work. Otherwise timing would reveal a result that is withheld.
+        // A right password costs the same work. Otherwise timing would reveal the result even to a client that has reached the
+        // limit on attempts.
         let checked = self.parts.passwords.run(move || {
-            let fits = !is_wrong && keys.verify(&password);
-            (fits, made_with(&proofs, &password))
+            let is_correct = !is_wrong && keys.verify(&password);
+            (is_correct, made_with(&proofs, &password))
         });
         checked.await.map_err(|overloaded| {
             Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable)
@@ -136,8 +139,8 @@ impl LoginCheck<'_> {
         if !matches!(mechanism, Mechanism::External | Mechanism::Token(_))
             && let Some(attempt) = self.attempt.as_ref()
         {
-            let told = attempt.may_tell(Instant::now());
-            told.map_err(|wait| throttled(wait, account))?;
+            let allowed = attempt.may_reveal_result(Instant::now());
+            allowed.map_err(|wait| throttled(wait, account))?;
         }
         if let Some(login) = login.filter(|login| login.disabled) {
             return Err(refused(Failure::AccountDisabled, &self.why_disabled(login)));
@@ -172,8 +175,8 @@ impl LoginCheck<'_> {
     /// Continues the current attempt if it is for this account, or starts a new one.
     pub fn begin(&mut self) -> Result<(), Refusal> {
         let account = self.account;
-        let goes_on = |attempt: &Attempt| attempt.account() == account.as_str();
-        if self.attempt.as_ref().is_some_and(goes_on) {
+        let is_same_account = |attempt: &Attempt| attempt.account() == account.as_str();
+        if self.attempt.as_ref().is_some_and(is_same_account) {
             return Ok(());
         }
         let limits = AttemptLimits::new(&self.config.login, &self.config.limits);

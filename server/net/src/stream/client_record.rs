@@ -12,12 +12,12 @@ use serde::{Deserialize, Serialize};
 
 use super::authenticate::Proven;
 use super::check::unavailable;
-use super::fast::{UsedToken, Wishes, expired, is_current};
+use super::fast::{TokenOptions, UsedToken, expired, is_current};
 use super::fingerprint::{is_same_password, password_fingerprint};
 use super::negotiation::Negotiation;
 use super::sasl::Failed;
 
-/// The most clients that are recorded for one account. The one that was seen least recently makes room.
+/// The maximum number of client records per account. A new one replaces the least recently seen.
 const CLIENTS_MAX: u32 = 50;
 /// The most characters that are stored of a software or device name.
 const NAME_CHARS: usize = 100;
@@ -73,22 +73,22 @@ impl UserAgent {
 }
 
 /// One login, as far as it affects the client's record.
-struct Visit {
+struct LoginEvent {
     now: Timestamp,
     lifetime_micros: i64,
     keys_fingerprint: i64,
     /// The mechanism and the expiry of the token, if the client used one.
     used: Option<(Mechanism, Timestamp)>,
-    wishes: Wishes,
+    options: TokenOptions,
 }
 
-impl Visit {
+impl LoginEvent {
     /// Updates the tokens in the record. Returns the mechanism of a new token, if one is issued.
     fn apply(&self, client: &mut ClientRecord) -> Option<Mechanism> {
         let is_stale = std::mem::replace(&mut client.keys_fingerprint, self.keys_fingerprint)
             != self.keys_fingerprint;
-        let used = self.used.filter(|_| !self.wishes.invalidate);
-        if is_stale || (self.used.is_some() && self.wishes.invalidate) {
+        let used = self.used.filter(|_| !self.options.invalidate);
+        if is_stale || (self.used.is_some() && self.options.invalidate) {
             (client.token_expiry, client.previous_expiry) = (None, None);
         }
         let used_expiry = used.map(|(_, expiry)| expiry);
@@ -97,19 +97,19 @@ impl Visit {
         }
         let expiry = Timestamp(self.now.0 + self.lifetime_micros);
         // The difference is the token's age, unless the lifetime was changed.
-        let due = used.filter(|(_, old)| (expiry.0 - old.0).abs() >= DAY_MICROS);
+        let to_rotate = used.filter(|(_, old)| (expiry.0 - old.0).abs() >= DAY_MICROS);
         let issued = self
-            .wishes
+            .options
             .request
-            .or(due.map(|(mechanism, _)| mechanism))?;
+            .or(to_rotate.map(|(mechanism, _)| mechanism))?;
         (client.token_expiry, client.previous_expiry) = (Some(expiry), used_expiry);
         Some(issued)
     }
 
     /// Whether the time of this login is worth a write. The daily rotation records it for a client that resumes with its token.
-    fn is_news(&self, client: &ClientRecord) -> bool {
-        let is_instant = self.used.is_some() && self.wishes.resume;
-        !is_instant && self.now.0 - client.last_seen.0 >= HOUR_MICROS
+    fn should_record_time(&self, client: &ClientRecord) -> bool {
+        let is_token_resumption = self.used.is_some() && self.options.resume;
+        !is_token_resumption && self.now.0 - client.last_seen.0 >= HOUR_MICROS
     }
 }
 
@@ -120,7 +120,7 @@ impl Negotiation<'_> {
         proven: &mut Proven,
         agent: &UserAgent,
         used: Option<UsedToken>,
-        mut wishes: Wishes,
+        mut options: TokenOptions,
     ) -> Result<Option<Element>, Failed> {
         let (account, Some(login)) = (&proven.identity.account, &proven.login) else {
             return Ok(None);
@@ -130,7 +130,7 @@ impl Negotiation<'_> {
             Mechanism::External | Mechanism::OAuthBearer
         ) {
             // A token must not outlive the certificate or access token that it was obtained with.
-            wishes.request = None;
+            options.request = None;
         }
         let id = agent.client_id(account);
         let stored = match &used {
@@ -141,7 +141,7 @@ impl Negotiation<'_> {
         let earlier = stored.as_ref().map(|client| client.keys_fingerprint);
         let current = earlier.filter(|own| is_same_password(&login.credentials, *own));
         let fingerprint = proven.device_password.or(current);
-        let visit = Visit {
+        let event = LoginEvent {
             now: eider_base::clock::timestamp(),
             lifetime_micros: i64::from(self.config.login.client_days) * DAY_MICROS,
             keys_fingerprint: fingerprint
@@ -149,20 +149,20 @@ impl Negotiation<'_> {
             used: used
                 .as_ref()
                 .map(|used| (proven.identity.mechanism, used.expiry)),
-            wishes,
+            options,
         };
-        let mut client = stored.clone().unwrap_or_else(|| new_record(id, visit.now));
+        let mut client = stored.clone().unwrap_or_else(|| new_record(id, event.now));
         (client.software, client.device) = (agent.software.clone(), agent.device.clone());
-        let mut issued = visit.apply(&mut client);
-        if stored.as_ref() != Some(&client) || visit.is_news(&client) {
-            client.last_seen = visit.now;
+        let mut issued = event.apply(&mut client);
+        if stored.as_ref() != Some(&client) || event.should_record_time(&client) {
+            client.last_seen = event.now;
             match self
-                .store_client(login, &client, visit.used.is_some())
+                .store_client(login, &client, event.used.is_some())
                 .await
             {
                 Ok(true) => {}
                 Ok(false) => return Err(expired(account).into()),
-                Err(error) if wishes.invalidate => return Err(unavailable(&error, account).into()),
+                Err(error) if options.invalidate => return Err(unavailable(&error, account).into()),
                 Err(error) => {
                     tracing::warn!(%account, %error, "cannot store a client's record; it logs in without a new token");
                     let Some(stored) = stored else {
@@ -223,21 +223,21 @@ fn new_record(id: String, now: Timestamp) -> ClientRecord {
 mod tests {
     use super::*;
 
-    const NONE: Mechanism = Mechanism::Token(None);
+    const UNBOUND_TOKEN: Mechanism = Mechanism::Token(None);
 
     fn day(number: i64) -> Timestamp {
         Timestamp(number * DAY_MICROS)
     }
 
-    fn visit(now: Timestamp, used: Option<Timestamp>, request: Option<Mechanism>) -> Visit {
-        Visit {
+    fn event(now: Timestamp, used: Option<Timestamp>, request: Option<Mechanism>) -> LoginEvent {
+        LoginEvent {
             now,
             lifetime_micros: 30 * DAY_MICROS,
             keys_fingerprint: 7,
-            used: used.map(|expiry| (NONE, expiry)),
-            wishes: Wishes {
+            used: used.map(|expiry| (UNBOUND_TOKEN, expiry)),
+            options: TokenOptions {
                 request,
-                ..Wishes::default()
+                ..TokenOptions::default()
             },
         }
     }
@@ -247,32 +247,32 @@ mod tests {
         let mut client = new_record("c".into(), day(0));
         let tokens = |client: &ClientRecord| (client.token_expiry, client.previous_expiry);
         assert_eq!(
-            visit(day(0), None, Some(NONE)).apply(&mut client),
-            Some(NONE)
+            event(day(0), None, Some(UNBOUND_TOKEN)).apply(&mut client),
+            Some(UNBOUND_TOKEN)
         );
         assert_eq!(tokens(&client), (Some(day(30)), None));
         assert_eq!(
-            visit(Timestamp(HOUR_MICROS), Some(day(30)), None).apply(&mut client),
+            event(Timestamp(HOUR_MICROS), Some(day(30)), None).apply(&mut client),
             None
         );
         assert_eq!(tokens(&client), (Some(day(30)), None));
 
         assert_eq!(
-            visit(day(1), Some(day(30)), None).apply(&mut client),
-            Some(NONE)
+            event(day(1), Some(day(30)), None).apply(&mut client),
+            Some(UNBOUND_TOKEN)
         );
         assert_eq!(tokens(&client), (Some(day(31)), Some(day(30))));
         // The client did not receive that token, so it gets another, and the unused one ends.
         assert_eq!(
-            visit(day(2), Some(day(30)), None).apply(&mut client),
-            Some(NONE)
+            event(day(2), Some(day(30)), None).apply(&mut client),
+            Some(UNBOUND_TOKEN)
         );
         assert_eq!(tokens(&client), (Some(day(32)), Some(day(30))));
-        assert_eq!(visit(day(2), Some(day(32)), None).apply(&mut client), None);
+        assert_eq!(event(day(2), Some(day(32)), None).apply(&mut client), None);
         assert_eq!(tokens(&client), (Some(day(32)), None));
 
-        let mut logout = visit(day(9), Some(day(32)), None);
-        logout.wishes.invalidate = true;
+        let mut logout = event(day(9), Some(day(32)), None);
+        logout.options.invalidate = true;
         assert_eq!(logout.apply(&mut client), None);
         assert_eq!(tokens(&client), (None, None));
     }

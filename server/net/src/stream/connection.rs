@@ -19,7 +19,7 @@ use crate::access::{PreLoginPermit, Refusal};
 /// The maximum size of one read.
 const READ_BYTES: usize = 4 * 1024;
 /// How long a client has to receive the last bytes and close its side.
-const CLOSE_TIME: Duration = Duration::from_secs(2);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The most input that is discarded while waiting for the client to close.
 const CLOSE_BYTES: usize = 256 * 1024;
 
@@ -72,7 +72,7 @@ impl Socket {
     }
 
     /// The stream from which input is discarded: the socket below TLS, if it is accessible.
-    fn bare(&mut self) -> Option<&mut dyn Bytes> {
+    fn below_tls(&mut self) -> Option<&mut dyn Bytes> {
         match self {
             Socket::Secured(Secured::Tls(stream)) => Some(stream.get_mut().0),
             other => other.bytes(),
@@ -190,17 +190,17 @@ impl Connection {
 
     /// Answers the client's closing tag, then waits for it to disconnect. The side that closed its stream first closes the
     /// connection (RFC 6120 §4.4), and some clients miss the tag if the connection closes right after it.
-    pub async fn close_in_turn(&mut self, last: &str) {
+    pub async fn close_after_client(&mut self, last: &str) {
         let closing = async {
             self.send(last);
             self.flush().await?;
-            let mut thrown = 0;
-            while thrown < CLOSE_BYTES {
-                thrown += read_and_discard(self.socket.bytes()).await?;
+            let mut discarded = 0;
+            while discarded < CLOSE_BYTES {
+                discarded += read_and_discard(self.socket.bytes()).await?;
             }
             Ok::<_, NegotiationEnd>(())
         };
-        let _ = tokio::time::timeout(CLOSE_TIME, closing).await;
+        let _ = tokio::time::timeout(CLOSE_TIMEOUT, closing).await;
         self.close("").await;
     }
 
@@ -212,13 +212,13 @@ impl Connection {
             self.flush().await?;
             let socket = self.socket.bytes().ok_or(NegotiationEnd::Gone)?;
             socket.shutdown().await.map_err(|_| NegotiationEnd::Gone)?;
-            let mut thrown = 0;
-            while thrown < CLOSE_BYTES {
-                thrown += read_and_discard(self.socket.bare()).await?;
+            let mut discarded = 0;
+            while discarded < CLOSE_BYTES {
+                discarded += read_and_discard(self.socket.below_tls()).await?;
             }
             Ok::<_, NegotiationEnd>(())
         };
-        let _ = tokio::time::timeout(CLOSE_TIME, closing).await;
+        let _ = tokio::time::timeout(CLOSE_TIMEOUT, closing).await;
     }
 }
 

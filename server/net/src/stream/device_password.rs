@@ -1,4 +1,5 @@
-//! Generates and checks device passwords.
+//! Generates and checks device passwords: additional random passwords of an account, one for each device, which can be revoked
+//! separately.
 //!
 //! A SCRAM challenge has one salt, so all passwords of an account share their salts, and a proof is tried against each.
 
@@ -17,7 +18,7 @@ const ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 /// Five groups of five characters are 125 random bits.
 const GROUP: usize = 5;
 /// `last_used` is written at most once in this time.
-const USE_SECONDS: u64 = 3_600;
+const LAST_USED_INTERVAL_SECONDS: u64 = 3_600;
 
 fn generate() -> String {
     let letter = |byte: &u8| char::from(ALPHABET[usize::from(byte % 32)]);
@@ -46,23 +47,28 @@ pub fn has_device_password(login: &LoginRecord, id: i64) -> bool {
 
 /// The id of the device password that has this stored key.
 pub(super) fn with_key(login: &LoginRecord, hash: ScramHash, stored_key: &[u8]) -> Option<i64> {
-    let fits = |one: &&DevicePassword| {
+    let has_key = |one: &&DevicePassword| {
         keys_of(&one.credentials, hash)
             .is_some_and(|keys| verify_slices_are_equal(&keys.stored_key, stored_key).is_ok())
     };
-    login.device_passwords.iter().find(fits).map(|one| one.id)
+    login
+        .device_passwords
+        .iter()
+        .find(has_key)
+        .map(|one| one.id)
 }
 
 /// Records a login with a device password. A failure only leaves the time out of date.
 pub(super) async fn record_use(parts: &StreamParts, login: &LoginRecord, id: i64) {
     let (now, old) = (eider_base::clock::timestamp(), &login.device_passwords);
-    let is_due =
-        |one: &DevicePassword| one.id == id && one.last_used < now.minus_seconds(USE_SECONDS);
-    let Some(place) = old.iter().position(is_due) else {
+    let is_outdated = |one: &DevicePassword| {
+        one.id == id && one.last_used < now.minus_seconds(LAST_USED_INTERVAL_SECONDS)
+    };
+    let Some(index) = old.iter().position(is_outdated) else {
         return;
     };
     let mut new = old.clone();
-    new[place].last_used = now;
+    new[index].last_used = now;
     let storage = &parts.storage;
     if let Err(error) = storage.device_passwords_swap(login.id, old, &new).await {
         tracing::debug!(%error, "cannot record the use of a device password");
@@ -103,8 +109,8 @@ impl LoginCheck<'_> {
             return Ok(None);
         };
         let hash = ScramHash::Sha256;
-        let like = self.all_keys(login, hash);
-        let derive = move || ScramKeys::derive(hash, &text, &like.salt, like.iterations);
+        let template = self.all_keys(login, hash);
+        let derive = move || ScramKeys::derive(hash, &text, &template.salt, template.iterations);
         let derived = self.parts.passwords.run(derive).await;
         let derived = derived.map_err(|error| busy(error.to_string()))?;
         Ok(login.and_then(|login| with_key(login, hash, &derived.stored_key)))
@@ -117,12 +123,17 @@ impl LoginCheck<'_> {
         name: String,
     ) -> Result<(String, DevicePassword), Refusal> {
         let (text, now) = (generate(), eider_base::clock::timestamp());
-        let (likes, password) = (
+        let (templates, password) = (
             ScramHash::ALL.map(|hash| self.all_keys(Some(login), hash)),
             text.clone(),
         );
-        let derive = move |like: ScramKeys| {
-            let keys = ScramKeys::derive(like.hash, &password, &like.salt, like.iterations);
+        let derive = move |template: ScramKeys| {
+            let keys = ScramKeys::derive(
+                template.hash,
+                &password,
+                &template.salt,
+                template.iterations,
+            );
             Some(eider_storage::ScramKeys {
                 salt: keys.salt,
                 iterations: keys.iterations.get(),
@@ -130,7 +141,11 @@ impl LoginCheck<'_> {
                 server_key: keys.server_key,
             })
         };
-        let derived = self.parts.passwords.run(move || likes.map(derive)).await;
+        let derived = self
+            .parts
+            .passwords
+            .run(move || templates.map(derive))
+            .await;
         let [sha1, sha256, sha512] = derived.map_err(|error| busy(error.to_string()))?;
         let stored = DevicePassword {
             id: i64::from_be_bytes(random::bytes()) | 1,

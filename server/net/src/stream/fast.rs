@@ -67,23 +67,23 @@ pub(super) fn is_current(client: &ClientRecord, login: &LoginRecord) -> bool {
         || has_device_password(login, client.keys_fingerprint)
 }
 
-/// What a login asks for that concerns tokens.
+/// The parts of a SASL2 login request that affect tokens.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Wishes {
-    /// A new token for this mechanism.
+pub(super) struct TokenOptions {
+    /// The mechanism for which the client requests a new token.
     pub request: Option<Mechanism>,
-    /// The end of the token that is used for this login.
+    /// Whether to invalidate the token that this login uses.
     pub invalidate: bool,
-    /// The resumption of a session.
+    /// Whether the client also asks to resume a session.
     pub resume: bool,
 }
 
-impl Wishes {
+impl TokenOptions {
     /// Reads `<authenticate/>`. A request for a mechanism that is not offered is ignored.
-    pub fn of(request: &Element, offer: &Offer) -> Wishes {
+    pub fn of(request: &Element, offer: &Offer) -> TokenOptions {
         let attr = |child, name| request.child(child, ns::FAST)?.attr(name);
         let mechanism = attr("request-token", "mechanism").and_then(Mechanism::from_name);
-        Wishes {
+        TokenOptions {
             request: mechanism.filter(|mechanism| offer.tokens.contains(mechanism)),
             invalidate: matches!(attr("fast", "invalidate"), Some("true" | "1")),
             resume: request.has("resume", ns::SM),
@@ -135,7 +135,7 @@ impl Negotiation<'_> {
         let found = found.filter(|(login, client)| is_current(client, login));
         let (login, client) = found.ok_or_else(|| expired(&account))?;
         let device = Some(client.keys_fingerprint).filter(|id| has_device_password(&login, *id));
-        // Such a token is from before the host had its provider, which is not asked about it.
+        // Refuse a token that was issued before the host switched to OpenID Connect, because it would bypass the provider.
         if device.is_none()
             && host.source.kind == Some(SourceKind::Oidc)
             && host.is_from_source(account.localpart().unwrap_or_default())

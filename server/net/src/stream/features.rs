@@ -118,27 +118,27 @@ pub fn before_login(offer: &Offer, config: &Config, host: &Host, register: Vec<E
     wrap(features, "")
 }
 
-/// The features after login. `more` contains additional features as XML.
-pub fn after_login(config: &Config, host: &Host, more: &str) -> String {
+/// The features after login. `extra_xml` contains additional features as XML.
+pub fn after_login(config: &Config, host: &Host, extra_xml: &str) -> String {
     let optional = |name, ns| Element::new(name, ns).with_child(Element::new("optional", ns));
     let binding = vec![
         Element::new("bind", ns::BIND),
         optional("session", ns::SESSION),
     ];
-    remaining(binding, config, host, false, more)
+    with_session_features(binding, config, host, false, extra_xml)
 }
 
 /// The features after Bind 2, which may also have enabled stream management (`is_managed`).
-pub fn after_bind(config: &Config, host: &Host, is_managed: bool, more: &str) -> String {
-    remaining(Vec::new(), config, host, is_managed, more)
+pub fn after_bind(config: &Config, host: &Host, is_managed: bool, extra_xml: &str) -> String {
+    with_session_features(Vec::new(), config, host, is_managed, extra_xml)
 }
 
-fn remaining(
+fn with_session_features(
     mut features: Vec<Element>,
     config: &Config,
     host: &Host,
     is_managed: bool,
-    more: &str,
+    extra_xml: &str,
 ) -> String {
     if host.has(Feature::StreamManagement) && !is_managed {
         features.push(Element::new("sm", ns::SM));
@@ -155,7 +155,7 @@ fn remaining(
         config.limits.stanza_bytes,
         (idle != 0).then_some(idle),
     ));
-    wrap(features, more)
+    wrap(features, extra_xml)
 }
 
 /// The stream limits feature (XEP-0478 §3.1).
@@ -170,12 +170,12 @@ fn limits(max_bytes: u32, idle_seconds: Option<u32>) -> Element {
     limits
 }
 
-fn wrap(features: impl IntoIterator<Item = Element>, more: &str) -> String {
+fn wrap(features: impl IntoIterator<Item = Element>, extra_xml: &str) -> String {
     let mut out = String::from("<stream:features>");
     for feature in features {
         feature.write(&mut out, ns::CLIENT);
     }
-    out.push_str(more);
+    out.push_str(extra_xml);
     out.push_str("</stream:features>");
     out
 }

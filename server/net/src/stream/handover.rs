@@ -1,4 +1,5 @@
-//! Hands an authenticated stream to another member. All its state is transferred, but the socket stays where it is.
+//! Hands an authenticated stream to the account's home, the cluster member that serves the account. All state of the stream is
+//! transferred, but the socket stays on the member that accepted it.
 
 use std::borrow::Cow;
 use std::future::poll_fn;
@@ -25,7 +26,7 @@ use super::{
 };
 use crate::access::{Meter, Policy};
 
-/// Some clients end their stream's header with a new line; more than so many blanks are left to the framer.
+/// The maximum whitespace that `has_spoken` ignores. Some clients send a newline after their stream header.
 const BLANK_BYTES: usize = 16;
 
 /// The state of an authenticated stream, as one member sends it to another.
@@ -68,13 +69,13 @@ pub struct GoesOn {
     pub sent: u32,
     /// Whether the client has enabled stream management.
     pub is_managed: bool,
-    /// Whether it knows that id.
+    /// Whether the client knows the session's id, and so can resume it.
     pub is_resumable: bool,
-    /// XEP-0352.
+    /// Whether the client has declared itself inactive (XEP-0352).
     pub is_inactive: bool,
 }
 
-/// Parts of the server that a stream needs where its session is.
+/// The parts of the server that the receiving member needs to rebuild a stream.
 pub struct Home<'a> {
     /// The current configuration.
     pub config: &'a Config,
@@ -198,10 +199,10 @@ impl HandedOn {
             }
         };
         let is_same = is_same_password(&login.credentials, self.fingerprint?);
-        let is_kept = self
+        let is_device_valid = self
             .device_password
             .is_none_or(|id| has_device_password(&login, id));
-        (!login.disabled && is_same && is_kept).then_some(Some(login))
+        (!login.disabled && is_same && is_device_valid).then_some(Some(login))
     }
 
     fn context(&self) -> StreamContext {
@@ -237,9 +238,10 @@ mod tests {
 
     use super::*;
 
-    /// In a rolling upgrade members of two versions hand clients to each other: a newer one may say more.
+    /// During a rolling upgrade, members of two versions hand streams to each other, and the newer one may send additional
+    /// fields.
     #[test]
-    fn what_the_first_version_said_is_understood() {
+    fn the_state_format_of_the_first_release_is_parsed() {
         let state = r#"{"account":"anna@localhost","mechanism":"SCRAM-SHA-256-PLUS","anonymous":false,
             "credentials":[1,2],"peer":"192.0.2.7:4711","left_ms":30000,"stream_id":"x","tls_version":772,
             "tls_suite":"TLS13_AES_256_GCM_SHA384","content_ns":"jabber:client","lang":"de",

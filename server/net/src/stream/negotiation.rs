@@ -41,9 +41,9 @@ const STREAM_ID_BYTES: usize = 16;
 /// stream ended first. The connection is then closed, and the client has been sent the reason if that was possible.
 pub async fn negotiate(parts: &StreamParts, accepted: Accepted) -> Option<Authenticated> {
     let config = parts.config.borrow().clone();
-    let place = parts.admission.connect(accepted.peer.ip(), &config.limits);
-    let place = match place {
-        Ok(place) => place,
+    let pre_login_permit = parts.admission.connect(accepted.peer.ip(), &config.limits);
+    let pre_login_permit = match pre_login_permit {
+        Ok(pre_login_permit) => pre_login_permit,
         Err(refusal) => {
             parts.metrics.refused(refusal.as_str());
             tracing::debug!(peer = %accepted.peer, "connection refused: over the limit {}", refusal.as_str());
@@ -58,7 +58,7 @@ pub async fn negotiate(parts: &StreamParts, accepted: Accepted) -> Option<Authen
         tokio::time::sleep_until(Instant::from_std(deadline)).await;
         tokio::time::sleep(extension()).await;
     };
-    let mut negotiation = Negotiation::new(parts, config, accepted, place, &has_form);
+    let mut negotiation = Negotiation::new(parts, config, accepted, pre_login_permit, &has_form);
     let outcome = tokio::select! {
         outcome = negotiation.run() => outcome,
         () = expired => Err(stream_error(StreamCondition::ConnectionTimeout)),
@@ -104,7 +104,7 @@ pub async fn handshake(
 }
 
 /// The result of a successful negotiation.
-struct Done {
+struct Negotiated {
     proven: Proven,
     grounds: LoginBasis,
     context: StreamContext,
@@ -120,7 +120,7 @@ pub(super) struct Negotiation<'a> {
     /// The context from the current stream header.
     pub context: StreamContext,
     /// The mechanisms that were tried on this connection.
-    pub walk: StreamAttempts,
+    pub stream_attempts: StreamAttempts,
     /// The login attempt in progress.
     pub attempt: Option<Attempt>,
     /// The SASL profile of that attempt.
@@ -146,7 +146,7 @@ impl<'a> Negotiation<'a> {
         parts: &'a StreamParts,
         config: Arc<Config>,
         accepted: Accepted,
-        place: PreLoginPermit,
+        pre_login_permit: PreLoginPermit,
         has_form: &'a AtomicBool,
     ) -> Self {
         let framing = limits_before_login(&config);
@@ -158,14 +158,14 @@ impl<'a> Negotiation<'a> {
             }
         };
         Negotiation {
-            connection: Connection::new(socket, framing, place, config.limits.clone()),
+            connection: Connection::new(socket, framing, pre_login_permit, config.limits.clone()),
             parts,
             config,
             peer: accepted.peer,
             bindings: bindings.unwrap_or_default(),
             tls,
             context: StreamContext::default(),
-            walk: StreamAttempts::default(),
+            stream_attempts: StreamAttempts::default(),
             attempt: None,
             profile: Profile::Classic,
             from: None,
@@ -179,7 +179,7 @@ impl<'a> Negotiation<'a> {
         }
     }
 
-    async fn run(&mut self) -> Result<Done, NegotiationEnd> {
+    async fn run(&mut self) -> Result<Negotiated, NegotiationEnd> {
         let config = self.config.clone();
         match self.mode {
             Some(TlsMode::Direct) => self.handshake(TlsKind::Direct).await?,
@@ -219,7 +219,7 @@ impl<'a> Negotiation<'a> {
                 .send(&features::after_login(&config, host, &more));
         }
         self.connection.flush().await?;
-        Ok(Done {
+        Ok(Negotiated {
             proven,
             grounds,
             context: std::mem::take(&mut self.context),
@@ -290,7 +290,7 @@ impl<'a> Negotiation<'a> {
     /// Reads a stream's header, checks it and answers it.
     async fn open<'c>(&mut self, config: &'c Config) -> Result<&'c Host, NegotiationEnd> {
         let header = self.header().await?;
-        let host = served(&header, config);
+        let host = addressed_host(&header, config);
         if let Ok(host) = &host {
             self.host = Some(host.name.clone());
         }
@@ -316,7 +316,7 @@ impl<'a> Negotiation<'a> {
     ) -> Result<(), NegotiationEnd> {
         let header = self.header().await?;
         header.check(ns::CLIENT)?;
-        if served(&header, config)?.name != host.name {
+        if addressed_host(&header, config)?.name != host.name {
             let text = "the stream header names a different host than the login";
             return Err(StreamError::with_text(StreamCondition::NotAuthorized, text).into());
         }
@@ -381,7 +381,7 @@ impl<'a> Negotiation<'a> {
 
     /// Counts a failed attempt. Too many failures with one mechanism close the stream (RFC 6120 §6.4.5).
     pub fn count_failure(&mut self, mechanism: Option<Mechanism>) -> Result<(), NegotiationEnd> {
-        if self.walk.failed(mechanism) >= self.config.login.attempts_per_stream {
+        if self.stream_attempts.failed(mechanism) >= self.config.login.attempts_per_stream {
             let text = "too many failed logins";
             return Err(StreamError::with_text(StreamCondition::PolicyViolation, text).into());
         }
@@ -403,7 +403,7 @@ impl<'a> Negotiation<'a> {
             NegotiationEnd::Gone => return,
             NegotiationEnd::Closed => {
                 last.push_str(CLOSE);
-                return self.connection.close_in_turn(&last).await;
+                return self.connection.close_after_client(&last).await;
             }
             NegotiationEnd::Error(error) => error,
             NegotiationEnd::Limit(refusal) => {
@@ -418,8 +418,8 @@ impl<'a> Negotiation<'a> {
         self.connection.close(&last).await;
     }
 
-    fn finish(self, done: Done, deadline: std::time::Instant) -> Option<Authenticated> {
-        let Done {
+    fn finish(self, done: Negotiated, deadline: std::time::Instant) -> Option<Authenticated> {
+        let Negotiated {
             proven,
             grounds,
             context,
@@ -458,7 +458,10 @@ impl<'a> Negotiation<'a> {
 }
 
 /// The local host that a stream header is addressed to.
-fn served<'c>(header: &StreamHeader, config: &'c Config) -> Result<&'c Host, NegotiationEnd> {
+fn addressed_host<'c>(
+    header: &StreamHeader,
+    config: &'c Config,
+) -> Result<&'c Host, NegotiationEnd> {
     let to = header.to.as_deref().and_then(|to| Jid::parse(to).ok());
     to.filter(Jid::is_domain)
         .and_then(|to| config.host(to.domain()))

@@ -20,10 +20,10 @@ impl Negotiation<'_> {
             OAuthBearer::parse(message).map_err(Refusal::malformed)?;
         let source = self.parts.accounts.sources().of(&host.name);
         let oidc = source.as_ref().and_then(|source| source.oidc());
-        let oidc = oidc.ok_or_else(|| unchecked("the source cannot be opened"))?;
+        let oidc = oidc.ok_or_else(|| provider_unavailable("the source cannot be opened"))?;
         let vouched = match oidc.bearer(token).await {
             Ok(vouched) => vouched,
-            Err(Rejected::Fault(reason)) => return Err(unchecked(&reason).into()),
+            Err(Rejected::Fault(reason)) => return Err(provider_unavailable(&reason).into()),
             // RFC 7628 §3.2.2. This is also how a client without a token finds the provider.
             Err(Rejected::Invalid(reason)) => {
                 let url = oidc.discovery_url();
@@ -43,14 +43,15 @@ impl Negotiation<'_> {
 }
 
 /// The refusal for a fault. Its reason is only logged, because it may name internal addresses.
-fn unchecked(reason: &str) -> Refusal {
+fn provider_unavailable(reason: &str) -> Refusal {
     tracing::info!(reason, "cannot check an access token");
     Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable)
         .text("the server cannot check the token now, try again later")
 }
 
 impl LoginCheck<'_> {
-    /// Returns the account of a person for whom the provider has vouched, and stores the evidence for later checks.
+    /// Returns the account of a person whom the provider has authenticated, and stores the evidence of that login for later
+    /// checks.
     pub(super) async fn provider_login(
         &mut self,
         vouched: &Vouched,
@@ -68,9 +69,10 @@ impl LoginCheck<'_> {
             Some(vouched.subject.as_str()),
         );
         let known = self.look_up().await?;
-        let own = known.filter(|login| login.status.subject.as_deref() == subject);
-        // This comes first if it can, because an outdated token must not enable the account.
-        if let Some(login) = &own {
+        let existing = known.filter(|login| login.status.subject.as_deref() == subject);
+        // For an existing account, record the evidence first: `vouched` below enables the account, which an outdated token must
+        // not do.
+        if let Some(login) = &existing {
             let is_current = grants.record(login.id, &vouched.evidence).await;
             if !is_current.map_err(|fault| self.outage(&fault))? {
                 return Err(refused("the account is disabled"));
@@ -82,7 +84,7 @@ impl LoginCheck<'_> {
             ..Person::default()
         };
         let login = self.vouched(&person).await?;
-        if own.is_none() {
+        if existing.is_none() {
             let recorded = grants.record(login.id, &vouched.evidence).await;
             recorded.map_err(|fault| self.outage(&fault))?;
         }

@@ -7,14 +7,14 @@ use eider_base::metrics::Metrics;
 
 use crate::access::{Shed, WeightedGate};
 
-/// Derivations that may wait for each one that runs; at 2 ms each the last waits half a second.
-const WAITING_PER_PLACE: usize = 256;
+/// The queue length per worker. At 2 ms per derivation, the last one waits half a second.
+const QUEUE_PER_WORKER: usize = 256;
 
 /// Runs derivations of keys from passwords, as many at once as there are cores.
 #[derive(Debug, Clone)]
 pub struct PasswordWorkers(Arc<WeightedGate>);
 
-/// Too many derivations wait already; to be tried again later.
+/// The queue of derivations is full. The caller can try again later.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the server is busy checking passwords, try again later")]
 pub struct Overloaded;
@@ -28,11 +28,11 @@ impl From<Shed> for Overloaded {
 impl PasswordWorkers {
     /// One worker per core.
     pub fn new(cores: usize) -> Self {
-        let places = cores.max(1);
-        PasswordWorkers(WeightedGate::new(places, places * WAITING_PER_PLACE))
+        let workers = cores.max(1);
+        PasswordWorkers(WeightedGate::new(workers, workers * QUEUE_PER_WORKER))
     }
 
-    /// Runs `work`, which takes milliseconds, on a thread where it blocks nobody.
+    /// Runs `work`, which takes milliseconds, on a blocking thread.
     ///
     /// # Errors
     /// [`Overloaded`] if the queue is full or the runtime is going down.

@@ -10,7 +10,7 @@ use eider_xmpp::jid::BareJid;
 use super::device_password::has_device_password;
 use super::{KnownClient, is_same_password, password_fingerprint};
 
-/// Why a session is ended from outside.
+/// Why the server closes a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kick {
     /// An administrator ended it (`policy-violation`).
@@ -69,8 +69,8 @@ impl LoginBasis {
         self
     }
 
-    /// Why the session that has just been bound must end, if it must. The account is read again only where any has
-    /// changed since.
+    /// Returns why a session that has just been bound must be closed, or `None` if its login is still valid. The account is
+    /// reread only if some account has changed since the login.
     pub async fn revoked(
         &self,
         account: &BareJid,
@@ -83,14 +83,14 @@ impl LoginBasis {
         }
         let localpart = account.localpart().unwrap_or_default();
         match storage.account_login(account.domain(), localpart).await {
-            Ok(Some(now)) if now.id == *id && !now.disabled => {
+            Ok(Some(current)) if current.id == *id && !current.disabled => {
                 if self
                     .device_password
-                    .is_some_and(|id| !has_device_password(&now, id))
+                    .is_some_and(|id| !has_device_password(&current, id))
                 {
                     return Some(Kick::ClientRevoked);
                 }
-                if is_same_password(&now.credentials, *fingerprint) {
+                if is_same_password(&current.credentials, *fingerprint) {
                     self.client_revoked(storage).await
                 } else {
                     Some(Kick::CredentialsChanged)
@@ -108,7 +108,7 @@ impl LoginBasis {
     pub(super) async fn client_revoked(&self, storage: &dyn Storage) -> Option<Kick> {
         let ((account, _), client) = self.account.as_ref().zip(self.client.as_ref())?;
         match storage.client_get(*account, &client.id).await {
-            Ok(Some(now)) if now.first_seen.0 == client.first_seen => None,
+            Ok(Some(current)) if current.first_seen.0 == client.first_seen => None,
             Ok(_) => Some(Kick::ClientRevoked),
             Err(error) => {
                 tracing::warn!(%error, "cannot check whether a client was revoked; it must log in again");

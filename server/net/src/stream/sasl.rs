@@ -46,7 +46,7 @@ pub struct Refusal {
     /// The account that the client named, if it named one.
     pub account: Option<BareJid>,
     /// Whether it counts against `login.attempts_per_stream`.
-    pub is_try: bool,
+    pub counts_as_attempt: bool,
     /// The time until the next attempt is allowed, if a limit on attempts was reached.
     pub wait_seconds: u64,
 }
@@ -68,7 +68,7 @@ impl Refusal {
             text: None,
             outcome,
             account: None,
-            is_try: true,
+            counts_as_attempt: true,
             wait_seconds: 0,
         }
     }
@@ -158,7 +158,8 @@ impl Negotiation<'_> {
             match tried {
                 Ok(proven) => return Ok(proven),
                 // After a SASL2 failure, Monal disables the account and Conversations discards its token. After a stream error,
-                // both try again. With a source, outages are common enough to spare clients of the classic profile too.
+                // both try again. External account sources have outages more often, so their hosts send the stream error for
+                // classic SASL too.
                 Err(Failed::Refused(refusal))
                     if (is_sasl2 || host.source.kind.is_some())
                         && refusal.failure == Failure::TemporaryAuthFailure =>
@@ -168,7 +169,7 @@ impl Negotiation<'_> {
                 }
                 Err(Failed::Refused(refusal)) => {
                     self.refuse(&refusal);
-                    if refusal.is_try {
+                    if refusal.counts_as_attempt {
                         self.count_failure(mechanism)?;
                     }
                 }

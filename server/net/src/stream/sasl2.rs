@@ -80,8 +80,9 @@ impl Negotiation<'_> {
         };
         let token = match &agent {
             Some(agent) => {
-                let wishes = fast::Wishes::of(request, offer);
-                self.record_client(&mut proven, agent, used, wishes).await?
+                let options = fast::TokenOptions::of(request, offer);
+                self.record_client(&mut proven, agent, used, options)
+                    .await?
             }
             None => None,
         };

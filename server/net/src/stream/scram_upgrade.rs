@@ -49,7 +49,8 @@ impl Negotiation<'_> {
         let Some(login) = proven.login.as_mut().filter(|_| has_password && is_local) else {
             return Ok(());
         };
-        // A new salt would end the device passwords, and one of them must not become the account's password.
+        // A new salt would invalidate the device passwords. Also, a client that logged in with one would supply that password's
+        // keys as the account's.
         if !login.device_passwords.is_empty() {
             return Ok(());
         }
@@ -113,21 +114,21 @@ impl LoginCheck<'_> {
             return;
         }
         // These have the salts that device passwords use, so those stay valid.
-        let mut likes: Vec<ScramKeys> = Vec::new();
+        let mut templates: Vec<ScramKeys> = Vec::new();
         for hash in hashes_in(missing) {
-            likes.push(self.all_keys(Some(&*login), hash));
+            templates.push(self.all_keys(Some(&*login), hash));
         }
         let derive_all = move || {
-            for keys in &mut likes {
+            for keys in &mut templates {
                 (keys.stored_key, keys.server_key) = (Vec::new(), Vec::new());
                 // The account's other clients may normalise the password differently.
                 for form in password.forms() {
-                    let one = ScramKeys::derive(keys.hash, form, &keys.salt, keys.iterations);
-                    keys.stored_key.extend(one.stored_key);
-                    keys.server_key.extend(one.server_key);
+                    let derived = ScramKeys::derive(keys.hash, form, &keys.salt, keys.iterations);
+                    keys.stored_key.extend(derived.stored_key);
+                    keys.server_key.extend(derived.server_key);
                 }
             }
-            likes
+            templates
         };
         // If the server is busy, a later login does it.
         if let Ok(keys) = self.parts.passwords.run(derive_all).await {
@@ -140,12 +141,12 @@ impl LoginCheck<'_> {
 async fn store_keys(storage: &dyn Storage, login: &mut LoginRecord, added: Vec<ScramKeys>) {
     let mut upgraded = login.credentials.clone();
     for keys in added {
-        let place = match keys.hash {
+        let field = match keys.hash {
             ScramHash::Sha1 => &mut upgraded.sha1,
             ScramHash::Sha256 => &mut upgraded.sha256,
             ScramHash::Sha512 => &mut upgraded.sha512,
         };
-        *place = Some(eider_storage::ScramKeys {
+        *field = Some(eider_storage::ScramKeys {
             salt: keys.salt,
             iterations: keys.iterations.get(),
             stored_key: keys.stored_key,

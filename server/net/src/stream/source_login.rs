@@ -1,4 +1,5 @@
 //! Logins to accounts whose password is checked by the host's account source, and the SCRAM mechanisms that such a host offers.
+//! An account source is an external system with the accounts, such as LDAP or an SQL database.
 
 use std::sync::Arc;
 
@@ -17,13 +18,13 @@ use super::connection::{NegotiationEnd, stream_error};
 use super::negotiation::Negotiation;
 use super::sasl::Refusal;
 
-/// Keeps the accounts of people whom a source knows.
+/// Manages the local accounts of users from an account source.
 pub trait SourceAccounts: Send + Sync {
     /// The sources of all hosts.
     fn sources(&self) -> &AccountSources;
 
-    /// Returns the account of somebody who has just proved to be this person. It is created, or enabled if its source had
-    /// disabled it.
+    /// Returns the account of a user who has just authenticated as `person`. The account is created if necessary, or enabled if
+    /// its source had disabled it.
     fn vouched<'a>(
         &'a self,
         account: &'a BareJid,
@@ -69,7 +70,8 @@ impl LoginCheck<'_> {
         password: &str,
         is_repeat: bool,
     ) -> Result<Option<LoginRecord>, Refusal> {
-        // A single server needs no hint, because it knows every password that it has sent.
+        // `is_repeat` tells the source that this password has failed before, possibly on another member. A single server's source
+        // remembers that itself.
         let is_repeat = is_repeat && self.config.cluster.is_on();
         let checked = source.check_login(self.name(), password, is_repeat).await;
         let checked = checked.map_err(|unchecked| match unchecked {
@@ -140,7 +142,7 @@ impl LoginCheck<'_> {
 }
 
 /// Whether an account from a source can use SCRAM with keys that this server has.
-fn has_own_keys(login: &LoginRecord) -> bool {
+fn has_local_keys(login: &LoginRecord) -> bool {
     !login.device_passwords.is_empty()
 }
 
@@ -159,13 +161,15 @@ impl Negotiation<'_> {
             OfferScram::Never => false,
             _ if !of_source.is_empty() => return Ok(of_source),
             OfferScram::Always => true,
-            OfferScram::Auto => kind == SourceKind::Oidc || self.names_own_keys(host).await?,
+            OfferScram::Auto => {
+                kind == SourceKind::Oidc || self.sender_has_local_keys(host).await?
+            }
         };
         Ok(ScramHash::ALL.into_iter().filter(|_| is_offered).collect())
     }
 
     /// Whether the `from` of the stream header is an account whose keys this server has.
-    async fn names_own_keys(&mut self, host: &Host) -> Result<bool, NegotiationEnd> {
+    async fn sender_has_local_keys(&mut self, host: &Host) -> Result<bool, NegotiationEnd> {
         let from = self.from.as_ref().filter(|from| from.domain() == host.name);
         let Some(name) = from.and_then(|from| from.localpart()) else {
             return Ok(false);
@@ -176,6 +180,6 @@ impl Negotiation<'_> {
         // A guess would be worse than a closed stream: clients that have used SCRAM report its absence as an attack.
         let login = self.parts.storage.account_login(&host.name, name).await;
         let failed = |_| stream_error(StreamCondition::InternalServerError);
-        Ok(login.map_err(failed)?.as_ref().is_some_and(has_own_keys))
+        Ok(login.map_err(failed)?.as_ref().is_some_and(has_local_keys))
     }
 }

@@ -18,8 +18,8 @@ use crate::access::{ConnectionPermit, SessionPermit};
 /// One pointer wide, without a buffer: a session allocates memory only while there is something to read.
 pub struct Transport(Box<Inner>);
 
-/// Checked before each write, because a member that has been replaced must not send anything. `None` means that the member does
-/// not know yet, and the write waits.
+/// Returns whether this cluster member may still write to clients. It is checked before each write, because a member that was
+/// declared dead must not send anything. `None` means that the member does not know yet, and the write waits.
 pub type MaySpeak = Arc<dyn Fn() -> Option<bool> + Send + Sync>;
 
 /// How often a write that waits for [`MaySpeak`] asks again.
@@ -41,7 +41,8 @@ pub enum Secured {
 enum Backend {
     Tls(Box<TlsStream<ClientSocket>>),
     Carried(Box<dyn Bytes>),
-    /// The flag is true if that member can take the client back.
+    /// The socket is on another member. The flag is true if that member can take the client back, to reroute it when its session
+    /// moves.
     OtherMember(Box<dyn Relayed>, bool),
 }
 
@@ -108,7 +109,7 @@ impl Transport {
         }
     }
 
-    /// Whether its socket is at a member that takes the client back.
+    /// Whether the socket is on another member that can take the client back and reroute it.
     pub fn goes_back(&self) -> bool {
         matches!(self.0.backend, Backend::OtherMember(_, true))
     }

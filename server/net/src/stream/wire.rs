@@ -28,7 +28,7 @@ thread_local! {
     /// All reads go through this buffer, so that an idle connection needs none of its own.
     static SCRATCH: RefCell<Box<[u8; READ_BYTES]>> = RefCell::new(Box::new([0; READ_BYTES]));
     /// A pool of write buffers, so that an idle connection holds none and a busy one allocates none.
-    static SPARE: RefCell<Vec<Vec<u8>>> = const { RefCell::new(Vec::new()) };
+    static BUFFER_POOL: RefCell<Vec<Vec<u8>>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Reads once, appends to `buffered`, and returns the number of bytes. It allocates only after data has arrived.
@@ -50,9 +50,9 @@ pub fn poll_read_into(
 }
 
 /// The maximum number of pooled write buffers per thread.
-const SPARE_MAX: usize = 16;
+const MAX_POOLED_BUFFERS: usize = 16;
 /// A write buffer larger than this is freed instead of pooled.
-const SPARE_BYTES: usize = 64 * 1024;
+const MAX_POOLED_CAPACITY: usize = 64 * 1024;
 
 /// The result of a read.
 pub enum Read {
@@ -120,7 +120,7 @@ impl Wire {
         }
     }
 
-    /// Converts the stream for handover to its session's next home. Unwritten output is lost.
+    /// Converts the stream for handover to the cluster member that its session is moving to. Unwritten output is lost.
     pub fn going_on(
         self,
         identity: Identity,
@@ -245,7 +245,7 @@ impl Wire {
             return;
         }
         if self.out.capacity() == 0 {
-            self.out = SPARE.with_borrow_mut(Vec::pop).unwrap_or_default();
+            self.out = BUFFER_POOL.with_borrow_mut(Vec::pop).unwrap_or_default();
         }
         // Otherwise the buffer would grow forever if the client keeps reading but never catches up.
         if self.written >= WRITE_HIGH_BYTES {
@@ -320,9 +320,11 @@ impl Wire {
     fn recycle_buffer(&mut self) {
         let mut buffer = std::mem::take(&mut self.out);
         buffer.clear();
-        SPARE.with_borrow_mut(|spare| {
-            if spare.len() < SPARE_MAX && (1..=SPARE_BYTES).contains(&buffer.capacity()) {
-                spare.push(buffer);
+        BUFFER_POOL.with_borrow_mut(|pool| {
+            if pool.len() < MAX_POOLED_BUFFERS
+                && (1..=MAX_POOLED_CAPACITY).contains(&buffer.capacity())
+            {
+                pool.push(buffer);
             }
         });
     }

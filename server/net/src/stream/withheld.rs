@@ -11,7 +11,8 @@ use eider_storage::{Error, KeyGap, MissingKeys, Storage};
 use eider_xmpp::sasl::ScramHash;
 use parking_lot::RwLock;
 
-/// How often the counters are read. Members of a cluster differ in their offer for at most this long.
+/// How often the database's counts of accounts with missing keys are read. Members of a cluster differ in their offer for at most
+/// this long.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The hashes of `login.mechanisms`, strongest first.
@@ -24,7 +25,7 @@ pub fn configured_hashes(config: &Config) -> Vec<ScramHash> {
     config.login.mechanisms.iter().map(hash).collect()
 }
 
-/// The hashes in a set.
+/// The hashes for which keys are missing.
 pub fn hashes_in(missing: MissingKeys) -> Vec<ScramHash> {
     let all = ScramHash::ALL.into_iter().zip(missing.each());
     all.filter_map(|(hash, is_in)| is_in.then_some(hash))
@@ -87,18 +88,18 @@ impl Withheld {
         storage: Arc<dyn Storage>,
         mut config: ConfigWatch,
     ) -> Result<impl Future<Output = ()> + Send + 'static, Error> {
-        let mut used = config.borrow_and_update().clone();
-        let mut known = storage.account_key_gaps().await?;
-        self.load(&*storage, &known, &used).await?;
+        let mut last_config = config.borrow_and_update().clone();
+        let mut last_gaps = storage.account_key_gaps().await?;
+        self.load(&*storage, &last_gaps, &last_config).await?;
         Ok(async move {
             loop {
                 tokio::time::sleep(POLL_INTERVAL).await;
                 let current = config.borrow().clone();
                 if let Ok(gaps) = storage.account_key_gaps().await
-                    && (gaps != known || !Arc::ptr_eq(&current, &used))
+                    && (gaps != last_gaps || !Arc::ptr_eq(&current, &last_config))
                     && self.load(&*storage, &gaps, &current).await.is_ok()
                 {
-                    (known, used) = (gaps, current);
+                    (last_gaps, last_config) = (gaps, current);
                 }
             }
         })

@@ -31,15 +31,15 @@ use crate::stream::{Accepted, Secured, Start, StreamParts, limits_after_login};
 /// The path of the BOSH endpoint.
 pub const PATH: &str = "/bosh";
 /// The number of random bytes in a session id.
-const NAME_BYTES: usize = 24;
+const SESSION_ID_BYTES: usize = 24;
 /// How many stanzas of the maximum size fit in one request.
-const TOGETHER: usize = 2;
+const MAX_STANZAS_PER_REQUEST: usize = 2;
 /// The allowance for a request's `<body/>` wrapper.
 const WRAPPER_BYTES: usize = 4 * 1024;
 /// How long a request may take to arrive.
-const REQUEST_TIME: Duration = Duration::from_secs(30);
-/// Proxies cut answers that take a minute.
-const WAIT_SECONDS: u64 = 50;
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+/// The longest time that a request is held. Proxies time out after a minute.
+const MAX_WAIT_SECONDS: u64 = 50;
 
 /// Serves a stream from its beginning to its end.
 pub type Begin = Arc<dyn Fn(Accepted) + Send + Sync>;
@@ -67,7 +67,7 @@ impl Bosh {
         begin: Begin,
         forwarder: Option<Arc<dyn BoshForwarder>>,
     ) -> Arc<Bosh> {
-        // Reloads take no listener away and add none.
+        // A reload never adds or removes listeners.
         let listeners = parts.config.borrow().listeners.web.len();
         Arc::new(Bosh {
             parts,
@@ -78,7 +78,7 @@ impl Bosh {
         })
     }
 
-    /// The answer to a request, if its session is here.
+    /// Answers a request. Returns `None` if this process does not have its session.
     pub async fn ask(&self, request: &[u8]) -> Option<Bytes> {
         let request = Request::read(request, &self.request_limits())?;
         let session = self.sessions.lock().get(request.session.as_ref()?).cloned();
@@ -89,9 +89,9 @@ impl Bosh {
     fn request_limits(&self) -> Limits {
         let limits = limits_after_login(&self.parts.config.borrow());
         Limits {
-            stanza_bytes: TOGETHER * limits.stanza_bytes + WRAPPER_BYTES,
+            stanza_bytes: MAX_STANZAS_PER_REQUEST * limits.stanza_bytes + WRAPPER_BYTES,
             depth: limits.depth + 1,
-            elements_per_stanza: TOGETHER * limits.elements_per_stanza + 1,
+            elements_per_stanza: MAX_STANZAS_PER_REQUEST * limits.elements_per_stanza + 1,
             ..limits
         }
     }
@@ -101,13 +101,13 @@ impl Bosh {
         let Some(request) = Request::read(&body, &self.request_limits()) else {
             return failed(Termination::BadRequest);
         };
-        let Some(name) = &request.session else {
+        let Some(session_id) = &request.session else {
             return match self.create(client, &request) {
                 Some(session) => session.ask(request).await,
                 None => failed(Termination::PolicyViolation),
             };
         };
-        let session = self.sessions.lock().get(name).cloned();
+        let session = self.sessions.lock().get(session_id).cloned();
         if let Some(session) = session {
             return session.ask(request).await;
         }
@@ -132,23 +132,25 @@ impl Bosh {
             permit.from_address(client.address.ip(), &settings, now)?;
             Ok(permit)
         });
-        let counted = counted.inspect_err(|over| self.parts.metrics.refused(over.as_str()));
+        let counted = counted.inspect_err(|refusal| self.parts.metrics.refused(refusal.as_str()));
         let permit = counted.ok()?;
-        let name = random::token::<NAME_BYTES>(&*self.parts.random);
+        let session_id = random::token::<SESSION_ID_BYTES>(&*self.parts.random);
         let created = Created {
-            session: name.clone(),
-            wait: request.wait.min(WAIT_SECONDS),
+            session: session_id.clone(),
+            wait: request.wait.min(MAX_WAIT_SECONDS),
             hold: request.hold.min(REQUESTS as u64 - 1) as usize,
             requests: REQUESTS,
             inactivity: INACTIVITY.as_secs(),
             pause: PAUSE.as_secs(),
         };
         let session = Session::new(created, request);
-        self.sessions.lock().insert(name.clone(), session.clone());
-        let (all, watched) = (self.clone(), session.clone());
+        self.sessions
+            .lock()
+            .insert(session_id.clone(), session.clone());
+        let (service, watched) = (self.clone(), session.clone());
         tasks::spawn(async move {
             watched.watch().await;
-            all.sessions.lock().remove(&name);
+            service.sessions.lock().remove(&session_id);
         });
         let stream = Secured::Carried(Box::new(Stream(session.clone())));
         (self.begin)(Accepted {
@@ -162,17 +164,17 @@ impl Bosh {
     }
 }
 
-/// Where browsers send their requests.
+/// The routes of the BOSH endpoint.
 pub fn routes(bosh: Arc<Bosh>) -> Router {
     // Web clients that were set up for Prosody or ejabberd use the other paths.
     let paths = [PATH, "/http-bind", "/http-bind/"].into_iter();
     let router = paths.fold(Router::new(), |router, path| {
-        router.route(path, post(asked))
+        router.route(path, post(handle_request))
     });
     router.with_state(bosh)
 }
 
-async fn asked(
+async fn handle_request(
     State(bosh): State<Arc<Bosh>>,
     Extension(client): Extension<Client>,
     body: Body,
@@ -184,8 +186,8 @@ async fn asked(
         )
             .into_response();
     }
-    let most = bosh.request_limits().stanza_bytes;
-    let body = match timeout(REQUEST_TIME, to_bytes(body, most)).await {
+    let max_bytes = bosh.request_limits().stanza_bytes;
+    let body = match timeout(REQUEST_TIMEOUT, to_bytes(body, max_bytes)).await {
         Ok(Ok(body)) => body,
         Ok(Err(_)) => return StatusCode::PAYLOAD_TOO_LARGE.into_response(),
         Err(_) => return StatusCode::REQUEST_TIMEOUT.into_response(),

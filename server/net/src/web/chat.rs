@@ -19,13 +19,14 @@ use tower_http::services::{ServeDir, ServeFile};
 
 use super::host_for;
 
-/// Name and gzip of each file in `web/`, in order of names.
+/// The name and the gzipped content of each file in `web/`, sorted by name.
 const FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/web.rs"));
 
 /// The files that are served from `web.omemo_directory`, as if they were beside Converse's own.
 const OMEMO_FILES: [&str; 2] = ["libomemo.esm.min.js", "curve25519_compiled.wasm"];
 
-/// Scripts come from here alone; pictures and files that people send each other may come from anywhere. OMEMO needs WebAssembly.
+/// The Content Security Policy. Scripts must come from this origin, but the images and files that users share may come from
+/// anywhere. OMEMO needs WebAssembly.
 const POLICY: &str = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; \
     img-src * data: blob:; media-src * blob:; connect-src *; frame-ancestors 'self'; base-uri 'none'; form-action 'self'";
 
@@ -33,7 +34,7 @@ const POLICY: &str = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; 
 pub fn routes(config: ConfigWatch) -> Router {
     Router::new()
         .route("/", get(|| async { Redirect::temporary("chat/") }))
-        // Relative, for a proxy may serve it below another path.
+        // The redirect is relative, because a proxy may serve the page below another path.
         .route("/chat", get(|| async { Redirect::temporary("chat/") }))
         .route("/chat/", get(page))
         .route("/chat/server.json", get(server))
@@ -78,16 +79,18 @@ async fn has_omemo(directory: &Path) -> bool {
 
 async fn page(State(config): State<ConfigWatch>, request: Request) -> Response {
     let config = config.borrow().clone();
-    let asked = request.uri().path().strip_prefix("/chat/converse/");
-    let omemo = OMEMO_FILES.into_iter().find(|name| Some(*name) == asked);
+    let requested = request.uri().path().strip_prefix("/chat/converse/");
+    let omemo = OMEMO_FILES
+        .into_iter()
+        .find(|name| Some(*name) == requested);
     let omemo = config.web.omemo_directory.as_ref().zip(omemo);
     let mut response = match (&config.web.chat_directory, omemo) {
-        (Some(directory), _) => operators(directory.clone(), request).await,
+        (Some(directory), _) => serve_from_directory(directory.clone(), request).await,
         (None, Some((directory, name))) => {
             let served = ServeFile::new(directory.join(name)).oneshot(request).await;
             served.map_or_else(|never| match never {}, |file| file.map(Body::new))
         }
-        (None, None) => carried(&request),
+        (None, None) => serve_embedded(&request),
     };
     let headers = response.headers_mut();
     let mut set = |name, value| headers.insert(name, HeaderValue::from_static(value));
@@ -97,18 +100,16 @@ async fn page(State(config): State<ConfigWatch>, request: Request) -> Response {
     response
 }
 
-/// A file of the operator's own copy.
-async fn operators(directory: PathBuf, mut request: Request) -> Response {
-    let below = request.uri().path().strip_prefix("/chat");
-    if let Some(Ok(uri)) = below.map(str::parse) {
+async fn serve_from_directory(directory: PathBuf, mut request: Request) -> Response {
+    let subpath = request.uri().path().strip_prefix("/chat");
+    if let Some(Ok(uri)) = subpath.map(str::parse) {
         *request.uri_mut() = uri;
     }
     let served = ServeDir::new(directory).oneshot(request).await;
     served.map_or_else(|never| match never {}, |file| file.map(Body::new))
 }
 
-/// A file that the binary carries.
-fn carried(request: &Request) -> Response {
+fn serve_embedded(request: &Request) -> Response {
     let name = match request.uri().path().strip_prefix("/chat/") {
         None | Some("") => "index.html",
         Some(name) => name,
@@ -116,30 +117,30 @@ fn carried(request: &Request) -> Response {
     let Ok(at) = FILES.binary_search_by_key(&name, |(name, _)| name) else {
         return StatusCode::NOT_FOUND.into_response();
     };
-    let packed = FILES[at].1;
-    let says = |name: HeaderName, what: &str| {
+    let gzipped = FILES[at].1;
+    let header_contains = |name: HeaderName, needle: &str| {
         let mut values = request.headers().get_all(name).iter();
-        values.any(|value| value.to_str().is_ok_and(|value| value.contains(what)))
+        values.any(|value| value.to_str().is_ok_and(|value| value.contains(needle)))
     };
-    // The end of a gzip holds checksum and length of what is in it.
-    let tag = BASE64_URL_SAFE.encode(&packed[packed.len() - 8..]);
-    let about = [
+    // The last 8 bytes of a gzip file are the checksum and the length of its content, so they make an ETag.
+    let tag = BASE64_URL_SAFE.encode(&gzipped[gzipped.len() - 8..]);
+    let common_headers = [
         (header::ETAG, format!("\"{tag}\"")),
         (header::VARY, "accept-encoding".to_owned()),
         (header::CONTENT_SECURITY_POLICY, POLICY.to_owned()),
     ];
-    if says(header::IF_NONE_MATCH, &tag) {
-        return (StatusCode::NOT_MODIFIED, about).into_response();
+    if header_contains(header::IF_NONE_MATCH, &tag) {
+        return (StatusCode::NOT_MODIFIED, common_headers).into_response();
     }
     let kind = mime_guess::from_path(name).first_or_text_plain();
     let kind = [(header::CONTENT_TYPE, format!("{kind}; charset=utf-8"))];
-    if says(header::ACCEPT_ENCODING, "gzip") {
-        let packing = [(header::CONTENT_ENCODING, "gzip")];
-        return (about, kind, packing, packed).into_response();
+    if header_contains(header::ACCEPT_ENCODING, "gzip") {
+        let encoding = [(header::CONTENT_ENCODING, "gzip")];
+        return (common_headers, kind, encoding, gzipped).into_response();
     }
-    let mut plain = Vec::new();
-    match GzDecoder::new(packed).read_to_end(&mut plain) {
-        Ok(_) => (about, kind, plain).into_response(),
+    let mut decompressed = Vec::new();
+    match GzDecoder::new(gzipped).read_to_end(&mut decompressed) {
+        Ok(_) => (common_headers, kind, decompressed).into_response(),
         Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
     }
 }

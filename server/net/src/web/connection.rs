@@ -25,23 +25,23 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::time::timeout;
 
 use super::websocket::WebSocket;
-use super::{Client, Switch, cors, forwarded};
+use super::{Client, UpgradeHandle, cors, forwarded};
 use crate::access::ConnectionPermit;
 use crate::stream::{Accepted, Bytes, Secured, Start, StreamParts};
 
-/// From one request to the end of the next one's header.
+/// The maximum time from one request until the next request's header is complete.
 pub const HEADER_TIME: Duration = Duration::from_secs(30);
 /// The maximum size of a header, and of one read of a body.
 const BUFFER_BYTES: usize = 64 * 1024;
-/// How long a client gets to take its last answer.
-const CLOSE_TIME: Duration = Duration::from_secs(5);
+/// How long a client has to receive its last response.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A connection that speaks HTTP.
 pub struct Http {
     pub parts: Arc<StreamParts>,
     pub router: Router,
     /// The listener's index in the configuration.
-    pub place: usize,
+    pub listener_index: usize,
     pub peer: SocketAddr,
     pub via_proxy: bool,
     pub has_tls: bool,
@@ -59,10 +59,10 @@ impl Http {
         let stop = self.parts.stop.clone();
         let http = Arc::new(self);
         let switched = Arc::new(OnceLock::new());
-        let (answering, asked) = (http.clone(), switched.clone());
+        let (answering, upgraded_client) = (http.clone(), switched.clone());
         let service = service_fn(move |request| {
-            let (http, asked) = (answering.clone(), asked.clone());
-            async move { Ok::<_, Infallible>(http.answer(request, asked).await) }.boxed()
+            let (http, upgraded_client) = (answering.clone(), upgraded_client.clone());
+            async move { Ok::<_, Infallible>(http.answer(request, upgraded_client).await) }.boxed()
         });
         let mut connection = http1_server().serve_connection(TokioIo::new(socket), service);
         let mut stopped = pin!(stop.cancelled().fuse());
@@ -104,7 +104,7 @@ impl Http {
             .config
             .borrow()
             .listeners
-            .accepting(Listener::Web(self.place))?;
+            .accepting(Listener::Web(self.listener_index))?;
         let counted = permit.from_address(client.address.ip(), &settings, now);
         counted
             .inspect_err(|refusal| self.parts.metrics.refused(refusal.as_str()))
@@ -114,17 +114,20 @@ impl Http {
     async fn answer(
         &self,
         mut request: Request<Incoming>,
-        asked: Arc<OnceLock<Client>>,
+        upgraded_client: Arc<OnceLock<Client>>,
     ) -> Response<Body> {
         let config = self.parts.config.borrow().clone();
         let origin = request.headers().get(header::ORIGIN).cloned();
         let mut response = match (self.client(&config, request.headers()), &origin) {
             (Err(why), _) => (StatusCode::FORBIDDEN, why).into_response(),
-            (Ok(_), _) if cors::asks(&request) => cors::preflight(&request),
+            (Ok(_), _) if cors::is_preflight(&request) => cors::preflight(&request),
             (Ok(client), _) => {
                 tracing::debug!(peer = %client.address, tls = client.has_tls, method = %request.method(), path = loggable(request.uri().path()), "request");
                 request.extensions_mut().insert(client);
-                request.extensions_mut().insert(Switch { client, asked });
+                request.extensions_mut().insert(UpgradeHandle {
+                    client,
+                    upgraded_client,
+                });
                 let answer = TowerToHyperService::new(self.router.clone()).call(request);
                 answer.await.unwrap_or_else(|never| match never {})
             }
@@ -146,7 +149,7 @@ impl Http {
             let client = Client {
                 address: self.peer,
                 has_tls: self.has_tls,
-                listener: self.place,
+                listener: self.listener_index,
             };
             return if self.has_tls {
                 Ok(client)
@@ -156,7 +159,7 @@ impl Http {
                 )
             };
         }
-        let listener = config.listeners.web.get(self.place);
+        let listener = config.listeners.web.get(self.listener_index);
         let proxies = listener.map_or(&[][..], |listener| &listener.http_proxy_networks);
         let trusted = listener.and_then(|listener| listener.http_proxy_header);
         let (address, in_the_clear) = forwarded::client(headers, trusted, self.peer, proxies);
@@ -164,7 +167,7 @@ impl Http {
             Ok(Client {
                 address,
                 has_tls: !in_the_clear,
-                listener: self.place,
+                listener: self.listener_index,
             })
         } else {
             Err("No access rule allows this address.\n")
@@ -185,7 +188,7 @@ pub async fn close(mut socket: impl Bytes) {
         socket.shutdown().await?;
         tokio::io::copy(&mut socket, &mut tokio::io::sink()).await
     };
-    let _ = timeout(CLOSE_TIME, closing).await;
+    let _ = timeout(CLOSE_TIMEOUT, closing).await;
 }
 
 /// An HTTP/1 server with limits on the time and the size of request headers.

@@ -22,9 +22,9 @@ pub fn allows(config: &Web, origin: Option<&HeaderValue>) -> bool {
 }
 
 /// Whether this is a preflight request.
-pub fn asks<B>(request: &Request<B>) -> bool {
-    let about = header::ACCESS_CONTROL_REQUEST_METHOD;
-    request.method() == Method::OPTIONS && request.headers().contains_key(about)
+pub fn is_preflight<B>(request: &Request<B>) -> bool {
+    let method_header = header::ACCESS_CONTROL_REQUEST_METHOD;
+    request.method() == Method::OPTIONS && request.headers().contains_key(method_header)
 }
 
 /// The preflight response, without the origin header.
@@ -42,7 +42,8 @@ pub fn preflight<B>(request: &Request<B>) -> Response {
     answer
 }
 
-/// Lets a page read the response to its request. Errors too: else the browser blames CORS for them.
+/// Adds the headers that let a page read the response. Error responses need them too, or the browser reports a CORS failure
+/// instead.
 pub fn allow(config: &Web, origin: Option<HeaderValue>, response: &mut HeaderMap) {
     let allowed = match origin {
         _ if config.allowed_origins.is_empty() => Some(ANY),

@@ -16,7 +16,7 @@ const X_FORWARDED_PROTO: &str = "x-forwarded-proto";
 pub struct Hop {
     /// The proxy's client, if it is disclosed.
     pub client: Option<SocketAddr>,
-    /// Whether that was without TLS.
+    /// Whether that client connected without TLS.
     pub in_the_clear: bool,
 }
 
@@ -87,7 +87,7 @@ fn split_from_right(text: &str, separator: u8) -> Vec<String> {
     parts
 }
 
-/// `for=192.0.2.7;proto=https;by=…`
+/// Parses one element of a `Forwarded` header, such as `for=192.0.2.7;proto=https`.
 fn hop(element: &str) -> Hop {
     let mut hop = Hop {
         client: None,
@@ -121,11 +121,11 @@ mod tests {
 
     const PROXY: &str = "10.0.0.1:4000";
 
-    fn asks(lines: &[(&'static str, &str)]) -> (String, bool) {
-        asks_trusting(None, lines)
+    fn client_of(lines: &[(&'static str, &str)]) -> (String, bool) {
+        client_trusting(None, lines)
     }
 
-    fn asks_trusting(
+    fn client_trusting(
         trusted: Option<ProxyHeader>,
         lines: &[(&'static str, &str)],
     ) -> (String, bool) {
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_that_is_no_proxy_of_ours_is_the_client() {
+    fn the_nearest_untrusted_address_is_the_client() {
         for (value, client) in [
             ("192.0.2.7", "192.0.2.7:0"),
             ("198.51.100.1, 192.0.2.7", "192.0.2.7:0"),
@@ -154,11 +154,11 @@ mod tests {
             ("198.51.100.1, \", 192.0.2.7", "192.0.2.7:0"),
             ("10.0.0.3", "10.0.0.3:0"),
         ] {
-            assert_eq!(asks(&[(X_FORWARDED_FOR, value)]).0, client, "{value}");
+            assert_eq!(client_of(&[(X_FORWARDED_FOR, value)]).0, client, "{value}");
         }
         let lines = [(X_FORWARDED_FOR, "1.1.1.1"), (X_FORWARDED_FOR, "192.0.2.7")];
-        assert_eq!(asks(&lines).0, "192.0.2.7:0");
-        assert_eq!(asks(&[]).0, PROXY);
+        assert_eq!(client_of(&lines).0, "192.0.2.7:0");
+        assert_eq!(client_of(&[]).0, PROXY);
     }
 
     #[test]
@@ -190,7 +190,7 @@ mod tests {
             ("by=192.0.2.7", PROXY, false),
         ] {
             let lines = [("forwarded", value), (X_FORWARDED_FOR, "9.9.9.9")];
-            let found = asks_trusting(Some(ProxyHeader::Forwarded), &lines);
+            let found = client_trusting(Some(ProxyHeader::Forwarded), &lines);
             assert_eq!(found, (client.to_owned(), in_the_clear), "{value}");
         }
     }
@@ -201,19 +201,22 @@ mod tests {
             (X_FORWARDED_FOR, "192.0.2.7"),
             ("forwarded", "for=192.0.2.8"),
         );
-        assert_eq!(asks(&[old, new]).0, "192.0.2.7:0");
-        assert_eq!(asks(&[new]).0, "192.0.2.8:0");
+        assert_eq!(client_of(&[old, new]).0, "192.0.2.7:0");
+        assert_eq!(client_of(&[new]).0, "192.0.2.8:0");
         assert_eq!(
-            asks_trusting(Some(ProxyHeader::XForwardedFor), &[new]).0,
+            client_trusting(Some(ProxyHeader::XForwardedFor), &[new]).0,
             PROXY
         );
-        assert_eq!(asks_trusting(Some(ProxyHeader::Forwarded), &[old]).0, PROXY);
+        assert_eq!(
+            client_trusting(Some(ProxyHeader::Forwarded), &[old]).0,
+            PROXY
+        );
     }
 
     #[test]
     fn the_scheme_of_older_proxies() {
         let from = (X_FORWARDED_FOR, "192.0.2.7");
-        assert!(asks(&[from, (X_FORWARDED_PROTO, "http")]).1);
-        assert!(!asks(&[from, (X_FORWARDED_PROTO, "https")]).1);
+        assert!(client_of(&[from, (X_FORWARDED_PROTO, "http")]).1);
+        assert!(!client_of(&[from, (X_FORWARDED_PROTO, "https")]).1);
     }
 }

@@ -8,7 +8,7 @@ use axum::routing::get;
 use eider_config::{Config, ConfigWatch};
 use serde_json::json;
 
-use super::{asked_domain, bosh, host_at, websocket};
+use super::{bosh, host_at, requested_domain, websocket};
 
 /// The path of the host-meta document in XML (RFC 6415).
 pub const XML: &str = "/.well-known/host-meta";
@@ -16,7 +16,7 @@ pub const XML: &str = "/.well-known/host-meta";
 pub const JSON: &str = "/.well-known/host-meta.json";
 
 /// The link relation, URL scheme and path of each endpoint.
-const WAYS: [(&str, &str, &str); 2] = [
+const ENDPOINTS: [(&str, &str, &str); 2] = [
     ("urn:xmpp:alt-connections:websocket", "wss", websocket::PATH),
     ("urn:xmpp:alt-connections:xbosh", "https", bosh::PATH),
 ];
@@ -31,11 +31,11 @@ pub fn routes(config: ConfigWatch) -> Router {
 
 async fn serve(State(config): State<ConfigWatch>, headers: HeaderMap, address: Uri) -> Response {
     let config = config.borrow().clone();
-    // At the public name too, so that a host's website can redirect there.
+    // The documents are also served for `public_name`, so that a host's website can redirect there.
     let public = config.public_name.as_deref().map(eider_tls::ascii);
     let is_ours =
         |domain: &String| host_at(&config, domain).is_some() || public.as_ref() == Some(domain);
-    let domain = asked_domain(&headers).filter(is_ours);
+    let domain = requested_domain(&headers).filter(is_ours);
     let Some(host) = domain else {
         return StatusCode::NOT_FOUND.into_response();
     };
@@ -50,10 +50,10 @@ async fn serve(State(config): State<ConfigWatch>, headers: HeaderMap, address: U
 /// The link relation and URL of each endpoint, for a host in ASCII form.
 pub fn ways(config: &Config, host: &str) -> [(&'static str, String); 2] {
     let authority = config.web_authority(host);
-    WAYS.map(|(rel, scheme, path)| (rel, format!("{scheme}://{authority}{path}")))
+    ENDPOINTS.map(|(rel, scheme, path)| (rel, format!("{scheme}://{authority}{path}")))
 }
 
-/// The file of a host at one of the two paths, in one line.
+/// A host's document on one line, as JSON or XML depending on `path`.
 pub fn file(config: &Config, host: &str, path: &str) -> String {
     let ways = ways(config, host);
     if path == JSON {

@@ -15,7 +15,7 @@ use eider_tls::{TlsContext, acme};
 use tokio::net::TcpListener;
 use tokio::time::sleep;
 
-use super::asked_domain;
+use super::requested_domain;
 use crate::listener::plain_http;
 
 /// The delay before a failed bind is retried, for example if the port is in use.
@@ -44,9 +44,9 @@ pub async fn serve(tls: Arc<TlsContext>, mut config: ConfigWatch) {
                     plain_http::serve(listener, &router).await;
                 }
                 Err(error) => {
-                    let place = addresses[0];
+                    let first_address = addresses[0];
                     tracing::error!(
-                        "cannot listen on {place} (listeners.plain): {error}. If a reverse proxy uses this port, make it \
+                        "cannot listen on {first_address} (listeners.plain): {error}. If a reverse proxy uses this port, make it \
                          forward /.well-known/acme-challenge/ to listeners.web, and set listeners.plain.enabled = false"
                     );
                     sleep(BIND_RETRY_INTERVAL).await;
@@ -83,11 +83,11 @@ async fn challenge(State(tls): State<Arc<TlsContext>>, Path(token): Path<String>
 /// Redirects to the same URL with HTTPS, but only for this server's names, to avoid an open redirect.
 async fn to_https(State(config): State<ConfigWatch>, headers: HeaderMap, address: Uri) -> Response {
     let config = config.borrow().clone();
-    let asked = asked_domain(&headers).unwrap_or_default();
+    let domain = requested_domain(&headers).unwrap_or_default();
     let mut hosts = config.hosts.iter();
-    let host = hosts.find(|host| acme::names_of(&config, &host.name).contains(&asked));
+    let host = hosts.find(|host| acme::names_of(&config, &host.name).contains(&domain));
     let path = address.path_and_query().map_or("/", |path| path.as_str());
-    let target = config.web_authority(&asked);
+    let target = config.web_authority(&domain);
     match host {
         Some(_) => Redirect::permanent(&format!("https://{target}{path}")).into_response(),
         None => StatusCode::NOT_FOUND.into_response(),

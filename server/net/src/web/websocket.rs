@@ -24,7 +24,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep};
 
 use self::frames::{Event, Fault, Opcode, Reader};
-use super::{Switch, cors};
+use super::{UpgradeHandle, cors};
 use crate::stream::Bytes;
 
 /// The path of the WebSocket endpoint.
@@ -34,9 +34,9 @@ const PROTOCOL: &str = "xmpp";
 /// RFC 6455 §1.3.
 const GUID: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 /// One read or write takes at most this, a TLS record's worth.
-const PIECE_BYTES: usize = 16 * 1024;
-/// Proxies cut connections that are silent for a minute.
-const SILENCE: Duration = Duration::from_secs(45);
+const CHUNK_BYTES: usize = 16 * 1024;
+/// Behind a proxy, a ping is sent after this much idle time, because proxies close connections that are idle for a minute.
+const PING_INTERVAL: Duration = Duration::from_secs(45);
 
 /// Close codes (RFC 6455 §7.4.1) for a closed stream, for a client that may reconnect, and for invalid XMPP.
 const NORMAL: u16 = 1000;
@@ -45,7 +45,7 @@ const NOT_ACCEPTED: u16 = 1008;
 
 thread_local! {
     /// Reads land here, so that an idle connection has no buffer.
-    static READ: RefCell<Box<[u8; PIECE_BYTES]>> = RefCell::new(Box::new([0; PIECE_BYTES]));
+    static READ: RefCell<Box<[u8; CHUNK_BYTES]>> = RefCell::new(Box::new([0; CHUNK_BYTES]));
     /// The input, converted to an XML stream.
     static STREAM: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
     /// The output, converted to frames.
@@ -57,18 +57,18 @@ pub fn routes(config: ConfigWatch) -> Router {
     // Web clients that were set up for Prosody use the other paths.
     let paths = [PATH, "/xmpp-websocket", "/xmpp-websocket/"].into_iter();
     let router = paths.fold(Router::new(), |router, path| {
-        router.route(path, get(shake_hands))
+        router.route(path, get(handshake))
     });
     router.with_state(config)
 }
 
-/// RFC 6455 §4.2.
-async fn shake_hands(
+/// Validates the opening handshake and accepts the upgrade (RFC 6455 §4.2).
+async fn handshake(
     State(config): State<ConfigWatch>,
-    Extension(switch): Extension<Switch>,
+    Extension(upgrade_handle): Extension<UpgradeHandle>,
     headers: HeaderMap,
 ) -> Response {
-    let lists = |name, value: &str| {
+    let header_lists = |name, value: &str| {
         let lines = headers.get_all(name).iter();
         let mut words = lines
             .filter_map(|line| line.to_str().ok())
@@ -76,7 +76,7 @@ async fn shake_hands(
         words.any(|word| word.trim().eq_ignore_ascii_case(value))
     };
     let refused = |status: StatusCode, why: &'static str| (status, why).into_response();
-    if !lists(header::UPGRADE, "websocket") || !lists(header::CONNECTION, "upgrade") {
+    if !header_lists(header::UPGRADE, "websocket") || !header_lists(header::CONNECTION, "upgrade") {
         let mut answer = refused(
             StatusCode::UPGRADE_REQUIRED,
             "This URL is an XMPP WebSocket endpoint. Connect with an XMPP client.\n",
@@ -85,7 +85,7 @@ async fn shake_hands(
         answer.headers_mut().insert(header::UPGRADE, upgrade);
         return answer;
     }
-    if !lists(header::SEC_WEBSOCKET_VERSION, "13") {
+    if !header_lists(header::SEC_WEBSOCKET_VERSION, "13") {
         let mut answer = refused(
             StatusCode::UPGRADE_REQUIRED,
             "Sec-WebSocket-Version must be 13.\n",
@@ -96,7 +96,7 @@ async fn shake_hands(
             .insert(header::SEC_WEBSOCKET_VERSION, version);
         return answer;
     }
-    if !lists(header::SEC_WEBSOCKET_PROTOCOL, PROTOCOL) {
+    if !header_lists(header::SEC_WEBSOCKET_PROTOCOL, PROTOCOL) {
         return refused(
             StatusCode::BAD_REQUEST,
             "Sec-WebSocket-Protocol must include xmpp.\n",
@@ -111,7 +111,7 @@ async fn shake_hands(
             "This page's origin is not listed in web.allowed_origins.\n",
         );
     }
-    if !switch.client.has_tls {
+    if !upgrade_handle.client.has_tls {
         return refused(
             StatusCode::FORBIDDEN,
             "TLS is required. Use a wss:// URL.\n",
@@ -121,7 +121,7 @@ async fn shake_hands(
         &SHA1_FOR_LEGACY_USE_ONLY,
         &[key.as_bytes(), GUID.as_bytes()].concat(),
     );
-    switch.ask();
+    upgrade_handle.request_upgrade();
     let content = [
         (header::UPGRADE, "websocket"),
         (header::CONNECTION, "upgrade"),
@@ -140,7 +140,7 @@ pub struct WebSocket<S> {
     /// Converted input that has not been read yet.
     ready: Vec<u8>,
     outgoing: Outgoing,
-    /// Not taken by the socket yet.
+    /// Frames that the socket has not accepted yet.
     pending: Vec<u8>,
     /// Whether the last frame written leaves its message open.
     continues: bool,
@@ -150,7 +150,7 @@ pub struct WebSocket<S> {
     has_ended: bool,
     end: Option<CloseReason>,
     /// The keepalive timer, which is needed only behind a proxy.
-    silence: Option<Silence>,
+    keepalive: Option<Keepalive>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -171,7 +171,7 @@ enum CloseReason {
 
 /// The time of the last activity, and the timer that checks it.
 #[derive(Debug)]
-struct Silence {
+struct Keepalive {
     since: Instant,
     timer: Pin<Box<Sleep>>,
 }
@@ -191,9 +191,9 @@ impl From<Fault> for InputError {
 impl<S: Bytes> WebSocket<S> {
     /// Wraps a socket after the handshake. `early` is input that was read together with the handshake.
     pub fn new(socket: S, early: &[u8], via_proxy: bool) -> Self {
-        let silence = || Silence {
+        let keepalive = || Keepalive {
             since: Instant::now(),
-            timer: Box::pin(tokio::time::sleep(SILENCE)),
+            timer: Box::pin(tokio::time::sleep(PING_INTERVAL)),
         };
         let mut new = WebSocket {
             socket,
@@ -206,7 +206,7 @@ impl<S: Bytes> WebSocket<S> {
             stream: Stream::None,
             has_ended: false,
             end: None,
-            silence: via_proxy.then(silence),
+            keepalive: via_proxy.then(keepalive),
         };
         let mut stream = Vec::new();
         new.receive(&mut early.to_vec(), &mut stream);
@@ -225,7 +225,7 @@ impl<S: Bytes> WebSocket<S> {
                     return taken.map_err(InputError::Stream);
                 }
                 // A client that does not read gets no more pongs (RFC 6455 §5.5.3).
-                Event::Ping(content) if pending.len() < PIECE_BYTES => {
+                Event::Ping(content) if pending.len() < CHUNK_BYTES => {
                     frames::frame(pending, Opcode::Pong, content);
                 }
                 Event::Close(content) => {
@@ -268,7 +268,7 @@ impl<S: Bytes> WebSocket<S> {
                 write_open(&mut open, &StreamHeader::default());
                 frames::frame(&mut frames, Opcode::Text, open.as_bytes());
             }
-            self.put(stream_error(&error).as_bytes(), &mut frames);
+            self.encode_frames(stream_error(&error).as_bytes(), &mut frames);
         }
         if !std::mem::replace(&mut self.has_ended, true) {
             frames::close(&mut frames, fault.code, fault.reason);
@@ -278,7 +278,7 @@ impl<S: Bytes> WebSocket<S> {
     }
 
     /// Appends a piece of the stream as frames.
-    fn put(&mut self, bytes: &[u8], frames: &mut Vec<u8>) {
+    fn encode_frames(&mut self, bytes: &[u8], frames: &mut Vec<u8>) {
         let (continues, stream) = (&mut self.continues, &mut self.stream);
         self.outgoing.cut(bytes, |written| match written {
             Written::Element {
@@ -344,16 +344,16 @@ impl<S: Bytes> WebSocket<S> {
     }
 
     /// Sends pending control frames, and a ping if a proxy would otherwise close the idle connection.
-    fn poll_aside(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        if let Some(silence) = &mut self.silence {
-            while silence.timer.as_mut().poll(cx).is_ready() {
-                let mut next = silence.since + SILENCE;
+    fn poll_control_frames(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
+        if let Some(keepalive) = &mut self.keepalive {
+            while keepalive.timer.as_mut().poll(cx).is_ready() {
+                let mut next = keepalive.since + PING_INTERVAL;
                 if next <= Instant::now() {
                     frames::frame(&mut self.pending, Opcode::Ping, b"");
-                    silence.since = Instant::now();
-                    next = silence.since + SILENCE;
+                    keepalive.since = Instant::now();
+                    next = keepalive.since + PING_INTERVAL;
                 }
-                silence.timer.as_mut().reset(next);
+                keepalive.timer.as_mut().reset(next);
             }
         }
         if !self.pending.is_empty()
@@ -367,9 +367,9 @@ impl<S: Bytes> WebSocket<S> {
         Ok(())
     }
 
-    fn is_used(&mut self) {
-        if let Some(silence) = &mut self.silence {
-            silence.since = Instant::now();
+    fn record_activity(&mut self) {
+        if let Some(keepalive) = &mut self.keepalive {
+            keepalive.since = Instant::now();
         }
     }
 }
@@ -382,10 +382,10 @@ impl<S: Bytes> AsyncRead for WebSocket<S> {
     ) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         loop {
-            this.poll_aside(cx)?;
+            this.poll_control_frames(cx)?;
             if !this.ready.is_empty() {
                 let stream = std::mem::take(&mut this.ready);
-                this.ready = give(buf, &stream);
+                this.ready = copy_into(buf, &stream);
                 return Poll::Ready(Ok(()));
             }
             match this.end {
@@ -400,11 +400,11 @@ impl<S: Bytes> AsyncRead for WebSocket<S> {
                 let mut raw = ReadBuf::new(&mut read[..]);
                 ready!(Pin::new(&mut this.socket).poll_read(cx, &mut raw))?;
                 let length = raw.filled().len();
-                this.is_used();
+                this.record_activity();
                 STREAM.with_borrow_mut(|stream| {
                     stream.clear();
                     this.receive(&mut read[..length], stream);
-                    this.ready = give(buf, stream);
+                    this.ready = copy_into(buf, stream);
                 });
                 Poll::Ready(io::Result::Ok(length))
             });
@@ -416,9 +416,9 @@ impl<S: Bytes> AsyncRead for WebSocket<S> {
 }
 
 /// Copies as much as fits into `buf`, and returns the rest.
-fn give(buf: &mut ReadBuf<'_>, stream: &[u8]) -> Vec<u8> {
-    let (given, left) = stream.split_at(stream.len().min(buf.remaining()));
-    buf.put_slice(given);
+fn copy_into(buf: &mut ReadBuf<'_>, stream: &[u8]) -> Vec<u8> {
+    let (copied, left) = stream.split_at(stream.len().min(buf.remaining()));
+    buf.put_slice(copied);
     left.to_vec()
 }
 
@@ -433,11 +433,11 @@ impl<S: Bytes> AsyncWrite for WebSocket<S> {
         if this.has_ended {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
-        let taken = &bytes[..bytes.len().min(PIECE_BYTES)];
-        this.is_used();
+        let taken = &bytes[..bytes.len().min(CHUNK_BYTES)];
+        this.record_activity();
         FRAMES.with_borrow_mut(|frames| {
             frames.clear();
-            this.put(taken, frames);
+            this.encode_frames(taken, frames);
             this.poll_frames(cx, frames)
         })?;
         Poll::Ready(Ok(taken.len()))

@@ -1,10 +1,10 @@
-//! The failed logins of one account or address within the window, and the pacing of additional attempts.
+//! A lane holds the recent failed logins of one account or address, and paces (delays) additional attempts.
 //!
-//! With only a limit, a forgotten device with an old password would use it up and lock the account's owner out. Failed attempts
-//! are therefore also paced. Such a device retries repeatedly, one connection at a time. After the first few failures, each
-//! client that failed is expected back for a while, and that many clients wait before their password is checked. If one more
-//! arrives, one of them is new, so they all proceed at once. An attacker with many connections can get around the pacing, but
-//! never the limit.
+//! With only a limit, a forgotten device with an old password would use it up and lock the account's owner out. Such a device
+//! retries repeatedly, one connection at a time. So after the first few failures, each client that failed is "expected back" for
+//! a while: one new attempt is assumed to be its retry, and must wait before its password is checked. If more attempts arrive
+//! than are expected, at least one is from another client, so they all proceed at once. An attacker with many connections can get
+//! around the pacing, but never the limit.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -38,30 +38,30 @@ impl Rate {
 /// A failed attempt.
 #[derive(Clone, Copy, Debug)]
 pub struct Wrong {
-    /// When it was made, or last came again.
+    /// When the attempt was made, or when its password was last repeated.
     pub at: Instant,
     /// Identifies the password or the attempt.
     pub mark: Mark,
-    /// How often the same password came again.
+    /// How often the same password was repeated.
     pub again: u32,
-    /// Where it first came from.
+    /// The address that first sent the password.
     pub address: IpAddr,
 }
 
 /// The recent failures of one account or address, and its attempts in progress.
 #[derive(Debug, Default)]
 pub struct Lane {
-    /// One for each password that was wrong, in the order of their times; never more than the limit.
+    /// One entry for each wrong password, oldest first. There are never more than the limit.
     wrong: VecDeque<Wrong>,
     /// For each client that failed and left, the time until which it is expected back.
     expected: Vec<Instant>,
     /// Attempts in progress.
-    pub under_way: u32,
+    pub in_progress: u32,
     /// How many of them wait for their password check.
     waiting: usize,
     arrivals: u64,
     /// Tickets up to this number need not wait.
-    let_in: u64,
+    admitted_up_to: u64,
 }
 
 /// The arrival number of a waiting attempt.
@@ -71,12 +71,12 @@ pub struct Ticket(u64);
 impl Lane {
     /// The time until the limit allows another failure; `None` if it does now.
     pub fn wait(&mut self, rate: Rate, now: Instant) -> Option<Duration> {
-        let is_over = |at: Instant| now.saturating_duration_since(at) >= rate.window;
-        while self.wrong.front().is_some_and(|first| is_over(first.at)) {
+        let is_expired = |at: Instant| now.saturating_duration_since(at) >= rate.window;
+        while self.wrong.front().is_some_and(|first| is_expired(first.at)) {
             self.wrong.pop_front();
         }
-        let above = self.wrong.len().checked_sub(rate.limit as usize)?;
-        let next = self.wrong.get(above).filter(|_| rate.limit != 0)?;
+        let excess = self.wrong.len().checked_sub(rate.limit as usize)?;
+        let next = self.wrong.get(excess).filter(|_| rate.limit != 0)?;
         Some(
             rate.window
                 .saturating_sub(now.saturating_duration_since(next.at)),
@@ -90,7 +90,7 @@ impl Lane {
 
     /// Whether nothing is left to remember.
     pub fn is_idle(&self) -> bool {
-        self.is_clean() && self.expected.is_empty() && self.under_way == 0
+        self.is_clean() && self.expected.is_empty() && self.in_progress == 0
     }
 
     /// The time of the last wrong attempt.
@@ -104,7 +104,7 @@ impl Lane {
         self.expected.retain(|until| *until > now);
         self.arrivals += 1;
         if self.waiting >= self.expected.len() {
-            self.let_in = self.arrivals;
+            self.admitted_up_to = self.arrivals;
             return None;
         }
         self.waiting += 1;
@@ -112,9 +112,9 @@ impl Lane {
     }
 
     /// Whether a waiting attempt may proceed.
-    pub fn may_go(&mut self, ticket: &Ticket, now: Instant) -> bool {
+    pub fn may_proceed(&mut self, ticket: &Ticket, now: Instant) -> bool {
         self.expected.retain(|until| *until > now);
-        ticket.0 <= self.let_in || self.expected.is_empty()
+        ticket.0 <= self.admitted_up_to || self.expected.is_empty()
     }
 
     /// Removes a waiting attempt that has proceeded or given up.
@@ -132,22 +132,22 @@ impl Lane {
         rate.expected_for(before)
     }
 
-    /// Counts a failure on another member. Duplicate reports count once.
+    /// Counts a failure that another cluster member has reported. Duplicate reports count once.
     pub fn learn(&mut self, wrong: Wrong, rate: Rate, now: Instant) {
         let same = |known: &Wrong| known.mark == wrong.mark;
-        if let Some(place) = self.wrong.iter().position(same) {
-            if self.wrong[place].again >= wrong.again {
+        if let Some(index) = self.wrong.iter().position(same) {
+            if self.wrong[index].again >= wrong.again {
                 return;
             }
-            self.wrong.remove(place);
+            self.wrong.remove(index);
         }
         if now.saturating_duration_since(wrong.at) < rate.window {
-            let place = self.wrong.partition_point(|known| known.at <= wrong.at);
-            self.wrong.insert(place, wrong);
+            let index = self.wrong.partition_point(|known| known.at <= wrong.at);
+            self.wrong.insert(index, wrong);
         }
         // Several members may have counted up to the limit before they heard of each other.
-        let above = self.wrong.len().saturating_sub(rate.limit as usize);
-        self.wrong.drain(..above);
+        let excess = self.wrong.len().saturating_sub(rate.limit as usize);
+        self.wrong.drain(..excess);
     }
 
     /// All wrong attempts that are remembered.
@@ -155,10 +155,10 @@ impl Lane {
         self.wrong.iter()
     }
 
-    /// Takes back a wrong attempt.
-    pub fn give_back(&mut self, mark: Mark) {
-        if let Some(place) = self.wrong.iter().rposition(|wrong| wrong.mark == mark) {
-            self.wrong.remove(place);
+    /// Removes the latest failure with this mark.
+    pub fn retract_failure(&mut self, mark: Mark) {
+        if let Some(index) = self.wrong.iter().rposition(|wrong| wrong.mark == mark) {
+            self.wrong.remove(index);
         }
     }
 
@@ -177,10 +177,10 @@ impl Lane {
         self.expected.push(until);
     }
 
-    /// Forgets the failures before a successful login at `then`.
-    pub fn forgive(&mut self, then: Instant) {
-        self.wrong.retain(|wrong| wrong.at > then);
+    /// Forgets the failures before a successful login at `login_time`.
+    pub fn clear_failures(&mut self, login_time: Instant) {
+        self.wrong.retain(|wrong| wrong.at > login_time);
         self.expected.clear();
-        self.let_in = self.arrivals;
+        self.admitted_up_to = self.arrivals;
     }
 }

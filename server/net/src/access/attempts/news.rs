@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::lane::{Lane, Mark, Wrong};
 use super::windows::MAX_ENTRIES;
-use super::{Attempt, AttemptLimits, Attempts, KNOWN_TIME, State};
+use super::{Attempt, AttemptLimits, Attempts, KNOWN_ADDRESS_TTL, State};
 
 /// The result of a login attempt. It is sent with its age in milliseconds, because members' clocks differ.
 #[derive(Debug, Serialize, Deserialize)]
@@ -18,14 +18,14 @@ pub struct News {
     at: Instant,
     account: String,
     address: IpAddr,
-    /// Whether the account had logged in from there before.
+    /// Whether the account had logged in from this address before.
     known: bool,
-    what: What,
+    what: Outcome,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum What {
+pub enum Outcome {
     /// The password was wrong, and has been repeated `again` times.
     Wrong { mark: Mark, again: u32 },
     /// The failure turned out to repeat another one, and no longer counts.
@@ -44,7 +44,7 @@ impl Attempts {
     }
 
     /// The mark of a failed attempt whose password is unknown, derived from its time.
-    pub(super) fn mark_of_try(&self, at: Instant) -> Mark {
+    pub(super) fn mark_of_attempt(&self, at: Instant) -> Mark {
         self.tries.hash_one(at)
     }
 
@@ -62,7 +62,7 @@ impl Attempts {
             account: account.clone(),
             address: *address,
             known: true,
-            what: What::LoggedIn,
+            what: Outcome::LoggedIn,
         });
         let lanes = state.accounts.lanes.iter();
         let wrong = lanes.flat_map(|((account, known), lane)| {
@@ -71,7 +71,7 @@ impl Attempts {
                 account: account.clone(),
                 address: wrong.address,
                 known: known.is_some(),
-                what: What::Wrong {
+                what: Outcome::Wrong {
                     mark: wrong.mark,
                     again: wrong.again,
                 },
@@ -88,12 +88,12 @@ impl Attempts {
             return;
         };
         let ago = Duration::from_millis(ago);
-        let Some(at) = now.checked_sub(ago).filter(|_| ago < KNOWN_TIME) else {
+        let Some(at) = now.checked_sub(ago).filter(|_| ago < KNOWN_ADDRESS_TTL) else {
             return;
         };
         let (address, known, what) = (news.address, news.known, news.what);
         let change = |lane: &mut Lane, limit| match what {
-            What::Wrong { mark, again } => {
+            Outcome::Wrong { mark, again } => {
                 let wrong = Wrong {
                     at,
                     mark,
@@ -102,17 +102,19 @@ impl Attempts {
                 };
                 lane.learn(wrong, limits.rate(limit), now);
             }
-            What::GivenBack { mark } => lane.give_back(mark),
-            What::LoggedIn => lane.forgive(at),
+            Outcome::GivenBack { mark } => lane.retract_failure(mark),
+            Outcome::LoggedIn => lane.clear_failures(at),
         };
         let (account, window) = ((news.account, known.then_some(address)), limits.window);
         let mut state = self.state.lock();
         let of_account = |lane: &mut Lane| change(lane, limits.per_account);
         state.accounts.change(&account, window, now, of_account);
         match what {
-            What::LoggedIn => state.known.restart((account.0, address), KNOWN_TIME, at),
+            Outcome::LoggedIn => state
+                .known
+                .restart((account.0, address), KNOWN_ADDRESS_TTL, at),
             // A repeated password does not count against the address again.
-            What::Wrong { again: 1.., .. } => {}
+            Outcome::Wrong { again: 1.., .. } => {}
             _ => {
                 let of_address = |lane: &mut Lane| change(lane, limits.per_address);
                 state
@@ -125,7 +127,7 @@ impl Attempts {
 
 impl State {
     /// Queues an attempt's result for the other members, if there are any.
-    pub(super) fn tell(&mut self, attempt: &Attempt, at: Instant, what: What) {
+    pub(super) fn share_result(&mut self, attempt: &Attempt, at: Instant, what: Outcome) {
         if let Some(news) = &mut self.news
             && news.len() < MAX_ENTRIES
         {

@@ -15,12 +15,12 @@ const LIMITS: AttemptLimits = AttemptLimits {
     account_at_once: 1_000,
 };
 const DAY: Duration = Duration::from_secs(24 * 3_600);
-/// About as the stream waits for a turn.
+/// These approximate the constants in `stream/check.rs`.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const TURN_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// The rules.
-enum Rules {
+/// The two ways of limiting attempts that are compared.
+enum Limiter {
     /// A limit in windows that begin with their first failure, and nothing else.
     Plain {
         start: Instant,
@@ -29,111 +29,114 @@ enum Rules {
     Paced(Arc<Attempts>),
 }
 
-impl Rules {
-    fn plain(now: Instant) -> Rules {
-        Rules::Plain {
+impl Limiter {
+    fn plain(now: Instant) -> Limiter {
+        Limiter::Plain {
             start: now,
             wrong: 0,
         }
     }
 
-    fn paced() -> Rules {
-        Rules::Paced(Arc::default())
+    fn paced() -> Limiter {
+        Limiter::Paced(Arc::default())
     }
 }
 
-/// Somebody with a password.
+/// A simulated client.
 #[derive(Clone)]
 struct Person {
     address: IpAddr,
-    is_right: bool,
-    /// Between an answer and the next attempt.
-    gap: Duration,
+    has_right_password: bool,
+    retry_delay: Duration,
     /// How long a client waits for an answer.
-    patience: Duration,
-    /// Mechanisms tried in one go, each with another password where somebody guesses.
-    walk: u32,
+    timeout: Duration,
+    /// The number of SASL mechanisms tried per connection. An attacker uses a different password with each.
+    mechanisms: u32,
 }
 
-enum Doing {
+enum ClientState {
     Away,
-    Waits(Attempt, Instant),
-    IsHeldBack(Attempt),
+    AwaitsTurn(Attempt, Instant),
+    AwaitsResponse(Attempt),
 }
 
-/// What became of a step: when the next comes, `None` after a login.
-type Next = Option<Duration>;
+/// The time until a client's next step, or `None` if it has logged in.
+type NextStepDelay = Option<Duration>;
 
 struct World {
-    rules: Rules,
-    /// Wrong passwords looked at.
+    limiter: Limiter,
+    /// The times at which wrong passwords were checked.
     tested: Vec<Instant>,
 }
 
 impl World {
-    fn step(&mut self, person: &Person, doing: &mut Doing, now: Instant) -> Next {
-        match &mut self.rules {
-            Rules::Plain { start, wrong } => {
+    fn step(&mut self, person: &Person, state: &mut ClientState, now: Instant) -> NextStepDelay {
+        match &mut self.limiter {
+            Limiter::Plain { start, wrong } => {
                 if now - *start >= LIMITS.window {
                     (*start, *wrong) = (now, 0);
                 }
                 let left = LIMITS.per_account - *wrong;
-                if left > 0 && person.is_right {
+                if left > 0 && person.has_right_password {
                     return None;
                 }
-                let tested = left.min(person.walk);
+                let tested = left.min(person.mechanisms);
                 *wrong += tested;
                 self.tested.extend((0..tested).map(|_| now));
-                Some(person.gap)
+                Some(person.retry_delay)
             }
-            Rules::Paced(attempts) => {
-                let (mut attempt, since) = match std::mem::replace(doing, Doing::Away) {
-                    Doing::Away => match attempts.begin("anna@x", person.address, &LIMITS, now) {
-                        Ok(attempt) => (attempt, now),
-                        Err(_) => return Some(person.gap),
-                    },
-                    Doing::Waits(attempt, since) => (attempt, since),
-                    Doing::IsHeldBack(attempt) => {
+            Limiter::Paced(attempts) => {
+                let (mut attempt, since) = match std::mem::replace(state, ClientState::Away) {
+                    ClientState::Away => {
+                        match attempts.begin("anna@x", person.address, &LIMITS, now) {
+                            Ok(attempt) => (attempt, now),
+                            Err(_) => return Some(person.retry_delay),
+                        }
+                    }
+                    ClientState::AwaitsTurn(attempt, since) => (attempt, since),
+                    ClientState::AwaitsResponse(attempt) => {
                         drop(attempt);
-                        return Some(person.gap);
+                        return Some(person.retry_delay);
                     }
                 };
                 if let Err(wait) = attempt.turn(now) {
-                    let left = person.patience.min(TURN_TIMEOUT).checked_sub(now - since);
+                    let left = person.timeout.min(TURN_TIMEOUT).checked_sub(now - since);
                     if left.is_none_or(|left| wait > left) {
-                        return Some(person.gap);
+                        return Some(person.retry_delay);
                     }
-                    *doing = Doing::Waits(attempt, since);
+                    *state = ClientState::AwaitsTurn(attempt, since);
                     return Some(POLL_INTERVAL);
                 }
-                if person.is_right && attempt.may_tell(now).is_ok() {
+                if person.has_right_password && attempt.may_reveal_result(now).is_ok() {
                     attempt.succeeded(now);
                     return None;
                 }
                 let mut pause = Duration::ZERO;
-                for _ in 0..person.walk {
+                for _ in 0..person.mechanisms {
                     if let Ok(held) = attempt.failed(None, now) {
                         self.tested.push(now);
                         pause += held;
                     }
                 }
-                *doing = Doing::IsHeldBack(attempt);
-                Some(pause.min(person.patience))
+                *state = ClientState::AwaitsResponse(attempt);
+                Some(pause.min(person.timeout))
             }
         }
     }
 
-    /// Lets time pass until somebody has logged in, or it is over; how long it took.
+    /// Runs the simulation until a client has logged in or `time` has passed. Returns the simulated duration.
     fn run(&mut self, people: &[(Person, Duration)], start: Instant, time: Duration) -> Duration {
-        let mut doing: Vec<Doing> = people.iter().map(|_| Doing::Away).collect();
+        let mut state: Vec<ClientState> = people.iter().map(|_| ClientState::Away).collect();
         let firsts = people.iter().enumerate();
-        let mut queue: BinaryHeap<_> = firsts.map(|(who, (_, at))| Reverse((*at, who))).collect();
-        while let Some(Reverse((at, who))) = queue.pop() {
+        let mut queue: BinaryHeap<_> = firsts
+            .map(|(index, (_, at))| Reverse((*at, index)))
+            .collect();
+        while let Some(Reverse((at, index))) = queue.pop() {
             if at >= time {
                 break;
             }
-            match self.step(&people[who].0, &mut doing[who], start + at) {
-                Some(wait) => queue.push(Reverse((at + wait, who))),
+            match self.step(&people[index].0, &mut state[index], start + at) {
+                Some(wait) => queue.push(Reverse((at + wait, index))),
                 None => return at,
             }
         }
@@ -154,9 +157,14 @@ fn address(number: u32) -> IpAddr {
     IpAddr::V4((0x0a00_0000 + number).into())
 }
 
-/// How long owners take to log in who come at different moments, with so many forgotten devices that try again
-/// after `gap`: mean, nine of ten, longest.
-fn owners_wait(rules: fn(Instant) -> Rules, devices: u32, gap: f64, patience: f64) -> [f64; 3] {
+/// The seconds that an account's owner needs to log in while forgotten devices retry with an old password. Returns the mean, the
+/// 90th percentile and the maximum over different arrival times.
+fn owners_wait(
+    limiter: fn(Instant) -> Limiter,
+    devices: u32,
+    retry_delay: f64,
+    timeout: f64,
+) -> [f64; 3] {
     const OWNERS: u32 = 10;
     let mut waits: Vec<f64> = Vec::new();
     for owner in 0..OWNERS {
@@ -164,30 +172,30 @@ fn owners_wait(rules: fn(Instant) -> Rules, devices: u32, gap: f64, patience: f6
         let device = |number: u32| {
             let device = Person {
                 address: address(1),
-                is_right: false,
-                // No two clocks are the same.
-                gap: seconds(gap * (0.95 + 0.05 * f64::from(number))),
-                patience: seconds(patience),
-                walk: 1,
+                has_right_password: false,
+                // The devices retry at slightly different intervals.
+                retry_delay: seconds(retry_delay * (0.95 + 0.05 * f64::from(number))),
+                timeout: seconds(timeout),
+                mechanisms: 1,
             };
             (device, seconds(1.7 * f64::from(number)))
         };
         let mut people: Vec<_> = (0..devices).map(device).collect();
-        let comes = seconds(150.0 + 47.0 * f64::from(owner));
+        let arrival = seconds(150.0 + 47.0 * f64::from(owner));
         let owner = Person {
             address: address(1 + owner % 2),
-            is_right: true,
-            gap: seconds(1.0),
-            patience: seconds(10.0),
-            walk: 1,
+            has_right_password: true,
+            retry_delay: seconds(1.0),
+            timeout: seconds(10.0),
+            mechanisms: 1,
         };
-        people.push((owner, comes));
+        people.push((owner, arrival));
         let mut world = World {
-            rules: rules(start),
+            limiter: limiter(start),
             tested: Vec::new(),
         };
-        let in_at = world.run(&people, start, comes + seconds(600.0));
-        waits.push((in_at - comes).as_secs_f64());
+        let login_time = world.run(&people, start, arrival + seconds(600.0));
+        waits.push((login_time - arrival).as_secs_f64());
     }
     waits.sort_by(f64::total_cmp);
     let mean = waits.iter().sum::<f64>() / f64::from(OWNERS);
@@ -201,15 +209,17 @@ fn owners_get_in_beside_forgotten_devices() {
     );
     let mut sums = [[0.0; 2]; 3];
     for devices in 1..=3 {
-        for gap in [1.0, 5.0, 15.0, 30.0] {
-            for patience in [5.0, 60.0] {
-                let plain = owners_wait(Rules::plain, devices, gap, patience);
-                let paced = owners_wait(|_| Rules::paced(), devices, gap, patience);
-                println!("{devices}, {gap}, {patience}: plain {plain:.1?}, paced {paced:.1?}");
+        for retry_delay in [1.0, 5.0, 15.0, 30.0] {
+            for timeout in [5.0, 60.0] {
+                let plain = owners_wait(Limiter::plain, devices, retry_delay, timeout);
+                let paced = owners_wait(|_| Limiter::paced(), devices, retry_delay, timeout);
+                println!(
+                    "{devices}, {retry_delay}, {timeout}: plain {plain:.1?}, paced {paced:.1?}"
+                );
                 if devices == 1 {
                     assert!(
                         paced[2] <= 20.0,
-                        "gap {gap}, patience {patience}: {paced:?}"
+                        "gap {retry_delay}, patience {timeout}: {paced:?}"
                     );
                 }
                 let [all_plain, all_paced] = &mut sums[devices as usize - 1];
@@ -219,14 +229,14 @@ fn owners_get_in_beside_forgotten_devices() {
         }
     }
     println!("means: {sums:.1?}");
-    for ([plain, paced], most) in sums.into_iter().zip([3.0, 8.0, 25.0]) {
-        assert!(paced < most && paced < plain / 4.0, "{sums:?}");
+    for ([plain, paced], max_seconds) in sums.into_iter().zip([3.0, 8.0, 25.0]) {
+        assert!(paced < max_seconds && paced < plain / 4.0, "{sums:?}");
     }
 }
 
 #[test]
 fn guessers_learn_no_more_than_from_a_plain_limit() {
-    for (connections, addresses, walk, gap) in [
+    for (connections, addresses, mechanisms, retry_delay) in [
         (1, 1, 1, 1.0),
         (1, 1, 7, 1.0),
         (2, 1, 1, 5.0),
@@ -238,36 +248,38 @@ fn guessers_learn_no_more_than_from_a_plain_limit() {
         let guesser = |number: u32| {
             let guesser = Person {
                 address: address(number % addresses),
-                is_right: false,
-                gap: seconds(gap),
-                patience: seconds(30.0),
-                walk,
+                has_right_password: false,
+                retry_delay: seconds(retry_delay),
+                timeout: seconds(30.0),
+                mechanisms,
             };
             (
                 guesser,
-                seconds(gap * f64::from(number) / f64::from(connections)),
+                seconds(retry_delay * f64::from(number) / f64::from(connections)),
             )
         };
         let people: Vec<_> = (0..connections).map(guesser).collect();
-        let both: [fn(Instant) -> Rules; 2] = [Rules::plain, |_| Rules::paced()];
-        let tested = both.map(|rules| {
+        let both: [fn(Instant) -> Limiter; 2] = [Limiter::plain, |_| Limiter::paced()];
+        let tested = both.map(|limiter| {
             let start = Instant::now();
             let mut world = World {
-                rules: rules(start),
+                limiter: limiter(start),
                 tested: Vec::new(),
             };
             world.run(&people, start, DAY);
-            let most = world
+            let is_within_limit = world
                 .tested
                 .windows(21)
                 .all(|w| w[20] - w[0] >= LIMITS.window);
             (
                 world.tested_within(start, LIMITS.window),
                 world.tested.len(),
-                most,
+                is_within_limit,
             )
         });
-        println!("{connections} connections, {addresses} addresses, {walk} a walk: {tested:?}");
+        println!(
+            "{connections} connections, {addresses} addresses, {mechanisms} a walk: {tested:?}"
+        );
         let [plain, paced] = tested;
         assert!(paced.0 <= plain.0 && paced.1 <= plain.1, "{tested:?}");
         assert!(paced.2, "never more than the limit in any window");

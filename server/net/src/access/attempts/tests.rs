@@ -10,10 +10,10 @@ pub(super) const LIMITS: AttemptLimits = AttemptLimits {
     account_at_once: 10,
 };
 
-pub(super) const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1));
-pub(super) const THERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 2));
+pub(super) const IP_A: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1));
+pub(super) const IP_B: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 2));
 
-/// Whether a password would be looked at.
+/// Starts an attempt. Returns the time to wait if its password cannot be checked now.
 fn tries(
     attempts: &Arc<Attempts>,
     account: &str,
@@ -25,8 +25,8 @@ fn tries(
 
 fn fails(attempts: &Arc<Attempts>, account: &str, from: IpAddr, now: Instant) {
     let attempt = attempts.begin(account, from, &LIMITS, now);
-    let told = attempt.expect("allowed").failed(None, now);
-    told.expect("not held back");
+    let outcome = attempt.expect("allowed").failed(None, now);
+    outcome.expect("not held back");
 }
 
 fn logs_in(attempts: &Arc<Attempts>, account: &str, from: IpAddr, now: Instant) {
@@ -39,46 +39,46 @@ fn tries_are_limited_per_account_and_per_address() {
     let attempts = Arc::new(Attempts::default());
     let start = Instant::now();
     for second in 0..3 {
-        fails(&attempts, "a@x", HERE, start + Duration::from_secs(second));
+        fails(&attempts, "a@x", IP_A, start + Duration::from_secs(second));
     }
     let later = start + Duration::from_secs(100);
     let wait = Err(Duration::from_secs(200));
-    assert_eq!(tries(&attempts, "a@x", THERE, later), wait, "from anywhere");
+    assert_eq!(tries(&attempts, "a@x", IP_B, later), wait, "from anywhere");
     for _ in 0..2 {
-        fails(&attempts, "b@x", HERE, later);
+        fails(&attempts, "b@x", IP_A, later);
     }
     assert_eq!(
-        tries(&attempts, "c@x", HERE, later),
+        tries(&attempts, "c@x", IP_A, later),
         wait,
         "the address is full"
     );
-    assert_eq!(tries(&attempts, "c@x", THERE, later), Ok(()));
-    let over = start + Duration::from_secs(300);
-    assert_eq!(tries(&attempts, "a@x", HERE, over), Ok(()));
+    assert_eq!(tries(&attempts, "c@x", IP_B, later), Ok(()));
+    let after_window = start + Duration::from_secs(300);
+    assert_eq!(tries(&attempts, "a@x", IP_A, after_window), Ok(()));
 }
 
 #[test]
-fn many_tries_at_once_tell_no_more_than_one_after_another() {
+fn concurrent_attempts_reveal_no_more_than_sequential_ones() {
     let attempts = Arc::new(Attempts::default());
     let now = Instant::now();
-    let begin = || attempts.begin("a@x", HERE, &LIMITS, now);
-    let parked: Vec<Attempt> = (0..8).map(|_| begin().expect("allowed")).collect();
+    let begin = || attempts.begin("a@x", IP_A, &LIMITS, now);
+    let pending: Vec<Attempt> = (0..8).map(|_| begin().expect("allowed")).collect();
     let right = begin().expect("allowed");
-    assert_eq!(right.may_tell(now), Ok(()));
-    let told = parked.into_iter().map(|mut wrong| wrong.failed(None, now));
-    let told: Vec<_> = told.collect();
-    let (told, held_back) = told.split_at(3);
-    assert_eq!(told, [Ok(Duration::ZERO); 3], "as many as there may be");
+    assert_eq!(right.may_reveal_result(now), Ok(()));
+    let outcome = pending.into_iter().map(|mut wrong| wrong.failed(None, now));
+    let outcome: Vec<_> = outcome.collect();
+    let (outcome, held_back) = outcome.split_at(3);
+    assert_eq!(outcome, [Ok(Duration::ZERO); 3], "as many as there may be");
     assert_eq!(held_back, [Err(LIMITS.window); 5]);
     assert_eq!(
-        right.may_tell(now),
+        right.may_reveal_result(now),
         Err(LIMITS.window),
         "nor that one is right"
     );
     drop(right);
-    assert_eq!(tries(&attempts, "a@x", HERE, now), Err(LIMITS.window));
+    assert_eq!(tries(&attempts, "a@x", IP_A, now), Err(LIMITS.window));
     assert_eq!(
-        tries(&attempts, "b@x", HERE, now),
+        tries(&attempts, "b@x", IP_A, now),
         Ok(()),
         "what is held back is not counted"
     );
@@ -88,88 +88,92 @@ fn many_tries_at_once_tell_no_more_than_one_after_another() {
 fn many_logins_at_once_are_not_failures() {
     let attempts = Arc::new(Attempts::default());
     let now = Instant::now();
-    let begin = || attempts.begin("a@x", HERE, &LIMITS, now);
-    let parked: Vec<Attempt> = (0..10).map(|_| begin().expect("allowed")).collect();
-    assert_eq!(begin().map(drop), Err(SOON), "too many for one account");
-    let one_by_one = |number| attempts.begin(&format!("{number}@x"), HERE, &LIMITS, now);
-    let others: Vec<_> = (10..ADDRESS_AT_ONCE).map(one_by_one).collect();
+    let begin = || attempts.begin("a@x", IP_A, &LIMITS, now);
+    let pending: Vec<Attempt> = (0..10).map(|_| begin().expect("allowed")).collect();
+    assert_eq!(
+        begin().map(drop),
+        Err(RETRY_DELAY),
+        "too many for one account"
+    );
+    let one_by_one = |number| attempts.begin(&format!("{number}@x"), IP_A, &LIMITS, now);
+    let others: Vec<_> = (10..MAX_CONCURRENT_PER_ADDRESS).map(one_by_one).collect();
     assert!(others.iter().all(Result::is_ok));
     assert_eq!(
-        tries(&attempts, "b@x", HERE, now),
-        Err(SOON),
+        tries(&attempts, "b@x", IP_A, now),
+        Err(RETRY_DELAY),
         "too many from one address"
     );
-    assert_eq!(tries(&attempts, "b@x", THERE, now), Ok(()));
-    drop((parked, others));
-    assert_eq!(tries(&attempts, "a@x", HERE, now), Ok(()));
+    assert_eq!(tries(&attempts, "b@x", IP_B, now), Ok(()));
+    drop((pending, others));
+    assert_eq!(tries(&attempts, "a@x", IP_A, now), Ok(()));
     let state = attempts.state.lock();
     assert!(state.accounts.lanes.is_empty() && state.addresses.lanes.is_empty());
 }
 
 #[test]
-fn strangers_do_not_keep_an_account_out_where_it_has_logged_in() {
+fn failures_from_elsewhere_do_not_lock_out_a_known_address() {
     let attempts = Arc::new(Attempts::default());
     let now = Instant::now();
-    logs_in(&attempts, "a@x", HERE, now);
+    logs_in(&attempts, "a@x", IP_A, now);
     for _ in 0..3 {
-        fails(&attempts, "a@x", THERE, now);
+        fails(&attempts, "a@x", IP_B, now);
     }
-    assert_eq!(tries(&attempts, "a@x", THERE, now), Err(LIMITS.window));
-    assert_eq!(tries(&attempts, "a@x", HERE, now), Ok(()));
+    assert_eq!(tries(&attempts, "a@x", IP_B, now), Err(LIMITS.window));
+    assert_eq!(tries(&attempts, "a@x", IP_A, now), Ok(()));
     for _ in 0..3 {
-        fails(&attempts, "a@x", HERE, now);
+        fails(&attempts, "a@x", IP_A, now);
     }
-    assert_eq!(tries(&attempts, "a@x", HERE, now), Err(LIMITS.window));
+    assert_eq!(tries(&attempts, "a@x", IP_A, now), Err(LIMITS.window));
 }
 
 #[test]
 fn success_forgets_the_account_and_logins_are_limited_too() {
     let attempts = Arc::new(Attempts::default());
     let now = Instant::now();
-    fails(&attempts, "a@x", HERE, now);
-    fails(&attempts, "a@x", HERE, now);
-    logs_in(&attempts, "a@x", HERE, now);
-    fails(&attempts, "a@x", HERE, now);
-    assert_eq!(tries(&attempts, "a@x", HERE, now), Ok(()));
-    logs_in(&attempts, "a@x", HERE, now);
-    assert_eq!(tries(&attempts, "a@x", HERE, now), Err(MINUTE));
+    fails(&attempts, "a@x", IP_A, now);
+    fails(&attempts, "a@x", IP_A, now);
+    logs_in(&attempts, "a@x", IP_A, now);
+    fails(&attempts, "a@x", IP_A, now);
+    assert_eq!(tries(&attempts, "a@x", IP_A, now), Ok(()));
+    logs_in(&attempts, "a@x", IP_A, now);
+    assert_eq!(tries(&attempts, "a@x", IP_A, now), Err(MINUTE));
     let none = AttemptLimits {
         per_account: 0,
         per_address: 0,
         logins_per_minute: 0,
         ..LIMITS
     };
-    assert!(attempts.begin("a@x", HERE, &none, now).is_ok());
+    assert!(attempts.begin("a@x", IP_A, &none, now).is_ok());
 }
 
 #[test]
-fn an_account_is_past_the_limit_of_an_address_that_knows_it() {
+fn a_known_account_without_failures_is_exempt_from_the_address_limit() {
     let attempts = Arc::new(Attempts::default());
     let now = Instant::now();
     for account in ["a@x", "b@x", "c@x", "d@x"] {
-        logs_in(&attempts, account, HERE, now);
+        logs_in(&attempts, account, IP_A, now);
     }
     for stranger in 0..5 {
-        fails(&attempts, &format!("{stranger}@x"), HERE, now);
+        fails(&attempts, &format!("{stranger}@x"), IP_A, now);
     }
-    assert_eq!(tries(&attempts, "new@x", HERE, now), Err(LIMITS.window));
-    assert_eq!(tries(&attempts, "a@x", HERE, now), Ok(()), "past strangers");
+    assert_eq!(tries(&attempts, "new@x", IP_A, now), Err(LIMITS.window));
+    assert_eq!(tries(&attempts, "a@x", IP_A, now), Ok(()), "past strangers");
     for account in ["a@x", "a@x", "b@x", "b@x", "c@x"] {
-        fails(&attempts, account, HERE, now);
+        fails(&attempts, account, IP_A, now);
     }
     assert_eq!(
-        tries(&attempts, "d@x", HERE, now),
+        tries(&attempts, "d@x", IP_A, now),
         Ok(()),
         "past the others"
     );
-    assert_eq!(tries(&attempts, "a@x", HERE, now), Err(LIMITS.window));
+    assert_eq!(tries(&attempts, "a@x", IP_A, now), Err(LIMITS.window));
 }
 
 #[test]
-fn a_password_that_was_wrong_takes_one_place() {
+fn a_repeated_wrong_password_counts_once() {
     let attempts = Arc::new(Attempts::default());
     let now = Instant::now();
-    let begin = || attempts.begin("a@x", HERE, &LIMITS, now).expect("allowed");
+    let begin = || attempts.begin("a@x", IP_A, &LIMITS, now).expect("allowed");
     let (old, other) = (
         attempts.mark(b"salt", &"old"),
         attempts.mark(b"salt", &"other"),
@@ -185,22 +189,22 @@ fn a_password_that_was_wrong_takes_one_place() {
         assert_eq!(begin().again(old, now), Some(Duration::from_secs(seconds)));
     }
     assert_eq!(begin().again(other, now), None);
-    assert_eq!(tries(&attempts, "a@x", HERE, now), Ok(()));
-    // A walk: two proofs nobody can tell apart, then the password that made them.
-    let mut walk = begin();
+    assert_eq!(tries(&attempts, "a@x", IP_A, now), Ok(()));
+    // One round of mechanisms: two SCRAM proofs fail, and are retracted when PLAIN reveals that they had the same password.
+    let mut round = begin();
     for _ in 0..2 {
-        walk.failed(None, now).expect("counted");
+        round.failed(None, now).expect("counted");
     }
-    assert_eq!(tries(&attempts, "a@x", HERE, now), Err(LIMITS.window));
+    assert_eq!(tries(&attempts, "a@x", IP_A, now), Err(LIMITS.window));
     for _ in 0..2 {
-        walk.give_back(now);
+        round.retract_failure(now);
     }
-    drop(walk);
-    assert_eq!(tries(&attempts, "a@x", HERE, now), Ok(()));
+    drop(round);
+    assert_eq!(tries(&attempts, "a@x", IP_A, now), Ok(()));
 }
 
 #[test]
-fn who_tries_again_and_again_is_known_by_account_and_address() {
+fn repeated_failures_are_reported_by_account_and_address() {
     let attempts = Arc::new(Attempts::default());
     let limits = AttemptLimits {
         per_account: 0,
@@ -211,15 +215,15 @@ fn who_tries_again_and_again_is_known_by_account_and_address() {
     let at = |minutes: u64| start + MINUTE * u32::try_from(minutes).expect("few");
     for minute in 0..10 {
         assert!(attempts.stubborn(at(minute)).is_empty(), "people mistype");
-        let attempt = attempts.begin("a@x", HERE, &limits, at(minute));
-        let mut walk = attempt.expect("allowed");
+        let attempt = attempts.begin("a@x", IP_A, &limits, at(minute));
+        let mut round = attempt.expect("allowed");
         for _ in 0..3 {
-            walk.failed(None, at(minute)).expect("counted");
+            round.failed(None, at(minute)).expect("counted");
         }
     }
     let found = Stubborn {
         account: "a@x".to_owned(),
-        address: HERE,
+        address: IP_A,
         tries: 10,
     };
     assert_eq!(attempts.stubborn(at(10)), [found]);

@@ -23,7 +23,7 @@ impl<K> Default for Windows<K> {
 }
 
 impl<K: Eq + Hash> Windows<K> {
-    /// How long until the window ends, where the limit is reached. A limit of 0 is none.
+    /// The time until the key's window ends, if its count has reached `limit`. A limit of 0 means no limit.
     pub fn wait<Q>(&self, key: &Q, limit: u32, window: Duration, now: Instant) -> Option<Duration>
     where
         K: Borrow<Q>,
@@ -34,10 +34,10 @@ impl<K: Eq + Hash> Windows<K> {
         (limit != 0 && *count >= limit && !left.is_zero()).then_some(left)
     }
 
-    /// Counts one event; how many there are in the window now.
+    /// Counts one event, and returns the number of events in the key's window.
     pub fn count(&mut self, key: K, window: Duration, now: Instant) -> u32 {
         if self.entries.len() >= MAX_ENTRIES && !self.entries.contains_key(&key) {
-            self.forget(window, now);
+            self.evict(window, now);
         }
         let entry = self.entries.entry(key).or_insert((now, 0));
         if now.saturating_duration_since(entry.0) >= window {
@@ -47,10 +47,10 @@ impl<K: Eq + Hash> Windows<K> {
         entry.1
     }
 
-    /// The window begins then with one event, whatever was counted before.
-    pub fn restart(&mut self, key: K, window: Duration, then: Instant) {
+    /// Resets the key's count to one, in a window that starts at `started`, unless its current window started later.
+    pub fn restart(&mut self, key: K, window: Duration, started: Instant) {
         let last = self.entries.remove(&key);
-        let last = last.map_or(then, |(start, _)| start.max(then));
+        let last = last.map_or(started, |(start, _)| start.max(started));
         self.count(key, window, last);
     }
 
@@ -68,13 +68,13 @@ impl<K: Eq + Hash> Windows<K> {
     ) -> impl Iterator<Item = (&K, u32)> {
         let entries = self.entries.iter();
         entries.filter_map(move |(key, (start, counted))| {
-            let is_open = now.saturating_duration_since(*start) < window;
-            (is_open && *counted >= count).then_some((key, *counted))
+            let is_unexpired = now.saturating_duration_since(*start) < window;
+            (is_unexpired && *counted >= count).then_some((key, *counted))
         })
     }
 
     /// Drops expired entries, and the older half if that frees too few.
-    fn forget(&mut self, window: Duration, now: Instant) {
+    fn evict(&mut self, window: Duration, now: Instant) {
         self.entries
             .retain(|_, (start, _)| now.saturating_duration_since(*start) < window);
         if self.entries.len() > MAX_ENTRIES / 2 {

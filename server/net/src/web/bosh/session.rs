@@ -17,12 +17,12 @@ use tokio::sync::oneshot;
 
 /// The maximum concurrent requests of a client: one that is held, and one with new data.
 pub const REQUESTS: usize = 2;
-/// Answers that are kept for clients which have missed them.
-const ANSWERS: usize = REQUESTS + 1;
+/// The number of responses that are cached for a client that repeats a request.
+const CACHED_RESPONSES: usize = REQUESTS + 1;
 /// The limits for output that the client has not fetched, and for input that the server has not read.
-const WAITING_BYTES: usize = 64 * 1024;
-const UNREAD_BYTES: usize = 1024 * 1024;
-/// How long a client may have no request under way.
+const MAX_UNFETCHED_BYTES: usize = 64 * 1024;
+const MAX_UNREAD_BYTES: usize = 1024 * 1024;
+/// How long a client may go without an open request.
 pub const INACTIVITY: Duration = Duration::from_secs(60);
 /// The maximum inactivity if the client has requested a pause.
 pub const PAUSE: Duration = Duration::from_secs(120);
@@ -41,14 +41,15 @@ struct State {
     incoming: VecDeque<u8>,
     reader: Option<Waker>,
     /// The client timed out or violated the protocol, and gets no more output.
-    is_left: bool,
+    is_abandoned: bool,
 
     outgoing: Outgoing,
     header: StreamHeader,
-    /// Output for the client. The first `whole` bytes are complete elements.
+    /// Output for the client. The first `complete_bytes` bytes are complete elements.
     elements: Vec<u8>,
-    whole: usize,
-    /// The bytes taken since the write that completed the oldest of these elements, including that write.
+    complete_bytes: usize,
+    /// The bytes that the server has written since the oldest unfetched element was completed, including the write that completed
+    /// it.
     unfetched: usize,
     writer: Option<Waker>,
     /// The stream has ended, and how.
@@ -56,37 +57,37 @@ struct State {
 
     /// The number of the next request.
     next: u64,
-    /// Requests that came before their turn.
-    early: BTreeMap<u64, (Request, oneshot::Sender<Bytes>)>,
+    /// Requests that arrived before one with a lower number.
+    out_of_order: BTreeMap<u64, (Request, oneshot::Sender<Bytes>)>,
     /// Requests that wait for their answers, the oldest first.
     held: VecDeque<(u64, oneshot::Sender<Bytes>)>,
     answers: VecDeque<(u64, Bytes)>,
-    used: Instant,
+    last_activity: Instant,
     max_inactivity: Duration,
     is_paused: bool,
 }
 
 impl Session {
-    /// A session that begins with this request, which is still to be [asked](Session::ask).
+    /// Creates a session from its first request. The caller must still pass that request to [`Session::ask`].
     pub fn new(created: Created, first: &Request) -> Arc<Session> {
         Arc::new(Session(Mutex::new(State {
             created,
             has_responded: false,
             incoming: VecDeque::new(),
             reader: None,
-            is_left: false,
+            is_abandoned: false,
             outgoing: Outgoing::default(),
             header: StreamHeader::default(),
             elements: Vec::new(),
-            whole: 0,
+            complete_bytes: 0,
             unfetched: 0,
             writer: None,
             end: None,
             next: first.number,
-            early: BTreeMap::new(),
+            out_of_order: BTreeMap::new(),
             held: VecDeque::new(),
             answers: VecDeque::new(),
-            used: Instant::now(),
+            last_activity: Instant::now(),
             max_inactivity: INACTIVITY,
             is_paused: false,
         })))
@@ -109,21 +110,21 @@ impl Session {
         waiting.await.unwrap_or_else(|_| repeated())
     }
 
-    /// Returns once the client has been away for too long, with the session ended.
+    /// Waits until the client has been inactive for too long, then ends the session.
     pub async fn watch(&self) {
         loop {
             let left = {
                 let mut state = self.0.lock();
-                let is_here = state.held.iter().any(|(_, answer)| !answer.is_closed());
-                let away = state.used.elapsed();
-                if !is_here && away >= state.max_inactivity {
+                let has_open_request = state.held.iter().any(|(_, answer)| !answer.is_closed());
+                let idle_time = state.last_activity.elapsed();
+                if !has_open_request && idle_time >= state.max_inactivity {
                     state.finish(Termination::StreamLost);
                     return;
                 }
-                if is_here {
+                if has_open_request {
                     state.max_inactivity
                 } else {
-                    state.max_inactivity - away
+                    state.max_inactivity - idle_time
                 }
             };
             tokio::time::sleep(left).await;
@@ -138,7 +139,7 @@ fn repeated() -> Bytes {
 
 impl State {
     fn take(&mut self, request: Request, answer: oneshot::Sender<Bytes>) {
-        self.used = Instant::now();
+        self.last_activity = Instant::now();
         let number = request.number;
         if number < self.next {
             return self.repeat(number, answer);
@@ -148,8 +149,8 @@ impl State {
             let _ = answer.send(bosh::answer(None, self.end, b"").into());
             return;
         }
-        self.early.insert(number, (request, answer));
-        while let Some((request, answer)) = self.early.remove(&self.next) {
+        self.out_of_order.insert(number, (request, answer));
+        while let Some((request, answer)) = self.out_of_order.remove(&self.next) {
             let number = self.next;
             self.next += 1;
             self.max_inactivity = request
@@ -161,15 +162,15 @@ impl State {
             if self.is_paused {
                 self.expire(number);
             }
-            if self.incoming.len() > UNREAD_BYTES {
+            if self.incoming.len() > MAX_UNREAD_BYTES {
                 self.finish(Termination::PolicyViolation);
             }
         }
         self.wake();
-        self.settle();
+        self.answer_ready_requests();
     }
 
-    /// A request that came before: the client has missed the answer, or its connection broke before that.
+    /// Handles a repeated request, whose response the client has not received.
     fn repeat(&mut self, number: u64, answer: oneshot::Sender<Bytes>) {
         let mut held = self.held.iter_mut();
         if let Some((_, waiting)) = held.find(|(held, _)| *held == number) {
@@ -177,11 +178,11 @@ impl State {
             return;
         }
         let mut answers = self.answers.iter();
-        let kept = answers.find(|(kept, _)| *kept == number);
-        let kept = kept.map(|(_, kept)| kept.clone());
+        let cached = answers.find(|(cached, _)| *cached == number);
+        let cached = cached.map(|(_, cached)| cached.clone());
         // The client may have disconnected.
-        let _ =
-            answer.send(kept.unwrap_or_else(|| {
+        let _ = answer
+            .send(cached.unwrap_or_else(|| {
                 bosh::answer(None, Some(Termination::ItemNotFound), b"").into()
             }));
     }
@@ -189,10 +190,10 @@ impl State {
     /// Ends the session after a client's error or timeout.
     fn finish(&mut self, end: Termination) {
         self.end.get_or_insert(end);
-        self.is_left = true;
-        self.early.clear();
+        self.is_abandoned = true;
+        self.out_of_order.clear();
         self.wake();
-        self.settle();
+        self.answer_ready_requests();
     }
 
     fn wake(&mut self) {
@@ -205,11 +206,11 @@ impl State {
     }
 
     /// Answers held requests if there is output, if the stream has ended, or if more are held than the client's `hold`.
-    fn settle(&mut self) {
+    fn answer_ready_requests(&mut self) {
         while !self.held.is_empty() {
             let is_read = self.incoming.is_empty();
             let is_full = self.has_responded && is_read && self.held.len() > self.created.hold;
-            if self.whole == 0 && self.end.is_none() && !is_full {
+            if self.complete_bytes == 0 && self.end.is_none() && !is_full {
                 return;
             }
             self.answer();
@@ -222,20 +223,20 @@ impl State {
             return;
         };
         // The response to a pause request is empty (XEP-0124 §10).
-        let given = if self.is_paused && self.held.is_empty() {
+        let byte_count = if self.is_paused && self.held.is_empty() {
             0
         } else {
-            std::mem::take(&mut self.whole)
+            std::mem::take(&mut self.complete_bytes)
         };
-        let elements: Vec<u8> = self.elements.drain(..given).collect();
+        let elements: Vec<u8> = self.elements.drain(..byte_count).collect();
         let created = (!self.has_responded).then_some((&self.created, &self.header));
         let answer = Bytes::from(bosh::answer(created, self.end, &elements));
         self.has_responded = true;
         self.answers.push_back((number, answer.clone()));
-        if self.answers.len() > ANSWERS {
+        if self.answers.len() > CACHED_RESPONSES {
             self.answers.pop_front();
         }
-        self.used = Instant::now();
+        self.last_activity = Instant::now();
         // A client that has disconnected repeats the request.
         let _ = waiting.send(answer);
         self.wake();
@@ -249,7 +250,7 @@ impl State {
     }
 }
 
-/// The side of the session that the server speaks XMPP with.
+/// The session as a byte stream, on which the server reads and writes XMPP.
 #[derive(Debug)]
 pub struct Stream(pub Arc<Session>);
 
@@ -267,7 +268,7 @@ impl AsyncRead for Stream {
             state.incoming.drain(..length);
             if state.incoming.is_empty() {
                 state.incoming = VecDeque::new();
-                state.settle();
+                state.answer_ready_requests();
             }
         } else if state.end.is_none() {
             state.reader = Some(cx.waker().clone());
@@ -287,17 +288,17 @@ impl AsyncWrite for Stream {
         if state.end.is_some() {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
-        if state.whole == 0 {
+        if state.complete_bytes == 0 {
             state.unfetched = 0;
         }
         // A session counts a message as written once enough bytes have been taken after it (`Transport::unconfirmed_bytes`).
-        if state.unfetched >= WAITING_BYTES {
+        if state.unfetched >= MAX_UNFETCHED_BYTES {
             state.writer = Some(cx.waker().clone());
             return Poll::Pending;
         }
-        let bytes = &bytes[..bytes.len().min(WAITING_BYTES)];
+        let bytes = &bytes[..bytes.len().min(MAX_UNFETCHED_BYTES)];
         state.unfetched += bytes.len();
-        let (elements, whole) = (&mut state.elements, &mut state.whole);
+        let (elements, complete_bytes) = (&mut state.elements, &mut state.complete_bytes);
         let (header, end) = (&mut state.header, &mut state.end);
         state.outgoing.cut(bytes, |written| match written {
             Written::Open(open) => *header = open,
@@ -314,7 +315,7 @@ impl AsyncWrite for Stream {
                     elements.extend_from_slice(part);
                 }
                 if ends {
-                    *whole = elements.len();
+                    *complete_bytes = elements.len();
                 }
             }
             // Responses already serve as keepalives.
@@ -323,16 +324,16 @@ impl AsyncWrite for Stream {
                 end.get_or_insert(Termination::Closed);
             }
         });
-        state.settle();
+        state.answer_ready_requests();
         Poll::Ready(Ok(bytes.len()))
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let mut state = self.0.0.lock();
-        if state.whole == 0 {
+        if state.complete_bytes == 0 {
             return Poll::Ready(Ok(()));
         }
-        if state.is_left {
+        if state.is_abandoned {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
         state.writer = Some(cx.waker().clone());
@@ -342,7 +343,7 @@ impl AsyncWrite for Stream {
     fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         let mut state = self.0.0.lock();
         state.end.get_or_insert(Termination::StreamLost);
-        state.settle();
+        state.answer_ready_requests();
         Poll::Ready(Ok(()))
     }
 }
@@ -351,7 +352,7 @@ impl Drop for Stream {
     fn drop(&mut self) {
         let mut state = self.0.0.lock();
         state.end.get_or_insert(Termination::StreamLost);
-        state.settle();
+        state.answer_ready_requests();
     }
 }
 
@@ -374,7 +375,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn little_is_taken_after_a_stanza_that_the_client_has_not_fetched() {
+    async fn writes_block_soon_after_an_unfetched_stanza() {
         let created = Created {
             session: "name".to_owned(),
             wait: 60,
@@ -385,7 +386,7 @@ mod tests {
         };
         let session = Session::new(created, &request(1));
         let mut stream = Stream(session.clone());
-        let text = "a".repeat(5 * WAITING_BYTES);
+        let text = "a".repeat(5 * MAX_UNFETCHED_BYTES);
         let output = format!("<message id='small'/><message><body>{text}</body></message>");
         let mut left = output.as_bytes();
         let mut write_until_pending = || {
@@ -397,7 +398,7 @@ mod tests {
             output.len() - left.len()
         };
 
-        assert!(write_until_pending() <= 2 * WAITING_BYTES);
+        assert!(write_until_pending() <= 2 * MAX_UNFETCHED_BYTES);
         let first = session.ask(request(1)).await;
         assert!(String::from_utf8_lossy(&first).contains("id='small'"));
 

@@ -42,7 +42,7 @@ pub enum Event<'a> {
     },
     Ping(&'a [u8]),
     Pong,
-    /// With its code and reason as they came.
+    /// The close frame's payload: its code and its reason.
     Close(&'a [u8]),
 }
 
@@ -57,7 +57,7 @@ pub struct Reader {
     /// The part of a control frame's payload received so far.
     control: Vec<u8>,
     /// Whether a message has begun and not ended.
-    within: bool,
+    is_in_message: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -66,16 +66,16 @@ struct Frame {
     is_last: bool,
     mask: [u8; 4],
     /// Bytes of its payload that are read.
-    at: u64,
+    offset: u64,
     length: u64,
 }
 
 impl Reader {
-    /// Goes on with the next bytes, which it unmasks in place.
+    /// Parses the next bytes, which it unmasks in place, and calls `on_event` for each event.
     pub fn read<E: From<Fault>>(
         &mut self,
         mut bytes: &mut [u8],
-        mut each: impl FnMut(Event<'_>) -> Result<(), E>,
+        mut on_event: impl FnMut(Event<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
         loop {
             let Some(frame) = &mut self.frame else {
@@ -85,26 +85,26 @@ impl Reader {
                 self.header[usize::from(self.read)] = *first;
                 self.read += 1;
                 bytes = rest;
-                self.frame = self.begun()?;
+                self.frame = self.parse_header()?;
                 if self.frame.is_some() {
                     self.read = 0;
                 }
                 continue;
             };
-            let left = usize::try_from(frame.length - frame.at).unwrap_or(usize::MAX);
+            let left = usize::try_from(frame.length - frame.offset).unwrap_or(usize::MAX);
             let (payload, rest) = bytes.split_at_mut(left.min(bytes.len()));
             bytes = rest;
             if payload.is_empty() && left > 0 {
                 return Ok(());
             }
-            unmask(payload, frame.mask, frame.at);
-            frame.at += payload.len() as u64;
+            unmask(payload, frame.mask, frame.offset);
+            frame.offset += payload.len() as u64;
             let (frame, is_whole) = (*frame, payload.len() == left);
             match frame.opcode {
                 Opcode::Text | Opcode::Continuation => {
                     let last = is_whole && frame.is_last;
-                    self.within = !last;
-                    each(Event::Text {
+                    self.is_in_message = !last;
+                    on_event(Event::Text {
                         piece: payload,
                         last,
                     })?;
@@ -115,9 +115,9 @@ impl Reader {
                 self.frame = None;
                 let control = std::mem::take(&mut self.control);
                 match frame.opcode {
-                    Opcode::Ping => each(Event::Ping(&control))?,
-                    Opcode::Pong => each(Event::Pong)?,
-                    Opcode::Close => each(Event::Close(&control))?,
+                    Opcode::Ping => on_event(Event::Ping(&control))?,
+                    Opcode::Pong => on_event(Event::Pong)?,
+                    Opcode::Close => on_event(Event::Close(&control))?,
                     Opcode::Text | Opcode::Continuation => {}
                 }
             }
@@ -125,7 +125,7 @@ impl Reader {
     }
 
     /// Parses the frame header. Returns `None` while it is incomplete.
-    fn begun(&self) -> Result<Option<Frame>, Fault> {
+    fn parse_header(&self) -> Result<Option<Frame>, Fault> {
         let header = &self.header[..self.read.into()];
         let [first, second, rest @ ..] = header else {
             return Ok(None);
@@ -154,7 +154,7 @@ impl Reader {
         if is_control && (!is_last || length > CONTROL_BYTES as u64) {
             return Err(Fault::protocol("fragmented or oversized control frame"));
         }
-        // Each costs work and says nothing.
+        // Empty fragments would let a client cause work without sending data.
         if length == 0 && !is_last {
             return Err(Fault::protocol("empty message fragment"));
         }
@@ -162,7 +162,7 @@ impl Reader {
             opcode,
             is_last,
             mask: mask.try_into().expect("four bytes"),
-            at: 0,
+            offset: 0,
             length,
         }))
     }
@@ -171,7 +171,7 @@ impl Reader {
         if first & 0x70 != 0 {
             return Err(Fault::protocol("extension was not negotiated"));
         }
-        match (first & 0x0f, self.within) {
+        match (first & 0x0f, self.is_in_message) {
             (0, true) => Ok(Opcode::Continuation),
             (1, false) => Ok(Opcode::Text),
             (2, false) => Err(Fault {
@@ -187,9 +187,9 @@ impl Reader {
     }
 }
 
-/// RFC 6455 §5.3, for the bytes from `at` on.
-fn unmask(payload: &mut [u8], mut mask: [u8; 4], at: u64) {
-    mask.rotate_left((at % 4) as usize);
+/// RFC 6455 §5.3, for the bytes from `offset` on.
+fn unmask(payload: &mut [u8], mut mask: [u8; 4], offset: u64) {
+    mask.rotate_left((offset % 4) as usize);
     let mut words = payload.chunks_exact_mut(4);
     for word in &mut words {
         let plain = u32::from_ne_bytes((*word).try_into().expect("four bytes"));
@@ -200,7 +200,7 @@ fn unmask(payload: &mut [u8], mut mask: [u8; 4], at: u64) {
     }
 }
 
-/// Appends a frame's header; so many bytes of payload follow.
+/// Appends the header of a frame with `length` bytes of payload.
 pub fn header(out: &mut Vec<u8>, opcode: Opcode, is_last: bool, length: usize) {
     out.push(opcode as u8 | if is_last { 0x80 } else { 0 });
     if length < 126 {
@@ -245,7 +245,8 @@ mod tests {
         bytes
     }
 
-    /// What is read of frames that come in pieces of that length: texts, and what else there is by name.
+    /// Parses `bytes` in chunks of `piece` bytes. Returns the messages, each followed by a dot, and the control frames in
+    /// brackets.
     fn read(bytes: &[u8], piece: usize) -> Result<String, Fault> {
         let (mut reader, mut events) = (Reader::default(), String::new());
         for piece in bytes.chunks(piece) {
@@ -254,9 +255,9 @@ mod tests {
                     Event::Text { piece, last } => {
                         String::from_utf8_lossy(piece).into_owned() + if last { "." } else { "" }
                     }
-                    Event::Ping(said) => format!("[ping {}]", said.len()),
+                    Event::Ping(body) => format!("[ping {}]", body.len()),
                     Event::Pong => "[pong]".to_owned(),
-                    Event::Close(said) => format!("[close {said:?}]"),
+                    Event::Close(body) => format!("[close {body:?}]"),
                 };
                 Ok::<_, Fault>(())
             })?;

@@ -2,18 +2,19 @@
 
 use std::sync::Arc;
 
-use super::super::tests::{HERE, LIMITS, THERE};
+use super::super::tests::{IP_A, IP_B, LIMITS};
 use super::*;
 
-/// A member, and another one that it has told everything.
-fn two(now: Instant) -> [Arc<Attempts>; 2] {
+/// Two cluster members, both of which queue their results for sharing.
+fn two_members(now: Instant) -> [Arc<Attempts>; 2] {
     let members = [(), ()].map(|()| Arc::new(Attempts::default()));
     members.iter().for_each(|member| drop(member.news(now)));
     members
 }
 
-fn hear(listener: &Attempts, said: &str, now: Instant) {
-    said.lines()
+fn receive(listener: &Attempts, reports: &str, now: Instant) {
+    reports
+        .lines()
         .for_each(|line| listener.learn(line, &LIMITS, now));
 }
 
@@ -23,12 +24,12 @@ fn begin(member: &Arc<Attempts>, account: &str, from: IpAddr, now: Instant) -> A
 }
 
 fn fails(member: &Arc<Attempts>, account: &str, from: IpAddr, now: Instant) {
-    let told = begin(member, account, from, now).failed(None, now);
-    told.expect("not held back");
+    let outcome = begin(member, account, from, now).failed(None, now);
+    outcome.expect("not held back");
 }
 
-/// How long a password is not looked at.
-fn waits(member: &Arc<Attempts>, account: &str, from: IpAddr, now: Instant) -> Duration {
+/// How long a new attempt must wait before its password is checked.
+fn wait_time(member: &Arc<Attempts>, account: &str, from: IpAddr, now: Instant) -> Duration {
     let turn = begin(member, account, from, now).turn(now);
     turn.err().unwrap_or_default()
 }
@@ -37,33 +38,33 @@ fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// In a rolling upgrade members of two versions talk to each other: what this one writes stays as it is.
+/// The format must not change, because members of two versions exchange it during a rolling upgrade.
 #[test]
-fn news_stay_what_they_are() {
+fn the_json_format_is_stable() {
     let now = Instant::now();
     let news = |what, known| News {
         at: now - Duration::from_millis(250),
         account: "a@x".to_owned(),
-        address: HERE,
+        address: IP_A,
         known,
         what,
     };
-    let said = [
-        news(What::Wrong { mark: 7, again: 1 }, false),
-        news(What::GivenBack { mark: u64::MAX }, true),
-        news(What::LoggedIn, true),
+    let reports = [
+        news(Outcome::Wrong { mark: 7, again: 1 }, false),
+        news(Outcome::GivenBack { mark: u64::MAX }, true),
+        news(Outcome::LoggedIn, true),
     ];
     let expected = r#"[250,{"account":"a@x","address":"192.0.2.1","known":false,"what":{"wrong":{"mark":7,"again":1}}}]
 [250,{"account":"a@x","address":"192.0.2.1","known":true,"what":{"given-back":{"mark":18446744073709551615}}}]
 [250,{"account":"a@x","address":"192.0.2.1","known":true,"what":"logged-in"}]
 "#;
-    assert_eq!(lines(&said, now), expected);
+    assert_eq!(lines(&reports, now), expected);
 }
 
 #[test]
-fn what_a_newer_version_says_does_no_harm() {
+fn unknown_lines_and_fields_are_ignored() {
     let now = Instant::now();
-    let [member, _] = two(now);
+    let [member, _] = two_members(now);
     for line in [
         "",
         "x",
@@ -80,115 +81,126 @@ fn what_a_newer_version_says_does_no_harm() {
 }
 
 #[test]
-fn a_limit_holds_at_all_members_and_ends_at_all() {
+fn a_limit_applies_and_expires_on_all_members() {
     let start = Instant::now();
-    let [here, there] = two(start);
+    let [member_a, member_b] = two_members(start);
     for second in 0..3 {
-        fails(&here, "a@x", HERE, start + seconds(second));
+        fails(&member_a, "a@x", IP_A, start + seconds(second));
     }
     let later = start + seconds(10);
-    let said = here.news(later);
-    // However often it is told, and by however many.
+    let reports = member_a.news(later);
+    // Duplicate reports count once.
     for _ in 0..2 {
-        hear(&there, &said, later);
-        hear(&there, &here.all(later), later + seconds(1));
+        receive(&member_b, &reports, later);
+        receive(&member_b, &member_a.all(later), later + seconds(1));
     }
-    for member in [&here, &there] {
-        assert_eq!(waits(member, "a@x", THERE, later), seconds(290));
-        assert_eq!(waits(member, "b@x", HERE, later), Duration::ZERO);
+    for member in [&member_a, &member_b] {
+        assert_eq!(wait_time(member, "a@x", IP_B, later), seconds(290));
+        assert_eq!(wait_time(member, "b@x", IP_A, later), Duration::ZERO);
     }
     for _ in 0..2 {
-        fails(&there, "b@x", HERE, later);
+        fails(&member_b, "b@x", IP_A, later);
     }
     assert_eq!(
-        waits(&there, "c@x", HERE, later),
+        wait_time(&member_b, "c@x", IP_A, later),
         seconds(290),
         "an address"
     );
-    assert_eq!(there.news(later).lines().count(), 2, "its own alone");
-    let over = start + seconds(300);
-    assert_eq!(waits(&there, "a@x", THERE, over), Duration::ZERO);
+    assert_eq!(member_b.news(later).lines().count(), 2, "its own alone");
+    let after_window = start + seconds(300);
+    assert_eq!(
+        wait_time(&member_b, "a@x", IP_B, after_window),
+        Duration::ZERO
+    );
 }
 
-/// Members that count up to the limit at once lock nobody out for longer than the last of these tries does.
+/// If several members reach the limit concurrently, the lockout still lasts no longer than one window.
 #[test]
 fn many_tries_at_once_end_with_their_window() {
     let start = Instant::now();
-    let [here, there] = two(start);
+    let [member_a, member_b] = two_members(start);
     for tenth in 0..3 {
         let now = start + Duration::from_millis(100 * tenth);
-        fails(&here, "a@x", HERE, now);
-        fails(&there, "a@x", THERE, now);
+        fails(&member_a, "a@x", IP_A, now);
+        fails(&member_b, "a@x", IP_B, now);
     }
     let later = start + seconds(1);
-    hear(&there, &here.news(later), later);
-    let wait = waits(&there, "a@x", HERE, later);
+    receive(&member_b, &member_a.news(later), later);
+    let wait = wait_time(&member_b, "a@x", IP_A, later);
     assert!(wait > seconds(299) && wait < seconds(300), "{wait:?}");
 }
 
 #[test]
 fn a_login_forgives_and_makes_an_address_known_at_all_members() {
     let now = Instant::now();
-    let [here, there] = two(now);
-    fails(&here, "a@x", HERE, now);
-    fails(&here, "a@x", HERE, now + seconds(1));
-    hear(&there, &here.news(now + seconds(1)), now + seconds(1));
+    let [member_a, member_b] = two_members(now);
+    fails(&member_a, "a@x", IP_A, now);
+    fails(&member_a, "a@x", IP_A, now + seconds(1));
+    receive(
+        &member_b,
+        &member_a.news(now + seconds(1)),
+        now + seconds(1),
+    );
     let later = now + seconds(2);
-    begin(&there, "a@x", HERE, later).succeeded(later);
-    hear(&here, &there.news(later), later);
+    begin(&member_b, "a@x", IP_A, later).succeeded(later);
+    receive(&member_a, &member_b.news(later), later);
     for second in 3..6 {
-        fails(&here, "a@x", THERE, now + seconds(second));
+        fails(&member_a, "a@x", IP_B, now + seconds(second));
     }
     let later = now + seconds(6);
-    assert_eq!(waits(&here, "a@x", THERE, later), seconds(297));
-    assert_eq!(waits(&here, "a@x", HERE, later), Duration::ZERO, "its own");
-    // What was told before the login, and comes late.
+    assert_eq!(wait_time(&member_a, "a@x", IP_B, later), seconds(297));
+    assert_eq!(
+        wait_time(&member_a, "a@x", IP_A, later),
+        Duration::ZERO,
+        "its own"
+    );
+    // A new member receives all earlier results at once.
     let new = Arc::new(Attempts::default());
-    hear(&new, &here.all(later), later);
-    assert_eq!(waits(&new, "a@x", THERE, later), seconds(297));
-    assert_eq!(waits(&new, "a@x", HERE, later), Duration::ZERO);
+    receive(&new, &member_a.all(later), later);
+    assert_eq!(wait_time(&new, "a@x", IP_B, later), seconds(297));
+    assert_eq!(wait_time(&new, "a@x", IP_A, later), Duration::ZERO);
 }
 
 #[test]
-fn one_password_takes_one_place_at_all_members() {
+fn a_repeated_password_counts_once_on_all_members() {
     let now = Instant::now();
-    let [here, there] = two(now);
-    let mark = here.mark(b"salt", &"old");
-    assert_eq!(mark, there.mark(b"salt", &"old"));
-    let mut walk = begin(&here, "a@x", HERE, now);
-    walk.failed(None, now).expect("counted");
-    hear(&there, &here.news(now), now);
-    walk.give_back(now);
+    let [member_a, member_b] = two_members(now);
+    let mark = member_a.mark(b"salt", &"old");
+    assert_eq!(mark, member_b.mark(b"salt", &"old"));
+    let mut round = begin(&member_a, "a@x", IP_A, now);
+    round.failed(None, now).expect("counted");
+    receive(&member_b, &member_a.news(now), now);
+    round.retract_failure(now);
     let later = now + seconds(1);
-    walk.failed(Some(mark), later).expect("counted");
-    hear(&there, &here.news(later), later);
-    let pause = begin(&there, "a@x", HERE, later).again(mark, later);
+    round.failed(Some(mark), later).expect("counted");
+    receive(&member_b, &member_a.news(later), later);
+    let pause = begin(&member_b, "a@x", IP_A, later).again(mark, later);
     assert_eq!(pause, Some(Duration::ZERO));
-    hear(&here, &there.news(later), later);
-    let pause = begin(&here, "a@x", HERE, later).again(mark, later);
+    receive(&member_a, &member_b.news(later), later);
+    let pause = begin(&member_a, "a@x", IP_A, later).again(mark, later);
     assert_eq!(pause, Some(seconds(1)), "for the second time");
-    for member in [&here, &there] {
+    for member in [&member_a, &member_b] {
         for second in 2..4 {
-            assert_eq!(waits(member, "a@x", HERE, later), Duration::ZERO);
-            fails(member, "a@x", HERE, now + seconds(second));
+            assert_eq!(wait_time(member, "a@x", IP_A, later), Duration::ZERO);
+            fails(member, "a@x", IP_A, now + seconds(second));
         }
-        assert_ne!(waits(member, "a@x", HERE, later), Duration::ZERO);
+        assert_ne!(wait_time(member, "a@x", IP_A, later), Duration::ZERO);
     }
 }
 
 #[test]
 fn a_flood_does_not_fill_memory() {
     let now = Instant::now();
-    let [here, there] = two(now);
+    let [member_a, member_b] = two_members(now);
     for number in 0..MAX_ENTRIES as u128 + 10 {
         let from = IpAddr::from((number << 64).to_be_bytes());
-        fails(&here, &format!("{number}@x"), from, now);
+        fails(&member_a, &format!("{number}@x"), from, now);
     }
-    let said = here.news(now);
-    assert_eq!(said.lines().count(), MAX_ENTRIES);
-    hear(&there, &said, now);
-    hear(&there, &here.all(now), now);
-    let state = there.state.lock();
+    let reports = member_a.news(now);
+    assert_eq!(reports.lines().count(), MAX_ENTRIES);
+    receive(&member_b, &reports, now);
+    receive(&member_b, &member_a.all(now), now);
+    let state = member_b.state.lock();
     assert!(state.accounts.lanes.len() <= MAX_ENTRIES);
     assert!(state.addresses.lanes.len() <= MAX_ENTRIES);
 }
