@@ -55,7 +55,7 @@ pub async fn record(vault: &Vault, host: &str) -> Result<Record, Error> {
 pub async fn renew(vault: &Vault, host: &str) -> Result<(), Error> {
     loop {
         let (mut record, version) = vault.read::<Record>(&host_key(host)).await?;
-        record.hurry();
+        record.request_renewal_now();
         match vault.write(&host_key(host), &record, version).await {
             Err(Error::Changed) => {}
             written => return written.map(|_| ()),
@@ -68,11 +68,11 @@ pub async fn renew(vault: &Vault, host: &str) -> Result<(), Error> {
 /// # Errors
 /// If the request to the CA fails.
 pub async fn identities(config: &Acme) -> Result<Vec<String>, String> {
-    let asked = async {
+    let request = async {
         let http = client::Http::new(config.trusted_authorities.as_deref())?;
         account::identities(config, &http).await
     };
-    asked.await.map_err(|refusal| refusal.what)
+    request.await.map_err(|refusal| refusal.what)
 }
 
 /// The path that `eider check` requests to test whether a name leads here. No real token is this short.
@@ -80,13 +80,13 @@ pub const NO_PROOF_PATH: &str = "/.well-known/acme-challenge/none";
 /// The response for an unknown challenge token.
 pub const NO_PROOF: &str = "This Eider has no such proof.\n";
 
-/// The names that the certificate of a host has to stand for, in ASCII form. The host's own comes first.
+/// The names that a host's certificate must cover, in ASCII form. The host's own name comes first.
 pub fn names_of(config: &Config, host: &str) -> Vec<String> {
     let Some(host) = config.host(host) else {
         return Vec::new();
     };
     let mut names = vec![ascii(&host.name)];
-    let files = host.upload_address.as_deref().and_then(domain_of);
+    let upload_domain = host.upload_address.as_deref().and_then(domain_of);
     let further = host.further_names.iter().map(String::as_str);
     // One certificate is enough for the name that all hosts share.
     let is_first = config
@@ -95,7 +95,12 @@ pub fn names_of(config: &Config, host: &str) -> Vec<String> {
         .is_some_and(|first| first.name == host.name);
     let public = config.public_name.as_deref();
     let public = public.filter(|name| is_first && config.host(name).is_none());
-    for name in public.into_iter().chain(further).chain(files).map(ascii) {
+    for name in public
+        .into_iter()
+        .chain(further)
+        .chain(upload_domain)
+        .map(ascii)
+    {
         if !names.contains(&name) {
             names.push(name);
         }
@@ -108,7 +113,7 @@ pub fn names_of(config: &Config, host: &str) -> Vec<String> {
     names
 }
 
-/// The domain in an address, as `https://upload.example.org:5443`.
+/// The domain in a URL such as `https://upload.example.org:5443`.
 fn domain_of(address: &str) -> Option<&str> {
     let (_, rest) = address.split_once("://")?;
     rest.split([':', '/'])

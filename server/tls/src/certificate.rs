@@ -15,20 +15,20 @@ use x509_parser::prelude::FromDer as _;
 use x509_parser::signature_algorithm::SignatureAlgorithm;
 
 use crate::Error;
-use crate::choice::{Origin, Worth};
+use crate::choice::{Origin, Rank};
 use crate::config::{ConfigFactory, Configs};
 use crate::directory::Usable;
 
-/// A certificate as it is shown to clients.
+/// A certificate that the server presents to clients.
 pub struct HostCertificate {
     /// The file it came from.
     pub source: PathBuf,
-    /// Where it is from.
+    /// Whether it is from a file, from ACME or from the local CA.
     pub origin: Origin,
     info: CertificateInfo,
     /// Whether its files have one of the preferred names in the option reference.
-    pub(crate) is_named: bool,
-    /// The rustls configurations that show it.
+    pub(crate) has_preferred_name: bool,
+    /// The rustls configurations that present it.
     pub(crate) configs: Configs,
 }
 
@@ -50,7 +50,7 @@ impl Deref for HostCertificate {
 }
 
 impl HostCertificate {
-    /// Makes the configurations for what was found.
+    /// Builds the rustls configurations for a loaded certificate and its key.
     pub(crate) fn new(
         found: Usable,
         origin: Origin,
@@ -61,14 +61,14 @@ impl HostCertificate {
             source: found.source,
             origin,
             info: found.info,
-            is_named: found.is_named,
+            has_preferred_name: found.has_preferred_name,
             configs: factory.configs(Arc::new(key))?,
         })
     }
 
     /// Its rank among the certificates for one name. The highest is presented.
-    pub(crate) fn worth(&self, now: SystemTime) -> Worth {
-        self.info.worth(self.origin, self.is_named, now)
+    pub(crate) fn rank(&self, now: SystemTime) -> Rank {
+        self.info.rank(self.origin, self.has_preferred_name, now)
     }
 }
 
@@ -111,12 +111,12 @@ impl CertificateInfo {
         self.not_before <= now && now <= self.not_after
     }
 
-    pub(crate) fn worth(&self, origin: Origin, is_named: bool, now: SystemTime) -> Worth {
-        Worth {
+    pub(crate) fn rank(&self, origin: Origin, has_preferred_name: bool, now: SystemTime) -> Rank {
+        Rank {
             is_valid: self.is_valid_at(now),
             origin,
             not_before: self.not_before,
-            is_named,
+            has_preferred_name,
             not_after: self.not_after,
         }
     }
@@ -131,7 +131,7 @@ pub fn covers(names: &[String], domain: &str) -> bool {
     })
 }
 
-/// What the subjectAltName names; nothing where there is none, or one that cannot be read.
+/// The entries of the subjectAltName. Empty if the extension is missing or invalid.
 pub(crate) fn alternative_names<'a, 'der>(
     certificate: &'a X509Certificate<'der>,
 ) -> &'a [GeneralName<'der>] {
@@ -170,7 +170,7 @@ fn end_point(certificate: &X509Certificate<'_>, der: &[u8]) -> Option<Vec<u8>> {
         _ => None,
     };
     let algorithm = match pss.as_deref().unwrap_or(&oid) {
-        // With MD5, with SHA-1; plain SHA-1; with SHA-256; plain SHA-256.
+        // The OIDs of signatures with MD5, SHA-1 or SHA-256, and of SHA-1 and SHA-256 themselves for RSA-PSS.
         "1.2.840.113549.1.1.4"
         | "1.2.840.113549.1.1.5"
         | "1.2.840.10045.4.1"

@@ -25,9 +25,9 @@ pub struct CertificateSet {
     /// The hosts, in ASCII form, that allow login with a client certificate.
     external: HashSet<String>,
     /// The directory listing from just before the files were read, for detecting changes.
-    seen: Vec<Listed>,
+    last_listing: Vec<Listed>,
     /// Files in the directory that are ignored and that no host needs.
-    pub(crate) idle: Vec<PassedOver>,
+    pub(crate) ignored_files: Vec<PassedOver>,
 }
 
 /// The form of a domain in certificates and server names: A-labels, lower case.
@@ -46,13 +46,13 @@ impl CertificateSet {
     ) -> Result<(Self, Vec<Error>), Error> {
         let hosts: Vec<String> = config.hosts.iter().map(|host| ascii(&host.name)).collect();
         let found = Directory::read(config, now)?;
-        let (faults, idle): (Vec<_>, Vec<_>) = found
+        let (faults, ignored_files): (Vec<_>, Vec<_>) = found
             .passed_over
             .into_iter()
             .partition(|file| file.is_fault);
         let mut set = CertificateSet {
-            seen: found.listed,
-            idle,
+            last_listing: found.listed,
+            ignored_files,
             ..CertificateSet::default()
         };
         // An unreadable file blocks the local CA, unless ACME will soon replace the local certificate or the name already had
@@ -68,7 +68,7 @@ impl CertificateSet {
             set.add(one.clone(), now);
         }
         let files = old.all.iter().filter(|one| one.origin == Origin::File);
-        set.keep(files, &hosts, &faults, now, &mut findings);
+        set.keep_previous(files, &hosts, &faults, now, &mut findings);
         findings.extend(faults.into_iter().map(Error::from));
         for (host, host_name) in config.hosts.iter().zip(&hosts) {
             if host.external {
@@ -81,7 +81,7 @@ impl CertificateSet {
                 let is_certified = set
                     .find(host_name)
                     .is_some_and(|one| one.origin != Origin::Local);
-                let made = match set.find(&name) {
+                let issued = match set.find(&name) {
                     Some(_) => continue,
                     // More remote servers accept the host's certificate for a service than one from an unknown CA.
                     None if is_certified && services.contains(&name) => continue,
@@ -95,7 +95,7 @@ impl CertificateSet {
                     },
                     None => Err(Error::NoCertificate { host: name }),
                 };
-                match made {
+                match issued {
                     Ok(certificate) => set.add(Arc::new(certificate), now),
                     Err(error) => findings.push(error),
                 }
@@ -110,26 +110,26 @@ impl CertificateSet {
 
     /// Reports the hosts' certificates that are in use although they are outside their validity period.
     fn expired(&self, hosts: &[String], now: SystemTime) -> Vec<Error> {
-        let shown = hosts.iter().filter_map(|host| self.find(host));
-        let refused = shown.filter(|one| !one.is_valid_at(now));
-        let refused: BTreeSet<&PathBuf> = refused.map(|one| &one.source).collect();
-        let refused = refused.into_iter();
-        refused
+        let presented = hosts.iter().filter_map(|host| self.find(host));
+        let invalid = presented.filter(|one| !one.is_valid_at(now));
+        let invalid: BTreeSet<&PathBuf> = invalid.map(|one| &one.source).collect();
+        let invalid = invalid.into_iter();
+        invalid
             .map(|path| Error::Expired { path: path.clone() })
             .collect()
     }
 
     /// Adds a certificate. If two cover the same name, the better one is presented.
     fn add(&mut self, certificate: Arc<HostCertificate>, now: SystemTime) {
-        let worth = certificate.worth(now);
-        self.choice.offer(&certificate.names, worth, &certificate);
+        let rank = certificate.rank(now);
+        self.choice.offer(&certificate.names, rank, &certificate);
         self.all.push(certificate);
     }
 
     /// Keeps a previously loaded certificate if its file is now broken or lacks its key, or if a host would otherwise have no
     /// valid one. An unmounted directory, a file that is being replaced or a half-finished renewal must not make the server
     /// present a wrong or expired certificate.
-    fn keep<'a>(
+    fn keep_previous<'a>(
         &mut self,
         old: impl Iterator<Item = &'a Arc<HostCertificate>>,
         hosts: &[String],
@@ -137,17 +137,19 @@ impl CertificateSet {
         now: SystemTime,
         findings: &mut Vec<Error>,
     ) {
-        let shown = hosts.iter().map(|host| {
-            let shown = self.choice.find(host);
-            (host, shown.map(|(worth, _)| worth.is_valid))
+        let presented = hosts.iter().map(|host| {
+            let presented = self.choice.find(host);
+            (host, presented.map(|(rank, _)| rank.is_valid))
         });
-        let unserved: Vec<_> = shown.filter(|(_, shown)| *shown != Some(true)).collect();
+        let unserved: Vec<_> = presented
+            .filter(|(_, presented)| *presented != Some(true))
+            .collect();
         for one in old {
             let is_broken = faults.iter().any(|file| file.path == one.source);
-            let is_missed = unserved.iter().any(|(host, shown)| {
-                covers(&one.names, host) && (shown.is_none() || one.is_valid_at(now))
+            let is_needed = unserved.iter().any(|(host, presented)| {
+                covers(&one.names, host) && (presented.is_none() || one.is_valid_at(now))
             });
-            if !is_broken && !is_missed {
+            if !is_broken && !is_needed {
                 continue;
             }
             if !is_broken {
@@ -161,7 +163,7 @@ impl CertificateSet {
     /// Whether the directory has changed since it was loaded.
     pub(crate) fn is_stale(&self, config: &Config) -> bool {
         match listing::list(config) {
-            Ok(now) => now != self.seen,
+            Ok(now) => now != self.last_listing,
             // The reload that follows will report the error.
             Err(_) => true,
         }
@@ -172,15 +174,15 @@ impl CertificateSet {
         self.all.is_empty()
     }
 
-    /// The certificate for a domain, prepared or in ASCII form.
+    /// The certificate for a domain, in Unicode or ASCII form.
     pub fn for_domain(&self, domain: &str) -> Option<&Arc<HostCertificate>> {
         self.find(&ascii(domain))
     }
 
     /// The certificate for a domain in federation. A service without its own certificate uses its host's.
     pub(crate) fn for_servers(&self, domain: &str) -> Option<&Arc<HostCertificate>> {
-        let above = || self.for_domain(domain.split_once('.')?.1);
-        self.for_domain(domain).or_else(above)
+        let of_parent = || self.for_domain(domain.split_once('.')?.1);
+        self.for_domain(domain).or_else(of_parent)
     }
 
     fn find(&self, name: &str) -> Option<&Arc<HostCertificate>> {

@@ -16,7 +16,7 @@ pub enum Origin {
 }
 
 impl Origin {
-    /// The word for it.
+    /// The name that administrators see.
     pub fn as_str(self) -> &'static str {
         match self {
             Origin::Local => "local",
@@ -28,21 +28,21 @@ impl Origin {
 
 /// A certificate's rank among those for one name. The highest is presented.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Worth {
+pub struct Rank {
     pub is_valid: bool,
     pub origin: Origin,
     /// A newer certificate wins, even if a forgotten one expires later.
     pub not_before: SystemTime,
     /// Whether its files have one of the preferred names in the option reference.
-    pub is_named: bool,
+    pub has_preferred_name: bool,
     pub not_after: SystemTime,
 }
 
 /// The certificates to choose from, by their names.
 #[derive(Debug)]
 pub struct Choice<T> {
-    /// In ASCII form; `*.` keys are wildcards.
-    by_name: HashMap<String, (Worth, T)>,
+    /// The best certificate for each name in ASCII form. Keys that start with `*.` are wildcards.
+    by_name: HashMap<String, (Rank, T)>,
 }
 
 impl<T> Default for Choice<T> {
@@ -54,27 +54,28 @@ impl<T> Default for Choice<T> {
 }
 
 impl<T: Clone> Choice<T> {
-    /// Adds a certificate; of two that are worth the same the earlier stays.
-    pub fn offer(&mut self, names: &[String], worth: Worth, one: &T) {
+    /// Adds a certificate for these names. If two have the same rank, the earlier one stays.
+    pub fn offer(&mut self, names: &[String], rank: Rank, certificate: &T) {
         for name in names {
-            let known = self.by_name.get(name);
-            if known.is_none_or(|(known, _)| *known < worth) {
-                self.by_name.insert(name.clone(), (worth, one.clone()));
+            let best = self.by_name.get(name);
+            if best.is_none_or(|(best, _)| *best < rank) {
+                self.by_name
+                    .insert(name.clone(), (rank, certificate.clone()));
             }
         }
     }
 
     /// The certificate for a name in ASCII form: an exact match, or else a wildcard (RFC 9525 §6.3). A valid wildcard is
     /// preferred to an invalid exact match.
-    pub fn find(&self, name: &str) -> Option<&(Worth, T)> {
+    pub fn find(&self, name: &str) -> Option<&(Rank, T)> {
         let exact = self.by_name.get(name);
-        if exact.is_some_and(|(worth, _)| worth.is_valid) {
+        if exact.is_some_and(|(rank, _)| rank.is_valid) {
             return exact;
         }
         let parent = name.split_once('.').map(|(_, parent)| parent);
         let wildcard = parent.and_then(|parent| self.by_name.get(&format!("*.{parent}")));
         wildcard
-            .filter(|(worth, _)| worth.is_valid || exact.is_none())
+            .filter(|(rank, _)| rank.is_valid || exact.is_none())
             .or(exact)
     }
 }

@@ -10,7 +10,7 @@ use crate::certificate::alternative_names;
 const XMPP_ADDR: &str = "1.3.6.1.5.5.7.8.5";
 /// id-on-dnsSRV (RFC 4985).
 const SRV_NAME: &str = "1.3.6.1.5.5.7.8.7";
-/// Most names of one kind read from one certificate.
+/// The maximum number of names of one kind that are read from a certificate.
 const MAX_NAMES: usize = 32;
 
 /// The `xmppAddr` entries of the subjectAltName, as written. Empty if there are none or the certificate cannot be parsed.
@@ -33,25 +33,25 @@ pub(crate) fn service_names(certificate: &X509Certificate<'_>) -> Vec<String> {
 const UTF8_STRING: u8 = 0x0c;
 const IA5_STRING: u8 = 0x16;
 
-fn other_names(certificate: &X509Certificate<'_>, kind: &str, string: u8) -> Vec<String> {
+fn other_names(certificate: &X509Certificate<'_>, wanted_oid: &str, string_tag: u8) -> Vec<String> {
     let names = alternative_names(certificate).iter();
     let names = names.filter_map(|name| match name {
-        GeneralName::OtherName(oid, value) if oid.to_id_string() == kind => {
-            text(value, string).map(str::to_owned)
+        GeneralName::OtherName(oid, value) if oid.to_id_string() == wanted_oid => {
+            text(value, string_tag).map(str::to_owned)
         }
         _ => None,
     });
     names.take(MAX_NAMES).collect()
 }
 
-/// The text of a string of this type, or of that in `[0] EXPLICIT`.
-fn text(der: &[u8], string: u8) -> Option<&str> {
+/// Decodes a DER string with this tag, which may be wrapped in `[0] EXPLICIT`.
+fn text(der: &[u8], string_tag: u8) -> Option<&str> {
     const EXPLICIT_0: u8 = 0xa0;
     let der = match der.first()? {
         &EXPLICIT_0 => content(der)?,
         _ => der,
     };
-    if *der.first()? != string {
+    if *der.first()? != string_tag {
         return None;
     }
     std::str::from_utf8(content(der)?).ok()

@@ -21,28 +21,29 @@ use crate::Error;
 
 /// ALPN protocol of client streams with direct TLS (XEP-0368 §4).
 pub(crate) const ALPN_CLIENT: &[u8] = b"xmpp-client";
-/// The same of streams between servers.
+/// The ALPN protocol of federation streams with direct TLS.
 pub(crate) const ALPN_SERVER: &[u8] = b"xmpp-server";
-/// What browsers may speak. HTTP/2 is left out: a WebSocket needs a connection of its own there too.
+/// The ALPN protocol for browsers. HTTP/2 is not offered, because each WebSocket would still need its own connection.
 pub const ALPN_HTTP: &[u8] = b"http/1.1";
 
 static BOTH_VERSIONS: &[&SupportedProtocolVersion] = &[&TLS13, &TLS12];
-static NEWER_VERSION: &[&SupportedProtocolVersion] = &[&TLS13];
+static TLS13_ONLY: &[&SupportedProtocolVersion] = &[&TLS13];
 
-/// The configurations that show one certificate.
+/// The rustls configurations that present one certificate, for each kind of connection.
 pub(crate) struct Configs {
     pub starttls: Arc<ServerConfig>,
     pub direct: Arc<ServerConfig>,
     /// For browsers, and for XMPP clients that send no ALPN.
     pub web: Arc<ServerConfig>,
-    /// The same, asking for a client certificate (SASL EXTERNAL).
+    /// Like `starttls` and `direct`, but they request a client certificate (SASL EXTERNAL).
     pub starttls_external: Option<Arc<ServerConfig>>,
     pub direct_external: Option<Arc<ServerConfig>>,
-    /// For other servers.
+    /// For federation.
     pub servers: ServerConfigs,
 }
 
-/// What all configurations share, so that tickets and cached sessions outlive a reload that leaves their certificate.
+/// The state that all configurations share, so that tickets and cached sessions survive a reload if their certificate is
+/// unchanged.
 pub(crate) struct ConfigFactory {
     provider: Arc<CryptoProvider>,
     versions: &'static [&'static SupportedProtocolVersion],
@@ -52,13 +53,13 @@ pub(crate) struct ConfigFactory {
 }
 
 impl ConfigFactory {
-    /// From the settings that need a restart to change.
+    /// Reads the TLS settings that only a restart can change.
     pub fn new(config: &Config) -> Result<Self, Error> {
         // The provider's defaults are ECDHE with AEAD only.
         let provider = Arc::new(aws_lc_rs::default_provider());
         let versions = match config.tls.min_version {
             TlsVersion::V1_2 => BOTH_VERSIONS,
-            TlsVersion::V1_3 => NEWER_VERSION,
+            TlsVersion::V1_3 => TLS13_ONLY,
         };
         let sessions: Arc<dyn StoresServerSessions> = match config.tls.session_cache_entries {
             0 => Arc::new(NoServerSessionStorage {}),
@@ -108,11 +109,11 @@ impl ConfigFactory {
         };
         let resolver = Arc::new(SingleCertAndKey::from(key.clone()));
         let mut config = builder.with_cert_resolver(resolver);
-        let shown = key.end_entity_cert()?;
+        let leaf = key.end_entity_cert()?;
         let asks_client = client_authorities.is_some();
         resumption::allow(
             &mut config,
-            shown,
+            leaf,
             asks_client,
             &self.tickets,
             &self.sessions,

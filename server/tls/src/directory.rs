@@ -21,7 +21,7 @@ use crate::{Error, ascii, listing, pem};
 /// The longest chain sent; public ones have two or three certificates.
 const CHAIN_MAX: usize = 10;
 /// Suffixes of backup and temporary files from editors, package managers and renewals.
-const LEFTOVERS: &[&str] = &[
+const BACKUP_SUFFIXES: &[&str] = &[
     "~",
     ".bak",
     ".old",
@@ -35,11 +35,11 @@ const LEFTOVERS: &[&str] = &[
     ".rpmnew",
 ];
 /// File extensions of certificates and keys.
-const ENDINGS: &[&str] = &["pem", "crt", "cer", "cert", "key", "der"];
+const EXTENSIONS: &[&str] = &["pem", "crt", "cer", "cert", "key", "der"];
 
 /// The result of reading the certificate directory.
 pub struct Directory {
-    /// The certificates that are shown for a name.
+    /// The certificates that are the best choice for at least one name.
     pub usable: Vec<Usable>,
     /// The files that are ignored.
     pub passed_over: Vec<PassedOver>,
@@ -59,7 +59,7 @@ pub struct Usable {
     /// What is read from the leaf.
     pub info: CertificateInfo,
     /// Whether its files have one of the preferred names in the option reference.
-    pub(crate) is_named: bool,
+    pub(crate) has_preferred_name: bool,
     /// The files with its key.
     pub key_files: Vec<PathBuf>,
 }
@@ -93,17 +93,17 @@ impl Directory {
         for (at, one) in usable.iter().enumerate() {
             choice.offer(
                 &one.info.names,
-                one.info.worth(Origin::File, one.is_named, now),
+                one.info.rank(Origin::File, one.has_preferred_name, now),
                 &at,
             );
         }
-        let shown = InUse {
+        let in_use = InUse {
             hosts: config.hosts.iter().map(|host| ascii(&host.name)).collect(),
             usable: &usable,
             choice: &choice,
             now,
         };
-        let passed_over = pool.passed_over(&shown, &used);
+        let passed_over = pool.passed_over(&in_use, &used);
         Ok(Directory {
             usable,
             passed_over,
@@ -112,7 +112,7 @@ impl Directory {
         })
     }
 
-    /// The certificate that is shown for a name in ASCII form.
+    /// The certificate that is presented for a name in ASCII form.
     pub fn shown(&self, name: &str) -> Option<&Usable> {
         self.choice.find(name).map(|(_, at)| &self.usable[*at])
     }
@@ -128,23 +128,23 @@ struct InUse<'a> {
 }
 
 impl InUse<'_> {
-    /// Whether a host has no certificate that clients take.
-    fn is_one_unserved(&self) -> bool {
+    /// Whether some host has no valid certificate.
+    fn has_unserved_host(&self) -> bool {
         let is_served = |host: &String| {
             self.choice
                 .find(host)
-                .is_some_and(|(worth, _)| worth.is_valid)
+                .is_some_and(|(rank, _)| rank.is_valid)
         };
         !self.hosts.iter().all(is_served)
     }
 
-    /// Whether a host would be shown the certificate if its key were there.
-    fn is_missed(&self, info: &CertificateInfo) -> bool {
-        let worth = info.worth(Origin::File, false, self.now);
+    /// Whether this certificate would be presented for a host if its key were available.
+    fn would_be_presented(&self, info: &CertificateInfo) -> bool {
+        let rank = info.rank(Origin::File, false, self.now);
         let is_better = |host: &String| {
             self.choice
                 .find(host)
-                .is_none_or(|(shown, _)| *shown < worth)
+                .is_none_or(|(shown, _)| *shown < rank)
         };
         let mut hosts = self.hosts.iter();
         hosts.any(|host| covers(&info.names, host) && is_better(host))
@@ -175,7 +175,7 @@ struct Pool {
     files: Vec<Content>,
     certificates: Vec<Certificate>,
     by_der: HashMap<CertificateDer<'static>, usize>,
-    /// By their public part, as certificates state it.
+    /// The private keys, indexed by their public keys.
     keys: HashMap<Vec<u8>, Key>,
 }
 
@@ -190,16 +190,16 @@ struct Content {
     certificates: Vec<usize>,
     /// The public parts of its keys.
     keys: Vec<Vec<u8>>,
-    /// What is wrong with it, or what else it is.
+    /// Whether the file is usable, and if not, why.
     verdict: Verdict,
 }
 
 enum Verdict {
     Good,
     /// Ignored without an error, for example a backup or a file without certificates and keys.
-    Idle(String),
-    /// It may hold what a host lacks.
-    Withheld(String),
+    Ignored(String),
+    /// It is encrypted or in an unsupported format. That is an error only if some host has no valid certificate.
+    Unsupported(String),
     /// It should contain a certificate or key, but is invalid.
     Broken(String),
     /// Reading it failed.
@@ -227,25 +227,27 @@ impl Pool {
             .unwrap_or_default()
             .to_string_lossy()
             .to_lowercase();
-        let idle = match &file.state {
+        let skip_reason = match &file.state {
             Ok(state) if state.is_too_long() => Some("it is too large to be a certificate"),
-            Ok(_) if LEFTOVERS.iter().any(|end| name.ends_with(end)) => {
+            Ok(_) if BACKUP_SUFFIXES.iter().any(|end| name.ends_with(end)) => {
                 Some("its name marks it as a backup or temporary file")
             }
             _ => None,
         };
-        let contents = match (&file.state, idle) {
-            (_, Some(reason)) => return self.pass(&file.path, Verdict::Idle(reason.to_owned())),
+        let contents = match (&file.state, skip_reason) {
+            (_, Some(reason)) => {
+                return self.add_unusable(&file.path, Verdict::Ignored(reason.to_owned()));
+            }
             (Err(reason), _) => Err(reason.clone()),
             (Ok(_), _) => listing::read(&file.path),
         };
         match contents {
             Ok(bytes) => self.add_contents(&file.path, pem::read(&bytes)),
-            Err(reason) => self.pass(&file.path, Verdict::Unread(reason)),
+            Err(reason) => self.add_unusable(&file.path, Verdict::Unread(reason)),
         }
     }
 
-    fn pass(&mut self, path: &Path, verdict: Verdict) {
+    fn add_unusable(&mut self, path: &Path, verdict: Verdict) {
         self.files.push(Content {
             path: path.to_owned(),
             certificates: Vec::new(),
@@ -257,7 +259,7 @@ impl Pool {
     fn add_contents(&mut self, path: &Path, contents: Result<pem::Contents, String>) {
         let contents = match contents {
             Ok(contents) => contents,
-            Err(reason) => return self.pass(path, Verdict::Broken(reason)),
+            Err(reason) => return self.add_unusable(path, Verdict::Broken(reason)),
         };
         let mut verdict = verdict(path, &contents);
         let (mut certificates, mut keys) = (Vec::new(), Vec::new());
@@ -328,29 +330,29 @@ impl Pool {
             let source = one.files.iter().map(|&file| {
                 let file = &self.files[file];
                 (
-                    self.is_named(directory, file, at),
+                    self.has_preferred_name(directory, file, at),
                     file.certificates.len(),
                     file,
                 )
             });
-            let Some((is_named, _, file)) =
+            let Some((has_preferred_name, _, file)) =
                 source.max_by_key(|(named, length, file)| (*named, *length, Reverse(&file.path)))
             else {
                 continue;
             };
-            let worth = info.worth(Origin::File, is_named, now);
-            found.push((worth, at, file, key, info));
+            let rank = info.rank(Origin::File, has_preferred_name, now);
+            found.push((rank, at, file, key, info));
         }
         found.sort_by(|a, b| (b.0.cmp(&a.0)).then_with(|| a.2.path.cmp(&b.2.path)));
         let (mut choice, mut used) = (Choice::default(), HashSet::new());
-        for (worth, at, _, _, info) in &found {
-            choice.offer(&info.names, *worth, at);
+        for (rank, at, _, _, info) in &found {
+            choice.offer(&info.names, *rank, at);
         }
         found.retain(|(_, at, _, _, info)| {
             let shown = |name: &String| choice.find(name).is_some_and(|(_, shown)| shown == at);
             info.names.iter().any(shown)
         });
-        let usable = found.into_iter().map(|(worth, at, file, key, info)| {
+        let usable = found.into_iter().map(|(rank, at, file, key, info)| {
             let chain = self.chain(at, file, &by_subject);
             used.extend(&chain);
             Usable {
@@ -361,16 +363,16 @@ impl Pool {
                     .collect(),
                 key: key.key.clone(),
                 info: info.clone(),
-                is_named: worth.is_named,
+                has_preferred_name: rank.has_preferred_name,
                 key_files: key.files.clone(),
             }
         });
         (usable.collect(), used)
     }
 
-    /// Whether the file is one of the three that come before all others: `<host>.pem` with its key in it,
-    /// `<host>.crt` beside `<host>.key`, `<host>/fullchain.pem` beside `<host>/privkey.pem`.
-    fn is_named(&self, directory: &Path, file: &Content, certificate: usize) -> bool {
+    /// Whether the file has one of the three preferred layouts: `<host>.pem` that includes the key, `<host>.crt` with
+    /// `<host>.key`, or `<host>/fullchain.pem` with `<host>/privkey.pem`.
+    fn has_preferred_name(&self, directory: &Path, file: &Content, certificate: usize) -> bool {
         let (path, is_top) = (&file.path, file.path.parent() == Some(directory));
         let key_file = match path.extension().and_then(|ending| ending.to_str()) {
             Some("pem") if is_top => path.clone(),
@@ -398,22 +400,22 @@ impl Pool {
             if child.issuer == child.subject {
                 break;
             }
-            let fits = |at: &&usize| {
+            let is_issuer = |at: &&usize| {
                 !chain.contains(at) && self.certificates[**at].subject == child.issuer
             };
             let signed = |at: &&usize| is_signed(&child.der, &self.certificates[**at].der);
             let is_root =
                 |at: &usize| self.certificates[*at].issuer == self.certificates[*at].subject;
-            let same_file = || file.certificates.iter().filter(fits);
+            let same_file = || file.certificates.iter().filter(is_issuer);
             let other_files = by_subject.get(&child.issuer[..]).into_iter().flatten();
             let other_files = other_files
-                .filter(fits)
+                .filter(is_issuer)
                 .filter(|at| !is_root(at))
                 .filter(signed);
             let next = same_file()
                 .find(signed)
                 .or_else(|| other_files.max_by_key(|at| self.certificates[**at].not_after))
-                // Signed in a way that is not checked here, as with SHA-1.
+                // Fall back to an issuer whose signature algorithm cannot be verified here, such as SHA-1.
                 .or_else(|| same_file().next());
             match next {
                 Some(&next) => chain.push(next),
@@ -424,8 +426,8 @@ impl Pool {
     }
 
     /// Lists the ignored files. `used` contains the certificates that are presented.
-    fn passed_over(&self, shown: &InUse<'_>, used: &HashSet<usize>) -> Vec<PassedOver> {
-        let is_one_unserved = shown.is_one_unserved();
+    fn passed_over(&self, in_use: &InUse<'_>, used: &HashSet<usize>) -> Vec<PassedOver> {
+        let has_unserved_host = in_use.has_unserved_host();
         let shown_keys: HashSet<&Vec<u8>> = used
             .iter()
             .map(|&at| &self.certificates[at].public_key)
@@ -434,15 +436,15 @@ impl Pool {
             file.certificates.iter().any(|at| used.contains(at))
                 || file.keys.iter().any(|key| shown_keys.contains(key))
         };
-        let judge = |file: &Content| {
+        let explain = |file: &Content| {
             let (reason, is_fault) = match &file.verdict {
                 Verdict::Broken(reason) | Verdict::Unread(reason) => (reason.clone(), true),
-                Verdict::Withheld(reason) => (reason.clone(), is_one_unserved),
-                Verdict::Idle(reason) => (reason.clone(), false),
-                Verdict::Good => match self.lacks_key(file, shown) {
+                Verdict::Unsupported(reason) => (reason.clone(), has_unserved_host),
+                Verdict::Ignored(reason) => (reason.clone(), false),
+                Verdict::Good => match self.lacks_key(file, in_use) {
                     Some(reason) => (reason, true),
                     None if is_of_use(file) => return None,
-                    None => self.unused(file, shown, is_one_unserved),
+                    None => self.unused(file, in_use, has_unserved_host),
                 },
             };
             Some(PassedOver {
@@ -452,38 +454,43 @@ impl Pool {
                 is_unread: matches!(file.verdict, Verdict::Unread(_)),
             })
         };
-        self.files.iter().filter_map(judge).collect()
+        self.files.iter().filter_map(explain).collect()
     }
 
     /// The message for a file whose certificate would be presented if it had a key. It applies even if the file's intermediates
     /// are in use.
-    fn lacks_key(&self, file: &Content, shown: &InUse<'_>) -> Option<String> {
+    fn lacks_key(&self, file: &Content, in_use: &InUse<'_>) -> Option<String> {
         let certificates = file.certificates.iter().map(|&at| &self.certificates[at]);
-        let mut alone = certificates.filter(|one| !self.keys.contains_key(&one.public_key));
-        alone.find_map(|one| {
+        let mut keyless = certificates.filter(|one| !self.keys.contains_key(&one.public_key));
+        keyless.find_map(|one| {
             let info = one.info.as_ref().ok()?;
-            shown.is_missed(info).then(|| without_key(info))
+            in_use.would_be_presented(info).then(|| without_key(info))
         })
     }
 
-    /// Why a good file is of no use, and whether a host would need it.
-    fn unused(&self, file: &Content, shown: &InUse<'_>, is_one_unserved: bool) -> (String, bool) {
+    /// Why a valid file is not used, and whether that is an error.
+    fn unused(
+        &self,
+        file: &Content,
+        in_use: &InUse<'_>,
+        has_unserved_host: bool,
+    ) -> (String, bool) {
         let Some(&at) = file.certificates.first() else {
-            let what =
+            let message =
                 "no certificate matches its private key; add the certificate to the directory";
-            return (what.to_owned(), is_one_unserved);
+            return (message.to_owned(), has_unserved_host);
         };
         let one = &self.certificates[at];
         let has_key = self.keys.contains_key(&one.public_key);
         match &one.info {
             Ok(info) if has_key => {
-                let better = shown.choice.find(&info.names[0]);
-                let better = better.map(|(_, at)| shown.usable[*at].source.display().to_string());
+                let better = in_use.choice.find(&info.names[0]);
+                let better = better.map(|(_, at)| in_use.usable[*at].source.display().to_string());
                 let (better, names) = (better.unwrap_or_default(), info.names.join(", "));
                 (format!("{better} is used for {names}"), false)
             }
             Ok(info) => (without_key(info), false),
-            Err(reason) if has_key => (reason.clone(), is_one_unserved),
+            Err(reason) if has_key => (reason.clone(), has_unserved_host),
             Err(_) => (
                 "it signed none of the certificates in use".to_owned(),
                 false,
@@ -500,9 +507,9 @@ fn without_key(info: &CertificateInfo) -> String {
 /// Classifies a file by its own contents.
 fn verdict(path: &Path, contents: &pem::Contents) -> Verdict {
     if contents.is_encrypted() {
-        let what = "its key is encrypted, and the server cannot ask for a passphrase; decrypt it with \
+        let message = "its key is encrypted, and the server cannot ask for a passphrase; decrypt it with \
                     `openssl pkey -in OLD -out NEW`";
-        return Verdict::Withheld(what.to_owned());
+        return Verdict::Unsupported(message.to_owned());
     }
     if !contents.is_empty() {
         return Verdict::Good;
@@ -513,18 +520,18 @@ fn verdict(path: &Path, contents: &pem::Contents) -> Verdict {
         .unwrap_or_default();
     match &contents.other {
         Some(other) if other == "PKCS12" => {
-            let what = "it is PKCS#12, whose key is encrypted; convert it with `openssl pkcs12 -nodes -in OLD -out NEW.pem`";
-            Verdict::Withheld(what.to_owned())
+            let message = "it is PKCS#12, whose key is encrypted; convert it with `openssl pkcs12 -nodes -in OLD -out NEW.pem`";
+            Verdict::Unsupported(message.to_owned())
         }
-        Some(other) if other == "PKCS7" => Verdict::Withheld(
+        Some(other) if other == "PKCS7" => Verdict::Unsupported(
             "it is PKCS#7; convert it with `openssl pkcs7 -print_certs -in OLD -out NEW.pem`"
                 .to_owned(),
         ),
-        Some(other) => Verdict::Idle(format!("it contains no certificate or key, only {other}")),
-        None if ENDINGS.contains(&ending.to_lowercase().as_str()) => {
+        Some(other) => Verdict::Ignored(format!("it contains no certificate or key, only {other}")),
+        None if EXTENSIONS.contains(&ending.to_lowercase().as_str()) => {
             Verdict::Broken("it contains no certificate or key".to_owned())
         }
-        None => Verdict::Idle("it contains no certificate or key".to_owned()),
+        None => Verdict::Ignored("it contains no certificate or key".to_owned()),
     }
 }
 

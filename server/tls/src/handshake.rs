@@ -74,7 +74,7 @@ pub struct TlsInfo {
 }
 
 impl TlsInfo {
-    /// The values known to a member that does not have the socket.
+    /// The values for a stream that another cluster member has handed over, for which only the version and the suite are known.
     pub fn of_handed_on(version: ProtocolVersion, suite: &'static str) -> TlsInfo {
         TlsInfo {
             version,
@@ -117,8 +117,8 @@ pub async fn accept(
     let offers_xmpp = hello
         .alpn()
         .is_some_and(|mut offered| offered.any(|protocol| protocol == ALPN_CLIENT));
-    if !matches!(kind, TlsKind::Starttls { .. }) && alpn_challenge::is_wanted(&hello) {
-        return Err(alpn_challenge::give(context, start, name).await);
+    if !matches!(kind, TlsKind::Starttls { .. }) && alpn_challenge::is_challenge(&hello) {
+        return Err(alpn_challenge::respond(context, start, name).await);
     }
     // Only XMPP clients are asked for a client certificate, because a browser would prompt its user for one.
     let kind = match kind {

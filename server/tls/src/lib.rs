@@ -115,7 +115,10 @@ const IGNORED_FILES_LOGGED: usize = 20;
 
 /// Logs why unneeded files are ignored, except for files that the previous load already reported.
 fn log_ignored(old: &CertificateSet, new: &CertificateSet) {
-    let unlogged = new.idle.iter().filter(|file| !old.idle.contains(file));
+    let unlogged = new
+        .ignored_files
+        .iter()
+        .filter(|file| !old.ignored_files.contains(file));
     for (count, file) in unlogged.enumerate() {
         if count == IGNORED_FILES_LOGGED {
             tracing::info!("more certificate files are ignored; `eider check` lists them");

@@ -11,10 +11,10 @@ use crate::{Error, local};
 
 /// The maximum number of files. A larger directory is probably the wrong one.
 const FILES_MAX: usize = 100_000;
-/// The longest file read; a list of all public CAs is a quarter of it.
+/// The maximum file size. A bundle of all public CAs is about a quarter of this.
 const BYTES_MAX: u64 = 1024 * 1024;
 
-/// A file, or a directory that cannot be looked into.
+/// A file, or a subdirectory that cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Listed {
     pub path: PathBuf,
@@ -22,7 +22,8 @@ pub(crate) struct Listed {
     pub state: Result<State, String>,
 }
 
-/// A change of contents, owner or permissions changes `changed` too, also where the time of writing is kept.
+/// A file's metadata. `changed` is its ctime, which changes with the contents, owner or permissions even if the mtime is
+/// preserved.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct State {
     inode: u64,
@@ -31,7 +32,7 @@ pub(crate) struct State {
     mode: u32,
 }
 
-/// Everything in the certificate directory, by name; one in its default place may be missing.
+/// Lists the certificate directory, sorted by path. A missing directory is reported only if it was configured explicitly.
 pub(crate) fn list(config: &Config) -> Result<Vec<Listed>, Error> {
     let directory = config.certificate_directory();
     let mut listed = Vec::new();
@@ -61,7 +62,7 @@ pub(crate) fn list(config: &Config) -> Result<Vec<Listed>, Error> {
     Ok(listed)
 }
 
-fn visit(directory: &Path, listed: &mut Vec<Listed>, folders: bool) -> io::Result<()> {
+fn visit(directory: &Path, listed: &mut Vec<Listed>, recurse: bool) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let path = entry?.path();
         // Only root can read this directory.
@@ -69,9 +70,9 @@ fn visit(directory: &Path, listed: &mut Vec<Listed>, folders: bool) -> io::Resul
             continue;
         }
         let state = match fs::metadata(&path) {
-            Ok(found) if found.is_dir() && folders => match visit(&path, listed, false) {
+            Ok(found) if found.is_dir() && recurse => match visit(&path, listed, false) {
                 Ok(()) => continue,
-                Err(error) => Err(refusal(&error)),
+                Err(error) => Err(describe_error(&error)),
             },
             Ok(found) if found.is_file() => Ok(State {
                 inode: found.ino(),
@@ -86,12 +87,12 @@ fn visit(directory: &Path, listed: &mut Vec<Listed>, folders: bool) -> io::Resul
                     "it is a link to {}, which does not exist; copy the files with `cp -L`",
                     target.display()
                 )),
-                _ => Err(refusal(&error)),
+                _ => Err(describe_error(&error)),
             },
         };
         if listed.len() >= FILES_MAX {
-            let what = format!("more than {FILES_MAX} files; check tls.certificate_directory");
-            return Err(io::Error::other(what));
+            let message = format!("more than {FILES_MAX} files; check tls.certificate_directory");
+            return Err(io::Error::other(message));
         }
         listed.push(Listed { path, state });
     }
@@ -108,11 +109,11 @@ impl State {
 /// A file's bytes.
 ///
 /// # Errors
-/// Why it is not read.
+/// If the file cannot be read or is too large.
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut bytes));
-    read.map_err(|error| refusal(&error))?;
+    read.map_err(|error| describe_error(&error))?;
     if bytes.len() as u64 > BYTES_MAX {
         return Err("it grew beyond the size limit while being read".to_owned());
     }
@@ -120,7 +121,7 @@ pub(crate) fn read(path: &Path) -> Result<Vec<u8>, String> {
 }
 
 /// The operating system's error, with a suggested command if permissions are the cause.
-fn refusal(error: &io::Error) -> String {
+fn describe_error(error: &io::Error) -> String {
     match error.kind() {
         ErrorKind::PermissionDenied => {
             "the server's user may not read it; chown it to that user, or use `setfacl -m u:USER:rX`"

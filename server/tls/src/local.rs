@@ -94,7 +94,7 @@ impl Authority {
         Ok(Authority { pem, key, issuer })
     }
 
-    /// Certificate and key in one text.
+    /// The CA's certificate followed by its private key, as PEM.
     pub fn to_pem(&self) -> String {
         format!("{}{}", self.pem, self.key)
     }
@@ -115,10 +115,10 @@ impl Authority {
         let mut params = params(Vec::new(), "Eider local authority", now, AUTHORITY_DAYS)?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let made = params.self_signed(&pair)?;
+        let signed = params.self_signed(&pair)?;
         // The key first: a certificate without its key would be made again anyway.
         write(key, pair.serialize_pem(), 0o600)?;
-        write(certificate, made.pem(), 0o644)
+        write(certificate, signed.pem(), 0o644)
     }
 
     fn issue(&self, file: &Path, host: &str, now: SystemTime) -> Result<(), Error> {
@@ -127,8 +127,8 @@ impl Authority {
         params.use_authority_key_identifier_extension = true;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-        let made = params.signed_by(&pair, &self.issuer)?;
-        let pem = format!("{}{}{}", made.pem(), self.pem, pair.serialize_pem());
+        let signed = params.signed_by(&pair, &self.issuer)?;
+        let pem = format!("{}{}{}", signed.pem(), self.pem, pair.serialize_pem());
         write(file, &pem, 0o600)
     }
 }
@@ -169,7 +169,7 @@ fn is_current(file: &Path, host: &str, authority: &str, now: SystemTime) -> bool
         && now + DAY * RENEW_DAYS < info.not_after
 }
 
-/// Writes beside the file and renames, so that nobody reads half of it.
+/// Writes a file atomically, by renaming a temporary file.
 pub(crate) fn write(file: &Path, bytes: impl AsRef<[u8]>, mode: u32) -> Result<(), Error> {
     let temporary = file.with_extension("new");
     let result = (|| {

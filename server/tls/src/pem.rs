@@ -7,19 +7,19 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer as _;
 
-/// What a file holds.
+/// The certificates and keys in a file.
 #[derive(Debug, Default)]
 pub(crate) struct Contents {
     pub certificates: Vec<CertificateDer<'static>>,
     pub keys: Vec<PrivateKeyDer<'static>>,
-    /// What else it holds, as `ENCRYPTED PRIVATE KEY`.
+    /// The label of a block of any other type, such as `ENCRYPTED PRIVATE KEY`.
     pub other: Option<String>,
 }
 
 /// Reads PEM, or a single certificate or key in DER.
 ///
 /// # Errors
-/// Why nothing of the file may be used.
+/// If the file is corrupt or in UTF-16.
 pub(crate) fn read(bytes: &[u8]) -> Result<Contents, String> {
     if let [0x30, 0x80..=0xff, ..] = bytes {
         return der(bytes);
@@ -36,7 +36,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Contents, String> {
         match section {
             Ok((SectionKind::Certificate, der)) => contents.certificates.push(der.into()),
             Ok((kind, der)) => contents.keys.extend(PrivateKeyDer::from_pem(kind, der)),
-            // A key in OpenSSL's older encrypted form is no base64 to the parser.
+            // The parser rejects the headers of a key in OpenSSL's older encrypted format as invalid base64.
             Err(_) if contents.is_encrypted() => {}
             Err(error) => return Err(format!("it is corrupt: {error}")),
         }
@@ -57,8 +57,8 @@ impl Contents {
     }
 }
 
-/// The text with each marker on a line of its own: byte-order marks and indentation go, and a file joined on
-/// without a line's end gets one.
+/// Normalises PEM text: removes byte-order marks and indentation, and starts a new line at each `-----BEGIN`, in case files were
+/// concatenated without a newline.
 fn lines(bytes: &[u8]) -> Vec<u8> {
     let mut pem = Vec::with_capacity(bytes.len() + 1);
     for line in bytes.split(|byte| matches!(byte, b'\n' | b'\r')) {
@@ -79,7 +79,7 @@ fn lines(bytes: &[u8]) -> Vec<u8> {
     pem
 }
 
-/// The label of a block that is of no use here, an encrypted key before others.
+/// The label of a block that is neither a certificate nor a usable key. An encrypted key's label is preferred.
 fn other_label(pem: &[u8]) -> Option<String> {
     let text = String::from_utf8_lossy(pem);
     if text.contains("Proc-Type: 4,ENCRYPTED") {
@@ -94,7 +94,7 @@ fn other_label(pem: &[u8]) -> Option<String> {
     labels.max_by_key(|label| label.contains("ENCRYPTED"))
 }
 
-/// A single object without its text form.
+/// Reads a single certificate or key in binary (DER) form.
 fn der(bytes: &[u8]) -> Result<Contents, String> {
     let mut contents = Contents::default();
     if let Ok((&[], _)) = X509Certificate::from_der(bytes) {

@@ -7,7 +7,7 @@ use aws_lc_rs::hkdf::{HKDF_SHA256, Salt};
 pub struct Seal(RandomizedNonceKey);
 
 impl Seal {
-    /// Under a key derived from a secret for one purpose.
+    /// Derives the encryption key from a secret. Each `purpose` yields a different key.
     pub fn new(secret: &[u8], purpose: &str) -> Self {
         let mut key = [0; 32];
         Salt::new(HKDF_SHA256, purpose.as_bytes())
@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_who_knows_the_secret_reads_it() {
+    fn decryption_needs_the_same_secret_and_purpose() {
         let seal = Seal::new(b"ab12", "a test");
         let sealed = seal.seal("the key");
         assert_eq!(seal.open(&sealed).as_deref(), Some("the key"));

@@ -25,7 +25,7 @@ use crate::{Error, HandshakeError, TlsContext, ascii};
 
 /// How many of a certificate's names an error message lists.
 const NAMES_SHOWN: usize = 3;
-/// What a SRVName of servers begins with (RFC 6120 §13.7.1.2.1).
+/// The prefix of an SRVName for federation (RFC 6120 §13.7.1.2.1).
 const SERVICE: &str = "_xmpp-server.";
 
 /// A connection with another server.
@@ -62,7 +62,7 @@ impl TlsContext {
     /// name, or else for `host`, the stream's `to`, which is not known yet with direct TLS.
     ///
     /// # Errors
-    /// [`HandshakeError`]; the connection is over then.
+    /// [`HandshakeError`], after which the connection is closed.
     pub async fn accept_server<T: AsyncRead + AsyncWrite + Unpin>(
         &self,
         socket: T,
@@ -75,9 +75,9 @@ impl TlsContext {
             .client_hello()
             .server_name()
             .map(str::to_ascii_lowercase);
-        // Some ask for the name of the machine, as their SRV records have it; the stream says which host is meant.
-        let mut asked = name.as_deref().into_iter().chain(host);
-        let found = asked.find_map(|name| certificates.for_servers(name));
+        // Some servers send the SRV target as the SNI name. If that has no certificate, use the stream's host.
+        let mut candidates = name.as_deref().into_iter().chain(host);
+        let found = candidates.find_map(|name| certificates.for_servers(name));
         let default = certificates.default_certificate();
         let Some(certificate) = found.or(default.filter(|_| name.is_none())) else {
             return Err(refuse(start, name).await);
@@ -97,7 +97,7 @@ impl TlsContext {
     /// Performs the handshake of an outbound connection to `domain`, and presents the certificate of `host`.
     ///
     /// # Errors
-    /// [`HandshakeError`]; the connection is over then.
+    /// [`HandshakeError`], after which the connection is closed.
     pub async fn connect_server<T: AsyncRead + AsyncWrite + Unpin>(
         &self,
         socket: T,
@@ -115,7 +115,7 @@ impl TlsContext {
             .servers;
         let connector = TlsConnector::from(match min {
             TlsVersion::V1_2 => configs.connecting.clone(),
-            TlsVersion::V1_3 => configs.connecting_newer.clone(),
+            TlsVersion::V1_3 => configs.connecting_tls13.clone(),
         });
         let name = ServerName::try_from(ascii(domain)).map_err(io::Error::other)?;
         let limit = |connection: &mut rustls::ClientConnection| {
@@ -134,7 +134,7 @@ impl TlsContext {
 pub struct ServerAuthorities {
     roots: RootCertStore,
     /// The certificates in `federation.ca_file`. A server may present one of them as its own.
-    named: Vec<CertificateDer<'static>>,
+    pinned: Vec<CertificateDer<'static>>,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
@@ -148,7 +148,7 @@ impl ServerAuthorities {
     /// Loads the system's CAs, or the built-in ones if it has none, and those in `federation.ca_file`.
     pub(crate) fn load(config: &Config) -> Result<Self, Error> {
         let mut roots = RootCertStore::empty();
-        let mut named = Vec::new();
+        let mut pinned = Vec::new();
         if config.federation.enabled {
             // Skip system certificates that cannot be parsed.
             let known = rustls_native_certs::load_native_certs().certs;
@@ -157,13 +157,13 @@ impl ServerAuthorities {
                 roots = public_authorities();
             }
             if let Some(file) = &config.federation.authorities {
-                named = add_authorities(file, &mut roots)?;
+                pinned = add_authorities(file, &mut roots)?;
             }
         }
         let algorithms = aws_lc_rs::default_provider().signature_verification_algorithms;
         Ok(ServerAuthorities {
             roots,
-            named,
+            pinned,
             algorithms,
         })
     }
@@ -173,10 +173,10 @@ impl ServerAuthorities {
 #[derive(Clone, Debug)]
 pub struct PeerChain(Vec<CertificateDer<'static>>);
 
-/// Why a certificate does not prove that a server speaks for a domain.
+/// Why a remote server's certificate is not valid for a domain.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unproven {
-    /// There is none.
+    /// The server presented no certificate.
     #[error("no certificate")]
     Nothing,
     /// A certificate in the chain has expired.
@@ -227,15 +227,15 @@ impl PeerChain {
         authorities: &ServerAuthorities,
         now: SystemTime,
     ) -> Result<(), Unproven> {
-        let (leaf, others) = self.0.split_first().ok_or(Unproven::Nothing)?;
+        let (leaf, intermediates) = self.0.split_first().ok_or(Unproven::Nothing)?;
         let bad = |error: &dyn fmt::Display| Unproven::Bad(error.to_string());
-        let (_, read) = X509Certificate::from_der(leaf).map_err(|error| bad(&error))?;
-        let mut names = dns_names(&read);
-        if authorities.named.contains(leaf) {
+        let (_, x509) = X509Certificate::from_der(leaf).map_err(|error| bad(&error))?;
+        let mut names = dns_names(&x509);
+        if authorities.pinned.contains(leaf) {
             // Self-signed certificates usually say CA:TRUE or have only a common name. Path validation refuses both.
-            check_validity(&read, now)?;
+            check_validity(&x509, now)?;
             if names.is_empty() {
-                let common = read.subject().iter_common_name();
+                let common = x509.subject().iter_common_name();
                 names.extend(common.filter_map(|name| name.as_str().ok()).map(ascii));
             }
         } else {
@@ -244,18 +244,18 @@ impl PeerChain {
             verify_server_cert_signed_by_trust_anchor(
                 &parsed,
                 &authorities.roots,
-                others,
+                intermediates,
                 UnixTime::since_unix_epoch(now),
                 authorities.algorithms.all,
             )
-            .map_err(|error| why(&error, &read))?;
+            .map_err(|error| classify_error(&error, &x509))?;
         }
         let domain = ascii(domain);
         if covers(&names, &domain) {
             return Ok(());
         }
         if !self.is_constrained(authorities) {
-            let services = service_names(&read).into_iter();
+            let services = service_names(&x509).into_iter();
             let services = services.filter_map(|name| Some(name.strip_prefix(SERVICE)?.to_owned()));
             names.extend(services);
             names.extend(xmpp_addresses(leaf).iter().map(|address| ascii(address)));
@@ -277,16 +277,18 @@ impl PeerChain {
     /// and IP addresses, so other kinds of names would bypass them.
     fn is_constrained(&self, authorities: &ServerAuthorities) -> bool {
         let anchors = authorities.roots.roots.iter();
-        let bound = anchors.filter(|anchor| anchor.name_constraints.is_some());
-        let bound: Vec<_> = bound.collect();
+        let constrained = anchors.filter(|anchor| anchor.name_constraints.is_some());
+        let constrained: Vec<_> = constrained.collect();
         self.0
             .iter()
             .any(|one| match X509Certificate::from_der(one) {
-                Ok((_, read)) => {
-                    let issuer = read.issuer().as_raw();
+                Ok((_, x509)) => {
+                    let issuer = x509.issuer().as_raw();
                     // The anchor's name comes without its tag and length.
-                    let is_bound = bound.iter().any(|anchor| issuer.ends_with(&anchor.subject));
-                    is_bound || !matches!(read.name_constraints(), Ok(None))
+                    let has_constrained_root = constrained
+                        .iter()
+                        .any(|anchor| issuer.ends_with(&anchor.subject));
+                    has_constrained_root || !matches!(x509.name_constraints(), Ok(None))
                 }
                 Err(_) => true,
             })
@@ -306,7 +308,7 @@ fn check_validity(certificate: &X509Certificate<'_>, now: SystemTime) -> Result<
     }
 }
 
-fn why(error: &TlsError, leaf: &X509Certificate<'_>) -> Unproven {
+fn classify_error(error: &TlsError, leaf: &X509Certificate<'_>) -> Unproven {
     let day = |since: UnixTime| {
         let at = UNIX_EPOCH + Duration::from_secs(since.as_secs());
         OffsetDateTime::from(at).date()

@@ -69,7 +69,7 @@ impl<T> TlsSocket<T> {
                 let what = "TLS renegotiation is not supported";
                 return Err(io::Error::new(io::ErrorKind::ConnectionAborted, what));
             }
-            // The last two bytes of the header remain.
+            // Shifting in each header byte leaves the last two, which are the body's length.
             self.body_left = (self.body_left << 8) | u16::from(byte);
             self.header_read += 1;
             bytes = &bytes[1..];

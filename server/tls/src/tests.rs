@@ -17,7 +17,7 @@ use tokio_rustls::TlsConnector;
 
 use super::*;
 
-/// A directory of its own, removed at the end.
+/// A temporary directory, which is removed when dropped.
 pub(crate) struct Directory(pub PathBuf);
 
 impl Directory {
@@ -152,7 +152,7 @@ fn a_broken_file_keeps_the_old_certificate() {
     write_pem(&file, &["one.example"]);
     let config = directory.config(&["one.example"]);
     let (context, _) = TlsContext::load(&config, clock::now()).expect("loads");
-    let shown = || {
+    let presented = || {
         context
             .current()
             .for_domain("one.example")
@@ -160,7 +160,7 @@ fn a_broken_file_keeps_the_old_certificate() {
             .end_point
             .clone()
     };
-    let first = shown();
+    let first = presented();
 
     assert!(!context.is_stale(&config));
     let good = fs::read(&file).expect("there");
@@ -174,7 +174,7 @@ fn a_broken_file_keeps_the_old_certificate() {
             matches!(findings[..], [Error::BadFile { .. }]),
             "{findings:?}"
         );
-        assert_eq!(shown(), first);
+        assert_eq!(presented(), first);
     }
     write_pem(&file, &["one.example"]);
     assert!(
@@ -183,16 +183,16 @@ fn a_broken_file_keeps_the_old_certificate() {
             .expect("reads")
             .is_empty()
     );
-    assert_ne!(shown(), first);
+    assert_ne!(presented(), first);
 
-    let last = shown();
+    let last = presented();
     fs::remove_file(&file).expect("removed");
     let findings = context.reload(&config, clock::now()).expect("reads");
     assert!(
         matches!(findings[..], [Error::Vanished { .. }]),
         "{findings:?}"
     );
-    assert_eq!(shown(), last, "clients see no other authority's");
+    assert_eq!(presented(), last, "clients see no other authority's");
     let mut strict = config.clone();
     strict.tls.local_authority = false;
     assert!(TlsContext::load(&strict, clock::now()).is_err());
@@ -203,7 +203,7 @@ fn a_broken_file_keeps_the_old_certificate() {
     );
 }
 
-/// A certificate for `one.example`, valid between two days from now, and its key.
+/// A certificate for `one.example` and its key. `days` is the start and the end of its validity, in days from now.
 fn issued(days: (i64, i64)) -> (String, String) {
     let key = KeyPair::generate().expect("key");
     let mut params = CertificateParams::new(vec!["one.example".to_owned()]).expect("params");
@@ -214,8 +214,8 @@ fn issued(days: (i64, i64)) -> (String, String) {
 }
 
 #[test]
-fn half_a_renewal_leaves_what_was_shown() {
-    // What lies there from before has ended, or is valid for some days more.
+fn a_half_written_renewal_keeps_the_current_certificate() {
+    // A leftover older certificate has either expired, or is valid for a few more days.
     for (leftover_ends, first_written) in [(-20, "crt"), (-20, "key"), (5, "crt"), (5, "key")] {
         let directory = Directory::new();
         let file = |name: &str| directory.0.join("certificates").join(name);
@@ -233,18 +233,18 @@ fn half_a_renewal_leaves_what_was_shown() {
         let config = directory.config(&["one.example"]);
         let (context, findings) = TlsContext::load(&config, clock::now()).expect("loads");
         assert!(findings.is_empty(), "{findings:?}");
-        let shown = || {
+        let presented = || {
             let set = context.current();
             set.for_domain("one.example").expect("there").not_before
         };
-        let before = shown();
+        let before = presented();
 
         let new = issued((-1, 89));
         write(&new, &[first_written]);
-        // Also when they are read once more before the other half is there.
+        // A second reload before the other file is written changes nothing either.
         for _ in 0..2 {
             let findings = context.reload(&config, clock::now()).expect("reads");
-            assert_eq!(shown(), before, "{leftover_ends}, {first_written}");
+            assert_eq!(presented(), before, "{leftover_ends}, {first_written}");
             let is_named = |found: &Error| {
                 matches!(found, Error::BadFile { path, reason }
                     if path.ends_with("one.example.crt") && reason.contains("no private key matches"))
@@ -254,7 +254,7 @@ fn half_a_renewal_leaves_what_was_shown() {
         write(&new, &["crt", "key"]);
         let findings = context.reload(&config, clock::now()).expect("reads");
         assert!(findings.is_empty(), "{findings:?}");
-        assert!(shown() > before);
+        assert!(presented() > before);
     }
 }
 
@@ -269,32 +269,34 @@ fn the_directory_is_there_after_the_first_start() {
 
 /// A fallback to the local CA would hide that the host's own certificate is unreadable.
 #[test]
-fn what_cannot_be_read_is_not_replaced() {
+fn an_unreadable_certificate_is_not_replaced_by_a_local_one() {
     let directory = Directory::new();
-    let place = directory.0.join("mounted");
+    let mount_point = directory.0.join("mounted");
     let mut config = directory.config(&["one.example"]);
-    config.tls.certificate_directory = Some(place.clone());
+    config.tls.certificate_directory = Some(mount_point.clone());
     let refused = TlsContext::load(&config, clock::now()).expect_err("names the directory");
     let refused = refused.to_string();
     assert!(
-        refused.starts_with(&place.display().to_string()),
+        refused.starts_with(&mount_point.display().to_string()),
         "{refused}"
     );
-    fs::create_dir(&place).expect("made");
-    std::os::unix::fs::symlink("away", place.join("one.example.pem")).expect("made");
+    fs::create_dir(&mount_point).expect("made");
+    std::os::unix::fs::symlink("away", mount_point.join("one.example.pem")).expect("made");
     let refused = TlsContext::load(&config, clock::now()).expect_err("names the file");
     assert!(refused.to_string().contains("one.example.pem"), "{refused}");
 
-    fs::remove_file(place.join("one.example.pem")).expect("removed");
-    let pem = write_pem(&place.join("one.example.pem"), &["one.example"]);
+    fs::remove_file(mount_point.join("one.example.pem")).expect("removed");
+    let pem = write_pem(&mount_point.join("one.example.pem"), &["one.example"]);
     let (tls, findings) = TlsContext::load(&config, clock::now()).expect("loads");
     assert!(findings.is_empty(), "{findings:?}");
-    fs::rename(&place, directory.0.join("away")).expect("unmounted");
+    fs::rename(&mount_point, directory.0.join("away")).expect("unmounted");
     let findings = tls.reload(&config, clock::now()).expect("goes on");
     assert!(!findings.is_empty());
-    let shown = tls.current();
-    let shown = shown.for_domain("one.example").expect("shown as before");
-    assert!(shown.source.starts_with(&place), "{pem}");
+    let presented = tls.current();
+    let presented = presented
+        .for_domain("one.example")
+        .expect("shown as before");
+    assert!(presented.source.starts_with(&mount_point), "{pem}");
 }
 
 #[test]
@@ -313,12 +315,12 @@ fn an_expired_certificate_is_reported() {
     );
 }
 
-/// A client that trusts the local CA and asks for a name, if any.
+/// A client that trusts the local CA. It sends SNI if `server_name` is true.
 fn connector(directory: &Directory, server_name: bool, alpn: &[&[u8]]) -> TlsConnector {
     connector_of(directory, server_name, alpn, rustls::DEFAULT_VERSIONS)
 }
 
-/// The same, speaking only some versions.
+/// Like `connector`, but limited to these TLS versions.
 fn connector_of(
     directory: &Directory,
     server_name: bool,
@@ -339,7 +341,7 @@ fn connector_of(
     TlsConnector::from(Arc::new(config))
 }
 
-/// One handshake over loopback: what the client and the server say of it.
+/// Performs a handshake over loopback. Returns the client's negotiated ALPN protocol and the server's result.
 async fn handshake(
     context: &TlsContext,
     connector: TlsConnector,

@@ -22,7 +22,7 @@ use super::client::{Http, Refusal};
 /// The stored form of an account.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Identity {
-    /// PKCS#8 in base64; empty before there is one.
+    /// The account's private key, as PKCS#8 in base64. It is empty until one is generated.
     key: String,
     /// The account's URL, once it is registered.
     pub url: Option<String>,
@@ -46,9 +46,9 @@ struct Meta {
 impl Directory {
     async fn read(config: &Acme, http: &Http) -> Result<Self, Refusal> {
         let url = &config.authority;
-        let asked = ask(http, Method::GET, url, Vec::new()).await?;
-        let read = serde_json::from_slice(&body(asked).await?);
-        read.map_err(|_| Refusal::away(format!("{url} is not an ACME directory")))
+        let response = send_request(http, Method::GET, url, Vec::new()).await?;
+        let read = serde_json::from_slice(&body(response).await?);
+        read.map_err(|_| Refusal::other(format!("{url} is not an ACME directory")))
     }
 }
 
@@ -58,7 +58,7 @@ pub async fn identities(config: &Acme, http: &Http) -> Result<Vec<String>, Refus
 }
 
 impl Identity {
-    /// With a new key.
+    /// Creates an unregistered account with a new key.
     pub fn new() -> Self {
         let key =
             EcdsaKeyPair::generate_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &SystemRandom::new());
@@ -90,41 +90,44 @@ impl Identity {
         let directory = Directory::read(config, http).await?;
         let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &self.pkcs8());
         let key =
-            key.map_err(|error| Refusal::away(format!("invalid ACME account key: {error}")))?;
+            key.map_err(|error| Refusal::other(format!("invalid ACME account key: {error}")))?;
         let (x, y) = key.public_key().as_ref()[1..].split_at(32);
         let public = json!({
             "crv": "P-256", "kty": "EC", "x": BASE64_URL.encode(x), "y": BASE64_URL.encode(y),
         });
         let url = &directory.new_account;
-        let mut wanted = json!({ "termsOfServiceAgreed": true, "contact": config.contact });
+        let mut registration = json!({ "termsOfServiceAgreed": true, "contact": config.contact });
         if let (Some(id), Some(secret)) = (&config.external_account, &config.external_account_key) {
-            wanted["externalAccountBinding"] = binding(id, secret, url, &public)?;
+            registration["externalAccountBinding"] = binding(id, secret, url, &public)?;
         }
         // A CA may reject a nonce that it has forgotten.
         for _ in 0..3 {
-            let nonce = ask(http, Method::HEAD, &directory.new_nonce, Vec::new()).await?;
-            let nonce = text_of(&nonce, "replay-nonce")
-                .ok_or_else(|| Refusal::away("the CA sent no nonce"))?;
+            let nonce = send_request(http, Method::HEAD, &directory.new_nonce, Vec::new()).await?;
+            let nonce = header_value(&nonce, "replay-nonce")
+                .ok_or_else(|| Refusal::other("the CA sent no nonce"))?;
             let head = json!({ "alg": "ES256", "jwk": public, "nonce": nonce, "url": url });
-            let signed = signed(&head, &wanted, |bytes| {
+            let signed = signed(&head, &registration, |bytes| {
                 let signature = key.sign(&SystemRandom::new(), bytes);
                 signature
                     .expect("the system has randomness")
                     .as_ref()
                     .to_vec()
             });
-            let answer = ask(http, Method::POST, url, signed.to_string().into_bytes()).await?;
-            let place = text_of(&answer, "location");
+            let answer =
+                send_request(http, Method::POST, url, signed.to_string().into_bytes()).await?;
+            let account_url = header_value(&answer, "location");
             if answer.parts.status.is_success() {
-                return place.ok_or_else(|| Refusal::away("the CA sent no account URL"));
+                return account_url.ok_or_else(|| Refusal::other("the CA sent no account URL"));
             }
-            let problem: Problem = serde_json::from_slice(&body(answer).await?)
-                .map_err(|error| Refusal::away(format!("invalid response from the CA: {error}")))?;
+            let problem: Problem =
+                serde_json::from_slice(&body(answer).await?).map_err(|error| {
+                    Refusal::other(format!("invalid response from the CA: {error}"))
+                })?;
             if super::client::kind(&problem) != "badNonce" {
                 return Err(http.refusal(problem.into()));
             }
         }
-        Err(Refusal::away("the CA keeps rejecting its own nonces"))
+        Err(Refusal::other("the CA keeps rejecting its own nonces"))
     }
 }
 
@@ -133,7 +136,7 @@ fn binding(id: &str, secret: &Secret, url: &str, public: &Value) -> Result<Value
     let text = secret.reveal().trim().trim_end_matches('=');
     let key = BASE64_URL
         .decode(text)
-        .map_err(|_| Refusal::away("acme.external_account_key is not base64url"))?;
+        .map_err(|_| Refusal::other("acme.external_account_key is not base64url"))?;
     let key = hmac::Key::new(hmac::HMAC_SHA256, &key);
     let head = json!({ "alg": "HS256", "kid": id, "url": url });
     Ok(signed(&head, public, |bytes| {
@@ -141,7 +144,7 @@ fn binding(id: &str, secret: &Secret, url: &str, public: &Value) -> Result<Value
     }))
 }
 
-/// RFC 7515 §7.2.2.
+/// Builds a JSON Web Signature in the flattened serialisation (RFC 7515 §7.2.2).
 fn signed(head: &Value, payload: &Value, sign: impl Fn(&[u8]) -> Vec<u8>) -> Value {
     let encoded = |value: &Value| BASE64_URL.encode(value.to_string());
     let (head, payload) = (encoded(head), encoded(payload));
@@ -149,7 +152,7 @@ fn signed(head: &Value, payload: &Value, sign: impl Fn(&[u8]) -> Vec<u8>) -> Val
     json!({ "protected": head, "payload": payload, "signature": BASE64_URL.encode(signature) })
 }
 
-async fn ask(
+async fn send_request(
     http: &Http,
     method: Method,
     url: &str,
@@ -158,17 +161,17 @@ async fn ask(
     let request = Request::builder().method(method).uri(url);
     let request = request.header(header::CONTENT_TYPE, "application/jose+json");
     let request = request.body(BodyWrapper::from(body));
-    let request = request.map_err(|error| Refusal::away(format!("{url}: {error}")))?;
+    let request = request.map_err(|error| Refusal::other(format!("{url}: {error}")))?;
     http.request(request)
         .await
         .map_err(|error| http.refusal(error))
 }
 
 async fn body(mut answer: BytesResponse) -> Result<Bytes, Refusal> {
-    answer.body.into_bytes().await.map_err(Refusal::away)
+    answer.body.into_bytes().await.map_err(Refusal::other)
 }
 
-fn text_of(answer: &BytesResponse, header: &str) -> Option<String> {
+fn header_value(answer: &BytesResponse, header: &str) -> Option<String> {
     let value = answer.parts.headers.get(header)?;
     value.to_str().ok().map(str::to_owned)
 }

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc2822;
 
-/// How long one answer may take, its body included.
+/// The timeout for a whole response, including its body.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const AGENT: &str = concat!("eider/", env!("CARGO_PKG_VERSION"));
 
@@ -27,7 +27,7 @@ pub struct Refusal {
     pub what: String,
     /// The problem type (RFC 8555 §6.7), such as `rateLimited`. `None` if the CA sent no problem document.
     pub kind: Option<String>,
-    /// Names that are the reason, each with what is wrong with it.
+    /// The domain names that the CA rejected, each with the reason.
     pub names: Vec<(String, String)>,
     /// The CA's `Retry-After`, in seconds.
     pub retry_after: Option<u64>,
@@ -35,7 +35,7 @@ pub struct Refusal {
 
 impl Refusal {
     /// A failure without a problem document from the CA, such as a network error or an invalid response.
-    pub fn away(what: impl ToString) -> Self {
+    pub fn other(what: impl ToString) -> Self {
         Refusal {
             what: what.to_string(),
             kind: None,
@@ -44,9 +44,9 @@ impl Refusal {
         }
     }
 
-    /// Those of the ordered names that caused it, each with the reason. Let's Encrypt lists subproblems only for two or more
-    /// names, and mentions a single one only in the text.
-    pub fn blamed(&self, ordered: &[String]) -> Vec<(String, String)> {
+    /// The names in `ordered` that caused this failure, each with the reason. Let's Encrypt lists subproblems only for two or
+    /// more names, and mentions a single one only in the text.
+    pub fn rejected_names(&self, ordered: &[String]) -> Vec<(String, String)> {
         let mut names = self.names.clone();
         let is_about_names = matches!(
             self.kind.as_deref(),
@@ -57,7 +57,7 @@ impl Refusal {
                 .what
                 .split(|c: char| !c.is_ascii_alphanumeric() && !"-.".contains(c));
             let mut words = words.map(|word| word.trim_matches('.'));
-            // Later ones may be parents of the name, for example where a CAA record was found.
+            // Take the first name in the text. Later ones may be its parents, for example where a CAA record was found.
             let first = words.find(|word| ordered.iter().any(|name| name == word));
             names.extend(first.map(|name| (name.to_owned(), self.what.clone())));
         }
@@ -80,10 +80,10 @@ impl Http {
             None => https::public_authorities(),
             Some(path) => https::authorities(path).map_err(|why| {
                 let path = path.display();
-                Refusal::away(format!("acme.ca_file, {path}: {why}"))
+                Refusal::other(format!("acme.ca_file, {path}: {why}"))
             })?,
         };
-        let https = Https::new(roots, REQUEST_TIMEOUT, false).map_err(Refusal::away)?;
+        let https = Https::new(roots, REQUEST_TIMEOUT, false).map_err(Refusal::other)?;
         let https = Arc::new(https);
         let retry_after = Arc::default();
         Ok(Http { https, retry_after })
@@ -94,7 +94,7 @@ impl Http {
         mut request: Request<BodyWrapper<Bytes>>,
     ) -> Result<Response<Bytes>, String> {
         *self.retry_after.lock() = None;
-        let place = request.uri().host().unwrap_or_default().to_owned();
+        let ca_host = request.uri().host().unwrap_or_default().to_owned();
         let is_get = request.method() == Method::GET;
         let agent = HeaderValue::from_static(AGENT);
         request.headers_mut().insert(USER_AGENT, agent);
@@ -109,15 +109,17 @@ impl Http {
             false if is_json && !is_get => Ok(answer),
             false => {
                 let problem = serde_json::from_slice::<Problem>(answer.body());
-                let why =
-                    problem.map_or_else(|_| String::new(), |one| format!(": {}", words(&one)));
-                Err(format!("{place} responded with {status}{why}"))
+                let why = problem.map_or_else(
+                    |_| String::new(),
+                    |one| format!(": {}", describe_problem(&one)),
+                );
+                Err(format!("{ca_host} responded with {status}{why}"))
             }
         }
     }
 
     /// The `Retry-After` of the CA's last response.
-    pub fn wanted_wait(&self) -> Option<Duration> {
+    pub fn take_retry_after(&self) -> Option<Duration> {
         self.retry_after.lock().take().map(Duration::from_secs)
     }
 
@@ -127,7 +129,7 @@ impl Http {
         let instant_acme::Error::Api(problem) = error else {
             return Refusal {
                 retry_after,
-                ..Refusal::away(error)
+                ..Refusal::other(error)
             };
         };
         let names = problem.subproblems.iter().filter_map(|one| {
@@ -136,7 +138,7 @@ impl Http {
         });
         Refusal {
             names: names.collect(),
-            what: words(&problem),
+            what: describe_problem(&problem),
             kind: Some(kind(&problem).to_owned()),
             retry_after,
         }
@@ -159,21 +161,21 @@ impl HttpClient for Http {
     }
 }
 
-/// The last part of a problem's type, as `rateLimited`.
+/// The last part of a problem's type, such as `rateLimited`.
 pub fn kind(problem: &Problem) -> &str {
     let kind = problem.r#type.as_deref().unwrap_or_default();
     kind.rsplit(':').next().unwrap_or_default()
 }
 
-/// A problem in the CA's own words.
-pub fn words(problem: &Problem) -> String {
+/// The CA's message, followed by the problem's type.
+pub fn describe_problem(problem: &Problem) -> String {
     match &problem.detail {
         Some(detail) => format!("{detail} ({})", kind(problem)),
         None => kind(problem).to_owned(),
     }
 }
 
-/// RFC 9110 §10.2.3: seconds, or a date.
+/// The `Retry-After` header in seconds. It may contain a number of seconds or a date (RFC 9110 §10.2.3).
 fn retry_after(answer: &Response<Bytes>) -> Option<u64> {
     let text = answer.headers().get(RETRY_AFTER)?.to_str().ok()?.trim();
     text.parse().ok().or_else(|| {

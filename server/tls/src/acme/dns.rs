@@ -17,7 +17,8 @@ use super::orders::Answer;
 /// The timeout for a change, which must propagate to all name servers.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
-/// Pauses before a failed change is attempted again. A failure costs the certificate that name, and DNS APIs throttle often.
+/// The delays before a failed change is retried. DNS APIs throttle often, and a final failure leaves the name out of the
+/// certificate.
 const RETRY_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 
 /// Sets or removes the record of each name.
@@ -26,7 +27,7 @@ pub async fn change(config: &Acme, change: Change, answers: &[Answer]) -> Result
         let record = format!("_acme-challenge.{}", answer.name);
         let text = BASE64_URL.encode(digest::digest(&digest::SHA256, answer.text.as_bytes()));
         let mut changed = attempt(config, change, &record, &text).await;
-        // A record that is left behind does no harm.
+        // A removal is not retried, because a leftover record is harmless.
         for pause in RETRY_PAUSES.into_iter().filter(|_| change == Change::Set) {
             let Err(error) = &changed else { break };
             tracing::info!(
@@ -38,7 +39,7 @@ pub async fn change(config: &Acme, change: Change, answers: &[Answer]) -> Result
         }
         changed.map_err(|error| Refusal {
             names: vec![(answer.name.clone(), error.clone())],
-            ..Refusal::away(error)
+            ..Refusal::other(error)
         })?;
     }
     Ok(())

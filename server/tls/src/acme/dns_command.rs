@@ -6,47 +6,51 @@ use std::time::Duration;
 use eider_base::programs::{spawn, tail};
 use tokio::process::Command;
 
-/// Calls the command with these further arguments. Its output is the reason where it fails.
-pub async fn call(command: &[String], more: &[&str], lasts: Duration) -> Result<(), String> {
+/// Runs the command with additional arguments. If it fails, the error includes the end of its output.
+pub async fn call(
+    command: &[String],
+    extra_arguments: &[&str],
+    time_limit: Duration,
+) -> Result<(), String> {
     let [program, arguments @ ..] = command else {
         return Err("acme.dns_command is not set".to_owned());
     };
-    let called = format!("{program} {}", more.join(" "));
+    let command_line = format!("{program} {}", extra_arguments.join(" "));
     let (mut child, group) = spawn(
         Command::new(program)
             .args(arguments)
-            .args(more)
+            .args(extra_arguments)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped()),
     )?;
     let (out, err) = (child.stdout.take(), child.stderr.take());
-    let mut said = (Vec::new(), Vec::new());
-    let ended = tokio::time::timeout(lasts, async {
-        let reads = async { tokio::join!(tail(out, &mut said.0), tail(err, &mut said.1)) };
+    let mut output = (Vec::new(), Vec::new());
+    let ended = tokio::time::timeout(time_limit, async {
+        let reads = async { tokio::join!(tail(out, &mut output.0), tail(err, &mut output.1)) };
         let waits = async {
             let status = child.wait().await;
-            // What it has left running would keep its output open.
+            // Kill any child processes that the command has left, because they would keep its output pipes open.
             drop(group);
             status
         };
         tokio::join!(reads, waits).1
     });
-    let how = match ended.await {
+    let failure = match ended.await {
         Ok(Ok(status)) if status.success() => return Ok(()),
         Ok(Ok(status)) => format!("failed with {status}"),
         Ok(Err(error)) => error.to_string(),
         Err(_) => {
             let _ = child.wait().await;
-            format!("timed out after {} s", lasts.as_secs())
+            format!("timed out after {} s", time_limit.as_secs())
         }
     };
-    let said = [said.0, said.1].concat();
-    let said = String::from_utf8_lossy(&said).trim().replace('\n', "; ");
-    Err(if said.is_empty() {
-        format!("{called} {how} and printed nothing")
+    let output = [output.0, output.1].concat();
+    let output = String::from_utf8_lossy(&output).trim().replace('\n', "; ");
+    Err(if output.is_empty() {
+        format!("{command_line} {failure} and printed nothing")
     } else {
-        format!("{called} {how}: {said}")
+        format!("{command_line} {failure}: {output}")
     })
 }
 
@@ -56,18 +60,18 @@ mod tests {
 
     use super::*;
 
-    async fn shell(script: &str, lasts: Duration) -> Result<(), String> {
+    async fn shell(script: &str, time_limit: Duration) -> Result<(), String> {
         let command = ["sh", "-c", script, "sh"].map(str::to_owned);
         call(
             &command,
             &["set", "_acme-challenge.a.example", "text"],
-            lasts,
+            time_limit,
         )
         .await
     }
 
     #[tokio::test]
-    async fn a_command_gets_the_record_and_its_output_is_told() {
+    async fn a_command_gets_the_record_and_its_output_is_in_the_error() {
         let long = Duration::from_secs(60);
         let right = "[ \"$*\" = 'set _acme-challenge.a.example text' ]";
         assert_eq!(shell(right, long).await, Ok(()));
@@ -89,7 +93,7 @@ mod tests {
         assert!(error.contains("waits for the zone; "), "{error}");
         let child: i32 = error.rsplit("; ").next().unwrap().parse().unwrap();
         let child = Pid::from_raw(child).unwrap();
-        // A zombie until the system has taken it away.
+        // A killed process remains as a zombie until it is reaped.
         while rustix::process::test_kill_process(child).is_ok() {
             let state = std::fs::read_to_string(format!("/proc/{child}/stat"));
             if state.is_ok_and(|state| state.contains(") Z ")) {

@@ -24,31 +24,31 @@ use super::{dns, host_key, names_of, protocol};
 /// The initial and the maximum interval for polling an order.
 const POLL_INTERVALS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 /// The retry delay after a failed read or write of a record.
-const RETRY: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// The maximum sleep, because the wall clock can be changed meanwhile.
-const SLEEP: Duration = Duration::from_secs(60 * 60);
+const MAX_SLEEP: Duration = Duration::from_secs(60 * 60);
 /// The minimum and maximum interval between requests for renewal information (RFC 9773 §4.3).
 const RENEWAL_INFO_SECONDS: (u64, u64) = (60, 86_400);
 /// The interval if the CA provides no renewal information.
 const RENEWAL_INFO_DEFAULT_SECONDS: u64 = 6 * 60 * 60;
 
-/// Orders for every host until it is dropped.
+/// Runs one ordering task for each configured host, until this future is dropped.
 pub async fn run(vault: Vault, mut config: ConfigWatch) {
     let mut hosts: HashMap<String, AbortHandle> = HashMap::new();
     let mut tasks = JoinSet::new();
     loop {
-        let now = config.borrow_and_update().clone();
-        let is_wanted = |name: &str| now.acme.agree_terms && now.host(name).is_some();
+        let current = config.borrow_and_update().clone();
+        let is_wanted = |name: &str| current.acme.agree_terms && current.host(name).is_some();
         hosts.retain(|name, task| {
-            let stays = is_wanted(name) && !task.is_finished();
-            if !stays {
+            let keep = is_wanted(name) && !task.is_finished();
+            if !keep {
                 task.abort();
             }
-            stays
+            keep
         });
-        for host in now.hosts.iter().filter(|host| is_wanted(&host.name)) {
+        for host in current.hosts.iter().filter(|host| is_wanted(&host.name)) {
             hosts.entry(host.name.clone()).or_insert_with(|| {
-                let host = Host::new(host.name.clone(), vault.clone(), config.clone());
+                let host = HostOrderer::new(host.name.clone(), vault.clone(), config.clone());
                 tasks.spawn(host.run())
             });
         }
@@ -84,7 +84,8 @@ struct Session {
     account: Account,
 }
 
-struct Host {
+/// The task that orders and renews one host's certificates.
+struct HostOrderer {
     name: String,
     vault: Vault,
     config: ConfigWatch,
@@ -95,14 +96,15 @@ struct Host {
     poll_interval: Duration,
 }
 
+/// A host's record, with the version at which it was read.
 struct HostRecord {
     record: Record,
     version: u64,
 }
 
-impl Host {
+impl HostOrderer {
     fn new(name: String, vault: Vault, config: ConfigWatch) -> Self {
-        Host {
+        HostOrderer {
             name,
             vault,
             config,
@@ -116,53 +118,56 @@ impl Host {
         let (mut changes, mut config) = (self.vault.changes(), self.config.clone());
         loop {
             changes.mark_unchanged();
-            let now = config.borrow_and_update().clone();
-            let wait = match self.turn(&now).await {
+            let current = config.borrow_and_update().clone();
+            let wait = match self.run_once(&current).await {
                 Ok(wait) => wait,
                 Err(records::Error::Changed) => Duration::ZERO,
                 Err(records::Error::Away(what)) => {
                     tracing::warn!(host = self.name, "certificate orders are paused: {what}");
-                    RETRY
+                    RETRY_DELAY
                 }
             };
             if wait.is_zero() {
                 continue;
             }
             tokio::select! {
-                () = tokio::time::sleep(wait.min(SLEEP)) => {}
+                () = tokio::time::sleep(wait.min(MAX_SLEEP)) => {}
                 _ = changes.changed() => {}
                 _ = config.changed() => {}
             }
         }
     }
 
-    async fn save(&self, kept: &mut HostRecord) -> Result<(), records::Error> {
+    async fn save(&self, stored: &mut HostRecord) -> Result<(), records::Error> {
         let key = host_key(&self.name);
-        kept.version = self.vault.write(&key, &kept.record, kept.version).await?;
+        stored.version = self
+            .vault
+            .write(&key, &stored.record, stored.version)
+            .await?;
         Ok(())
     }
 
     /// Performs one step, and returns the time to wait before the next.
-    async fn turn(&mut self, config: &Config) -> Result<Duration, records::Error> {
+    async fn run_once(&mut self, config: &Config) -> Result<Duration, records::Error> {
         let now = seconds(clock::now());
         let (record, version) = self.vault.read::<Record>(&host_key(&self.name)).await?;
-        let mut kept = HostRecord { record, version };
+        let mut stored = HostRecord { record, version };
         let profile = config.acme.profile.as_deref().unwrap_or_default();
         let issuer = format!("{} {profile}", config.acme.authority);
-        let is_other_issuer = kept.record.follow_issuer(&issuer);
-        if kept.record.set_right(now) || is_other_issuer {
-            self.save(&mut kept).await?;
+        let is_other_issuer = stored.record.follow_issuer(&issuer);
+        if stored.record.clamp_future_times(now) || is_other_issuer {
+            self.save(&mut stored).await?;
         }
         let wanted = names_of(config, &self.name);
-        let step = kept.record.next(&wanted, now);
-        if let Step::Rest(until) = step {
+        let step = stored.record.next(&wanted, now);
+        if let Step::Sleep(until) = step {
             return Ok(Duration::from_secs(until.saturating_sub(now).max(1)));
         }
-        match self.step(step, &mut kept, config, now).await {
+        match self.step(step, &mut stored, config, now).await {
             Ok(wait) => Ok(wait),
             Err(StepError::Records(error)) => Err(error),
             Err(StepError::Refused(refusal)) => {
-                self.refused(refusal, &mut kept).await?;
+                self.refused(refusal, &mut stored).await?;
                 Ok(Duration::ZERO)
             }
         }
@@ -171,15 +176,15 @@ impl Host {
     async fn step(
         &mut self,
         step: Step,
-        kept: &mut HostRecord,
+        stored: &mut HostRecord,
         config: &Config,
         now: u64,
     ) -> Result<Duration, StepError> {
         match step {
-            Step::Rest(_) => {}
-            Step::Forget => {
-                kept.record.order = None;
-                self.save(kept).await?;
+            Step::Sleep(_) => {}
+            Step::Abandon => {
+                stored.record.order = None;
+                self.save(stored).await?;
             }
             Step::Begin(names) => {
                 tracing::info!(
@@ -187,38 +192,42 @@ impl Host {
                     "ordering a certificate for {}",
                     names.join(", ")
                 );
-                kept.record.order = Some(Order {
+                stored.record.order = Some(Order {
                     names,
                     key: protocol::new_key(),
                     began: now,
-                    replaces: !kept.record.certificates.is_empty(),
+                    replaces: !stored.record.certificates.is_empty(),
                     url: None,
                     answers: Vec::new(),
                 });
-                self.save(kept).await?;
+                self.save(stored).await?;
                 fault::reached(Point::OrderKept);
             }
-            Step::Announce => {
+            Step::Submit => {
                 // A CA that cannot be reached gets no order, so that attempt does not count.
                 self.session(&config.acme).await?;
-                kept.record.count(now);
-                self.save(kept).await?;
-                self.announce(kept, &config.acme).await?;
+                stored.record.count(now);
+                self.save(stored).await?;
+                self.submit_order(stored, &config.acme).await?;
             }
-            Step::Ask => return self.go_on(kept, config, now).await,
-            Step::AskWhen => self.ask_when(kept, &config.acme, now).await?,
+            Step::Poll => return self.poll_order(stored, config, now).await,
+            Step::FetchRenewalInfo => self.fetch_renewal_info(stored, &config.acme, now).await?,
         }
         Ok(Duration::ZERO)
     }
 
     /// Submits the order to the CA.
-    async fn announce(&mut self, kept: &mut HostRecord, acme: &Acme) -> Result<(), StepError> {
+    async fn submit_order(
+        &mut self,
+        stored: &mut HostRecord,
+        acme: &Acme,
+    ) -> Result<(), StepError> {
         let session = self.session(acme).await?;
-        let Some(order) = &mut kept.record.order else {
+        let Some(order) = &mut stored.record.order else {
             return Ok(());
         };
         let names: Vec<_> = order.names.iter().cloned().map(Identifier::Dns).collect();
-        let newest = kept.record.certificates.first();
+        let newest = stored.record.certificates.first();
         let leaf = newest.filter(|_| order.replaces).and_then(protocol::leaf);
         let replaced = leaf.as_ref();
         let replaced = replaced.and_then(|leaf| CertificateIdentifier::try_from(leaf).ok());
@@ -230,9 +239,9 @@ impl Host {
             wanted = wanted.profile(profile);
         }
         match session.account.new_order(&wanted).await {
-            Ok(made) => {
+            Ok(created) => {
                 fault::reached(Point::OrderMade);
-                order.url = Some(made.url().to_owned());
+                order.url = Some(created.url().to_owned());
             }
             Err(error) => {
                 let refusal = session.http.refusal(error);
@@ -249,15 +258,15 @@ impl Host {
                 order.replaces = false;
             }
         }
-        self.save(kept).await?;
+        self.save(stored).await?;
         fault::reached(Point::OrderNoted);
         Ok(())
     }
 
     /// Polls the order, and performs its next step.
-    async fn go_on(
+    async fn poll_order(
         &mut self,
-        kept: &mut HostRecord,
+        stored: &mut HostRecord,
         config: &Config,
         now: u64,
     ) -> Result<Duration, StepError> {
@@ -265,55 +274,56 @@ impl Host {
         let proof = acme.proof();
         let session = self.session(acme).await?;
         let (http, account) = (session.http.clone(), session.account.clone());
-        let Some(order) = &mut kept.record.order else {
+        let Some(order) = &mut stored.record.order else {
             return Ok(Duration::ZERO);
         };
         let url = order.url.clone().unwrap_or_default();
-        let theirs = account.order(url).await;
-        let mut theirs = theirs.map_err(|error| http.refusal(error))?;
-        let seen = protocol::seen(&mut theirs, proof, &self.ready_tokens).await;
-        let seen = seen.map_err(|error| http.refusal(error))?;
-        let next = order.next(&seen, now);
+        let ca_order = account.order(url).await;
+        let mut ca_order = ca_order.map_err(|error| http.refusal(error))?;
+        let ca_state = protocol::ca_state(&mut ca_order, proof, &self.ready_tokens).await;
+        let ca_state = ca_state.map_err(|error| http.refusal(error))?;
+        let next = order.next(&ca_state, now);
         if next != Next::Wait {
             self.poll_interval = POLL_INTERVALS.0;
         }
         match next {
             Next::Wait => {
-                let wait = http.wanted_wait().unwrap_or(self.poll_interval);
+                let wait = http.take_retry_after().unwrap_or(self.poll_interval);
                 self.poll_interval = (self.poll_interval * 2).min(POLL_INTERVALS.1);
                 return Ok(wait);
             }
             Next::Answer(answers) => {
                 order.answers = answers;
-                self.save(kept).await?;
+                self.save(stored).await?;
                 fault::reached(Point::AnswersKept);
             }
-            Next::Tell => {
-                self.tell(&mut theirs, &order.answers, acme, &http).await?;
+            Next::ReportReady => {
+                self.report_ready(&mut ca_order, &order.answers, acme, &http)
+                    .await?;
                 fault::reached(Point::ChallengesTold);
             }
             Next::Finalise => {
                 let request = protocol::request(order)?;
-                let done = theirs.finalize_csr(&request).await;
+                let done = ca_order.finalize_csr(&request).await;
                 done.map_err(|error| http.refusal(error))?;
                 fault::reached(Point::Finalised);
             }
             Next::Fetch => {
-                let chain = theirs.certificate().await;
+                let chain = ca_order.certificate().await;
                 let chain = chain.map_err(|error| http.refusal(error))?;
                 fault::reached(Point::Fetched);
                 let (chain, answers) = (chain.unwrap_or_default(), order.answers.clone());
                 let issued = protocol::issued(chain, order.key.clone(), now)?;
                 let names = issued.names.join(", ");
                 tracing::info!(host = self.name, "obtained a new certificate for {names}");
-                kept.record.issue(issued, now);
-                self.save(kept).await?;
+                stored.record.issue(issued, now);
+                self.save(stored).await?;
                 fault::reached(Point::CertificateKept);
                 self.clean_up(acme, &answers).await;
             }
-            Next::End(names, what) => {
+            Next::GiveUp(names, what) => {
                 let answers = order.answers.clone();
-                self.give_up(names, what, kept, now).await?;
+                self.give_up(names, what, stored, now).await?;
                 self.clean_up(acme, &answers).await;
             }
         }
@@ -321,9 +331,9 @@ impl Host {
     }
 
     /// Sets any DNS records, and asks the CA to validate the challenges.
-    async fn tell(
+    async fn report_ready(
         &mut self,
-        theirs: &mut instant_acme::Order,
+        ca_order: &mut instant_acme::Order,
         answers: &[Answer],
         acme: &Acme,
         http: &Http,
@@ -337,7 +347,7 @@ impl Host {
         }
         let tokens = answers.iter().map(|answer| answer.token.clone());
         self.ready_tokens.extend(tokens);
-        match protocol::tell(theirs, proof).await {
+        match protocol::report_ready(ca_order, proof).await {
             Ok(()) => Ok(()),
             Err(error) => match http.refusal(error) {
                 refusal if refusal.retry_after.is_some() => Err(refusal),
@@ -360,7 +370,7 @@ impl Host {
         &mut self,
         names: Vec<(String, String)>,
         what: String,
-        kept: &mut HostRecord,
+        stored: &mut HostRecord,
         now: u64,
     ) -> Result<(), records::Error> {
         for (name, what) in &names {
@@ -375,21 +385,21 @@ impl Host {
                 "the certificate order failed and is retried later: {what}"
             );
         }
-        kept.record.give_up(names, what, now);
-        self.save(kept).await
+        stored.record.give_up(names, what, now);
+        self.save(stored).await
     }
 
     /// Records a backoff after a failure: for individual names, an unreachable CA, or a rate limit.
     async fn refused(
         &mut self,
         refusal: Refusal,
-        kept: &mut HostRecord,
+        stored: &mut HostRecord,
     ) -> Result<(), records::Error> {
         let now = seconds(clock::now());
         let session = self.session.take();
-        let order = kept.record.order.as_ref();
+        let order = stored.record.order.as_ref();
         let ordered = order.map_or(&[][..], |order| &order.names);
-        let names = refusal.blamed(ordered);
+        let names = refusal.rejected_names(ordered);
         let Refusal {
             what,
             kind,
@@ -397,11 +407,11 @@ impl Host {
             ..
         } = refusal;
         if !names.is_empty() && retry_after.is_none() {
-            return self.give_up(names, what, kept, now).await;
+            return self.give_up(names, what, stored, now).await;
         }
-        let record = &mut kept.record;
+        let record = &mut stored.record;
         match kind.as_deref() {
-            None if retry_after.is_none() => record.miss(what, now),
+            None if retry_after.is_none() => record.back_off_unreachable(what, now),
             kind => {
                 // The account or the order may be gone, for example because the CA was reset.
                 if kind == Some("accountDoesNotExist")
@@ -424,7 +434,7 @@ impl Host {
                 refused.what
             );
         }
-        self.save(kept).await
+        self.save(stored).await
     }
 
     /// The session with the CA. Creates the account if necessary.
@@ -476,16 +486,16 @@ impl Host {
     }
 
     /// Requests renewal information (RFC 9773). A failure causes no backoff.
-    async fn ask_when(
+    async fn fetch_renewal_info(
         &mut self,
-        kept: &mut HostRecord,
+        stored: &mut HostRecord,
         acme: &Acme,
         now: u64,
     ) -> Result<(), StepError> {
-        let Some(leaf) = kept.record.certificates.first().and_then(protocol::leaf) else {
+        let Some(leaf) = stored.record.certificates.first().and_then(protocol::leaf) else {
             return Ok(());
         };
-        let asked = match (
+        let response = match (
             self.session(acme).await,
             CertificateIdentifier::try_from(&leaf),
         ) {
@@ -493,11 +503,11 @@ impl Host {
             (Ok(session), Ok(id)) => session.account.renewal_info(&id).await.ok(),
             _ => None,
         };
-        let Some(newest) = kept.record.certificates.first_mut() else {
+        let Some(newest) = stored.record.certificates.first_mut() else {
             return Ok(());
         };
         let mut seconds = RENEWAL_INFO_DEFAULT_SECONDS;
-        if let Some((info, interval)) = asked {
+        if let Some((info, interval)) = response {
             let at = |time: time::OffsetDateTime| time.unix_timestamp().max(0).unsigned_abs();
             let window = info.suggested_window;
             let (start, end) = (at(window.start), at(window.end));
@@ -519,7 +529,7 @@ impl Host {
             began: now,
             seconds,
         };
-        self.save(kept).await?;
+        self.save(stored).await?;
         Ok(())
     }
 }

@@ -18,31 +18,31 @@ const FIRST_WAIT: u64 = 20;
 const SECOND_WAIT: u64 = 10 * 60;
 const LONGEST_WAIT: u64 = DAY;
 /// The backoff for an unreachable CA. It is shorter, because these attempts count against no rate limit.
-const FIRST_WAIT_AWAY: u64 = 15;
-const LONGEST_WAIT_AWAY: u64 = 60 * 60;
+const FIRST_WAIT_UNREACHABLE: u64 = 15;
+const LONGEST_WAIT_UNREACHABLE: u64 = 60 * 60;
 /// A longer `Retry-After` is treated as a mistake.
 const LONGEST_RETRY_AFTER: u64 = 7 * DAY;
-/// An order that is not done by then never will be.
-const ORDER_LASTS: u64 = 3 * 60 * 60;
+/// An order that is not complete after this many seconds is given up.
+const ORDER_TIMEOUT: u64 = 3 * 60 * 60;
 /// For this long after a certificate was issued, a failed attempt to add names is not followed by a duplicate of it.
-const FRESH: u64 = DAY;
+const NO_DUPLICATE_SECONDS: u64 = DAY;
 const DAY: u64 = 86_400;
 
 /// The stored ACME state of a host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Record {
-    /// The newest first; older ones while they are valid for names that it lacks.
+    /// The issued certificates, newest first. An older one is kept if it is still valid and has names that the newest lacks.
     pub certificates: Vec<Issued>,
-    /// The order under way.
+    /// The order in progress.
     pub order: Option<Order>,
-    /// When orders were made.
+    /// The times of recent orders, for the daily limit.
     pub ordered: Vec<u64>,
     /// Names whose validation failed.
     pub unproven: BTreeMap<String, Failure>,
     /// A failure that pauses all orders for the host.
     pub refused: Option<Failure>,
-    /// Whether somebody wants a new certificate now.
+    /// Whether a new certificate is to be ordered now, after a manual renewal or a change of CA.
     pub is_wanted: bool,
     /// The CA and profile that this record is about. Older versions did not store them.
     pub issuer: Option<String>,
@@ -53,21 +53,21 @@ pub struct Record {
 /// A certificate with its expiry and renewal time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Issued {
-    /// In ASCII form.
+    /// The domain names, in ASCII form.
     pub names: Vec<String>,
-    /// PEM, the host's own first.
+    /// The chain as PEM, with the leaf certificate first.
     pub chain: String,
-    /// PEM.
+    /// The private key as PEM.
     pub key: String,
     /// The end of its validity.
     pub ends: u64,
-    /// The moment at which it is renewed.
+    /// The time at which renewal is scheduled.
     pub renewed_at: u64,
     /// The pause until renewal information is requested again.
     pub asked_at: Pause,
 }
 
-/// A span of time that has begun. A beginning in the future was written by a clock that was wrong.
+/// A waiting period, with its start and its length.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pause {
     pub began: u64,
@@ -78,7 +78,7 @@ pub struct Pause {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Order {
     pub names: Vec<String>,
-    /// PEM.
+    /// The new certificate's private key, as PEM.
     pub key: String,
     pub began: u64,
     /// Whether the CA is told which certificate it replaces.
@@ -103,49 +103,49 @@ pub struct Answer {
 pub struct Failure {
     /// The error message, which is the CA's own if it sent one.
     pub what: String,
-    /// How often in a row.
+    /// The number of consecutive failures.
     pub count: u32,
     pub pause: Pause,
     /// The seconds of the pause that the CA demanded, which an operator cannot skip.
     pub least: u64,
 }
 
-/// What to do next, before the CA is asked.
+/// The next step for a host, decided from its stored record alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Wait until this time.
-    Rest(u64),
+    Sleep(u64),
     /// Store an order for these names, with a new key.
     Begin(Vec<String>),
     /// Submit the stored order to the CA.
-    Announce,
+    Submit,
     /// Poll the order.
-    Ask,
+    Poll,
     /// Abandon an order that no longer matches the configuration.
-    Forget,
-    /// Ask when to renew.
-    AskWhen,
+    Abandon,
+    /// Request renewal information (RFC 9773).
+    FetchRenewalInfo,
 }
 
 /// An order's state at the CA.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Seen {
+pub struct OrderState {
     pub status: OrderStatus,
-    pub names: Vec<(String, Proven)>,
+    pub names: Vec<(String, Validation)>,
     /// What is wrong with the order as a whole.
     pub problem: Option<String>,
 }
 
 /// The validation status of a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Proven {
-    Yes,
-    /// The CA expects this response. `is_told` is true once the challenge has been reported as ready.
+pub enum Validation {
+    Valid,
+    /// The CA expects this response. `is_ready` is true once the challenge has been reported as ready.
     Open {
         answer: Answer,
-        is_told: bool,
+        is_ready: bool,
     },
-    No(String),
+    Invalid(String),
 }
 
 /// What an order needs next.
@@ -154,15 +154,15 @@ pub enum Next {
     /// Store these challenge responses, so that every member serves them.
     Answer(Vec<Answer>),
     /// Ask the CA to validate the challenges.
-    Tell,
+    ReportReady,
     /// Ask again later.
     Wait,
     /// Send the CSR for the stored key.
     Finalise,
     /// Get the certificate.
     Fetch,
-    /// Give it up: for these names, or as a whole.
-    End(Vec<(String, String)>, String),
+    /// Give up the order. Contains the names that failed, with their errors, and the error of the whole order.
+    GiveUp(Vec<(String, String)>, String),
 }
 
 impl Pause {
@@ -176,9 +176,11 @@ impl Pause {
 }
 
 impl Failure {
-    /// The failure that follows `known`. `wait` maps the number of failures to the backoff.
-    fn after(known: Option<&Failure>, what: String, now: u64, wait: fn(u32) -> u64) -> Self {
-        let count = known.map_or(0, |known| known.count).saturating_add(1);
+    /// The failure that follows `previous`. `wait` maps the number of failures to the backoff.
+    fn after(previous: Option<&Failure>, what: String, now: u64, wait: fn(u32) -> u64) -> Self {
+        let count = previous
+            .map_or(0, |previous| previous.count)
+            .saturating_add(1);
         Failure {
             what,
             count,
@@ -200,8 +202,8 @@ fn wait(count: u32) -> u64 {
 }
 
 /// The backoff for an unreachable CA.
-fn wait_away(count: u32) -> u64 {
-    doubled(FIRST_WAIT_AWAY, count.saturating_sub(1)).min(LONGEST_WAIT_AWAY)
+fn wait_unreachable(count: u32) -> u64 {
+    doubled(FIRST_WAIT_UNREACHABLE, count.saturating_sub(1)).min(LONGEST_WAIT_UNREACHABLE)
 }
 
 fn doubled(first: u64, times: u32) -> u64 {
@@ -210,7 +212,7 @@ fn doubled(first: u64, times: u32) -> u64 {
 
 impl Record {
     /// Moves future timestamps, written by a clock that was ahead, to `now`. Returns whether there were any.
-    pub fn set_right(&mut self, now: u64) -> bool {
+    pub fn clamp_future_times(&mut self, now: u64) -> bool {
         let failures = self.unproven.values_mut().chain(&mut self.refused);
         let pauses = failures.map(|failure| &mut failure.pause.began);
         let asked = self
@@ -231,7 +233,7 @@ impl Record {
     /// Returns whether the record changed.
     pub fn follow_issuer(&mut self, issuer: &str) -> bool {
         match self.issuer.as_deref() {
-            Some(known) if known == issuer => return false,
+            Some(previous) if previous == issuer => return false,
             Some(_) => {
                 *self = Record {
                     certificates: std::mem::take(&mut self.certificates),
@@ -245,44 +247,48 @@ impl Record {
         true
     }
 
-    /// What comes next for a host that wants these names.
+    /// The next step for a host whose certificate must cover the `wanted` names.
     pub fn next(&self, wanted: &[String], now: u64) -> Step {
         if let Some(refused) = self.refused.as_ref().filter(|one| !one.pause.is_over(now)) {
-            return Step::Rest(refused.pause.end());
+            return Step::Sleep(refused.pause.end());
         }
         match &self.order {
             Some(order) if !order.names.iter().all(|name| wanted.contains(name)) => {
-                return Step::Forget;
+                return Step::Abandon;
             }
-            Some(Order { url: Some(_), .. }) => return Step::Ask,
-            Some(_) => return self.unless_too_many(now, Step::Announce),
+            Some(Order { url: Some(_), .. }) => return Step::Poll,
+            Some(_) => return self.unless_daily_limit(now, Step::Submit),
             None => {}
         }
-        let held_back = |name: &&String| {
+        let is_backing_off = |name: &&String| {
             let failure = self.unproven.get(*name);
             failure.is_some_and(|failure| !failure.pause.is_over(now))
         };
         let wanted = &wanted[..wanted.len().min(NAMES_MAX)];
-        let names: Vec<String> = wanted.iter().filter(|n| !held_back(n)).cloned().collect();
+        let names: Vec<String> = wanted
+            .iter()
+            .filter(|n| !is_backing_off(n))
+            .cloned()
+            .collect();
         let newest = self.certificates.first();
         let lacks = |name: &String| newest.is_none_or(|newest| !newest.names.contains(name));
         let is_due = newest.is_none_or(|newest| newest.renewed_at <= now);
         if !names.is_empty() && (is_due || self.is_wanted || names.iter().any(lacks)) {
-            return self.unless_too_many(now, Step::Begin(names));
+            return self.unless_daily_limit(now, Step::Begin(names));
         }
         if newest.is_some_and(|newest| newest.asked_at.is_over(now)) {
-            return Step::AskWhen;
+            return Step::FetchRenewalInfo;
         }
         let missing = wanted.iter().filter(|name| is_due || lacks(name));
         let retries = missing.filter_map(|name| Some(self.unproven.get(name)?.pause.end()));
         let renewal = newest.filter(|_| !is_due);
         let renewal = renewal.map(|newest| newest.renewed_at.min(newest.asked_at.end()));
-        Step::Rest(retries.chain(renewal).min().unwrap_or(now + DAY))
+        Step::Sleep(retries.chain(renewal).min().unwrap_or(now + DAY))
     }
 
     /// Enforces the daily limit on orders, as a last protection against the CA's rate limits.
-    fn unless_too_many(&self, now: u64, step: Step) -> Step {
-        self.limited_until(now).map_or(step, Step::Rest)
+    fn unless_daily_limit(&self, now: u64, step: Step) -> Step {
+        self.limited_until(now).map_or(step, Step::Sleep)
     }
 
     /// When the next order may be made, if the day's orders are used up.
@@ -304,14 +310,14 @@ impl Record {
 
     /// Forgets the waits and the count of orders: the operator has fixed something and wants a certificate now. Only a wait that
     /// the CA demanded stays.
-    pub fn hurry(&mut self) {
+    pub fn request_renewal_now(&mut self) {
         self.ordered.clear();
         self.is_wanted = true;
         let failures = self.unproven.values_mut().chain(&mut self.refused);
         failures.for_each(|failure| failure.pause.seconds = failure.least);
     }
 
-    /// Takes the certificate of the order under way.
+    /// Stores the issued certificate, and completes the order.
     pub fn issue(&mut self, issued: Issued, now: u64) {
         self.order = None;
         self.refused = None;
@@ -327,60 +333,66 @@ impl Record {
         self.certificates.insert(0, issued);
     }
 
-    /// Gives up the order under way, because of these names or as a whole.
+    /// Gives up the current order. Starts a backoff for each of the failed `names`, or for the whole host if there are none.
     pub fn give_up(&mut self, names: Vec<(String, String)>, what: String, now: u64) {
         self.order = None;
         if names.is_empty() {
             return self.refuse(what, now, None);
         }
         // CAs issue only a few certificates a week for the same names.
-        self.is_wanted &= self.issued_at.saturating_add(FRESH) <= now;
+        self.is_wanted &= self.issued_at.saturating_add(NO_DUPLICATE_SECONDS) <= now;
         for (name, what) in names {
-            let known = self.unproven.get(&name);
-            let failure = Failure::after(known, what, now, wait);
+            let previous = self.unproven.get(&name);
+            let failure = Failure::after(previous, what, now, wait);
             self.unproven.insert(name, failure);
         }
     }
 
     /// Backs off after a refusal, for at least the CA's `Retry-After`.
     pub fn refuse(&mut self, what: String, now: u64, retry_after: Option<u64>) {
-        let known = self.refused.as_ref();
-        let mut failure = Failure::after(known, what, now, wait);
+        let previous = self.refused.as_ref();
+        let mut failure = Failure::after(previous, what, now, wait);
         failure.least = retry_after.unwrap_or_default().min(LONGEST_RETRY_AFTER);
         failure.pause.seconds = failure.pause.seconds.max(failure.least);
         self.refused = Some(failure);
     }
 
     /// Backs off because the CA is unreachable.
-    pub fn miss(&mut self, what: String, now: u64) {
-        let known = self.refused.as_ref();
-        self.refused = Some(Failure::after(known, what, now, wait_away));
+    pub fn back_off_unreachable(&mut self, what: String, now: u64) {
+        let previous = self.refused.as_ref();
+        self.refused = Some(Failure::after(previous, what, now, wait_unreachable));
     }
 }
 
 impl Order {
     /// The next step, given the order's state at the CA.
-    pub fn next(&self, seen: &Seen, now: u64) -> Next {
-        let failed = seen.names.iter().filter_map(|(name, proven)| match proven {
-            Proven::No(what) => Some((name.clone(), what.clone())),
-            _ => None,
-        });
-        let open = seen.names.iter().filter_map(|(_, proven)| match proven {
-            Proven::Open { answer, is_told } => Some((answer, *is_told)),
-            _ => None,
-        });
-        let problem = || seen.problem.clone();
-        let is_over = self.began.saturating_add(ORDER_LASTS) <= now;
-        match seen.status {
+    pub fn next(&self, ca_state: &OrderState, now: u64) -> Next {
+        let failed = ca_state
+            .names
+            .iter()
+            .filter_map(|(name, validation)| match validation {
+                Validation::Invalid(what) => Some((name.clone(), what.clone())),
+                _ => None,
+            });
+        let open = ca_state
+            .names
+            .iter()
+            .filter_map(|(_, validation)| match validation {
+                Validation::Open { answer, is_ready } => Some((answer, *is_ready)),
+                _ => None,
+            });
+        let problem = || ca_state.problem.clone();
+        let is_over = self.began.saturating_add(ORDER_TIMEOUT) <= now;
+        match ca_state.status {
             OrderStatus::Valid => Next::Fetch,
             OrderStatus::Ready => Next::Finalise,
-            OrderStatus::Invalid => Next::End(
+            OrderStatus::Invalid => Next::GiveUp(
                 failed.collect(),
                 problem().unwrap_or_else(|| "the CA marked the order as invalid".to_owned()),
             ),
             _ if is_over => {
                 let what = "the CA has not completed the order after several hours";
-                Next::End(failed.collect(), what.to_owned())
+                Next::GiveUp(failed.collect(), what.to_owned())
             }
             OrderStatus::Processing => Next::Wait,
             OrderStatus::Pending => {
@@ -391,11 +403,11 @@ impl Order {
                     .any(|(answer, _)| !self.answers.contains(answer))
                 {
                     Next::Answer(open.into_iter().map(|(answer, _)| answer.clone()).collect())
-                } else if open.iter().any(|(_, is_told)| !is_told) {
-                    Next::Tell
+                } else if open.iter().any(|(_, is_ready)| !is_ready) {
+                    Next::ReportReady
                 } else if open.is_empty() && !failed.is_empty() {
                     // All validations have finished.
-                    Next::End(failed, String::new())
+                    Next::GiveUp(failed, String::new())
                 } else {
                     Next::Wait
                 }

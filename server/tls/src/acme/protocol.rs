@@ -12,7 +12,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
 use super::client::{self, Refusal};
-use super::orders::{Answer, Issued, Order, Pause, Proven, Seen};
+use super::orders::{Answer, Issued, Order, OrderState, Pause, Validation};
 use super::renewal::Window;
 use crate::certificate::CertificateInfo;
 
@@ -35,18 +35,18 @@ pub fn new_key() -> String {
     key.expect("the system has randomness").serialize_pem()
 }
 
-/// The request for the certificate (RFC 8555 §7.4), with the key that is kept.
+/// Builds the certificate signing request (RFC 8555 §7.4) with the order's stored key.
 pub fn request(order: &Order) -> Result<Vec<u8>, Refusal> {
-    let made = || {
+    let build_csr = || {
         let mut params = CertificateParams::new(order.names.clone())?;
         params.distinguished_name = DistinguishedName::new();
         let request = params.serialize_request(&KeyPair::from_pem(&order.key)?)?;
         Ok(request.der().to_vec())
     };
-    made().map_err(|error: rcgen::Error| Refusal::away(error))
+    build_csr().map_err(|error: rcgen::Error| Refusal::other(error))
 }
 
-/// The host's own certificate.
+/// The leaf certificate of a chain.
 pub fn leaf(issued: &Issued) -> Option<CertificateDer<'static>> {
     CertificateDer::from_pem_slice(issued.chain.as_bytes()).ok()
 }
@@ -55,15 +55,15 @@ pub fn leaf(issued: &Issued) -> Option<CertificateDer<'static>> {
 pub fn issued(chain: String, key: String, now: u64) -> Result<Issued, Refusal> {
     let leaf = CertificateDer::from_pem_slice(chain.as_bytes());
     let leaf = leaf
-        .map_err(|error| Refusal::away(format!("the CA sent an invalid certificate: {error}")))?;
-    let info = CertificateInfo::read(&leaf).map_err(Refusal::away)?;
+        .map_err(|error| Refusal::other(format!("the CA sent an invalid certificate: {error}")))?;
+    let info = CertificateInfo::read(&leaf).map_err(Refusal::other)?;
     let (begins, ends) = (seconds(info.not_before), seconds(info.not_after));
     Ok(Issued {
         names: info.names,
         chain,
         key,
         ends,
-        renewed_at: Window::of_life(begins, ends).moment(None, random()),
+        renewed_at: Window::from_lifetime(begins, ends).moment(None, random()),
         asked_at: Pause {
             began: now,
             seconds: 0,
@@ -80,56 +80,56 @@ fn challenge(proof: Proof) -> ChallengeType {
 }
 
 /// The status of the order, and of each name if that still matters.
-pub async fn seen(
+pub async fn ca_state(
     order: &mut instant_acme::Order,
     proof: Proof,
     ready_tokens: &HashSet<String>,
-) -> Result<Seen, instant_acme::Error> {
+) -> Result<OrderState, instant_acme::Error> {
     let state = order.state();
     let status = state.status;
-    let problem = state.error.as_ref().map(client::words);
+    let problem = state.error.as_ref().map(client::describe_problem);
     let mut names = Vec::new();
     if matches!(status, OrderStatus::Pending | OrderStatus::Invalid) {
-        let mut all = order.authorizations();
-        while let Some(one) = all.next().await {
+        let mut authorizations = order.authorizations();
+        while let Some(one) = authorizations.next().await {
             let mut one = one?;
             let name = one.identifier().to_string();
-            let proven = proven(&mut one, &name, proof, ready_tokens);
-            names.push((name, proven));
+            let validation = validation(&mut one, &name, proof, ready_tokens);
+            names.push((name, validation));
         }
     }
-    Ok(Seen {
+    Ok(OrderState {
         status,
         names,
         problem,
     })
 }
 
-fn proven<'a>(
+fn validation<'a>(
     one: &'a mut AuthorizationHandle<'a>,
     name: &str,
     proof: Proof,
     ready_tokens: &HashSet<String>,
-) -> Proven {
+) -> Validation {
     let errors = one.challenges.iter().filter_map(|one| one.error.as_ref());
-    let error = errors.map(client::words).next();
+    let error = errors.map(client::describe_problem).next();
     match one.status {
-        AuthorizationStatus::Valid => return Proven::Yes,
+        AuthorizationStatus::Valid => return Validation::Valid,
         AuthorizationStatus::Pending => {}
         _ => {
-            return Proven::No(
+            return Validation::Invalid(
                 error.unwrap_or_else(|| "the CA rejected the authorization".to_owned()),
             );
         }
     }
     let Some(challenge) = one.challenge(challenge(proof)) else {
-        return Proven::No(format!("the CA offers no {proof} challenge for this name"));
+        return Validation::Invalid(format!("the CA offers no {proof} challenge for this name"));
     };
     let token = challenge.token.clone();
     match challenge.status {
-        ChallengeStatus::Invalid => Proven::No(error.unwrap_or_default()),
-        status => Proven::Open {
-            is_told: status != ChallengeStatus::Pending || ready_tokens.contains(&token),
+        ChallengeStatus::Invalid => Validation::Invalid(error.unwrap_or_default()),
+        status => Validation::Open {
+            is_ready: status != ChallengeStatus::Pending || ready_tokens.contains(&token),
             answer: Answer {
                 name: name.to_owned(),
                 text: challenge.key_authorization().as_str().to_owned(),
@@ -140,13 +140,13 @@ fn proven<'a>(
 }
 
 /// Reports the challenges as ready for validation.
-pub async fn tell(
+pub async fn report_ready(
     order: &mut instant_acme::Order,
     proof: Proof,
 ) -> Result<(), instant_acme::Error> {
     let mut outcome = Ok(());
-    let mut all = order.authorizations();
-    while let Some(one) = all.next().await {
+    let mut authorizations = order.authorizations();
+    while let Some(one) = authorizations.next().await {
         let mut one = one?;
         if one.status == AuthorizationStatus::Pending
             && let Some(mut challenge) = one.challenge(challenge(proof))

@@ -11,35 +11,35 @@ use super::orders::{Answer, Issued, Record};
 use super::records::{Error, Vault};
 
 /// The retry delay after a failed read.
-const RETRY: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// This member's view of the ACME records, refreshed whenever they change.
 pub struct Published {
     vault: Vault,
     config: ConfigWatch,
-    /// The answers of each host, with the version of the record that they are from.
+    /// The challenge responses of each host, with the version of the record that they are from.
     answers: Mutex<HashMap<String, (u64, Vec<Answer>)>>,
     /// The installed certificates. The lock makes refreshes run one at a time, in the order of the records.
     presented: tokio::sync::Mutex<HashMap<String, Vec<Issued>>>,
-    take: Take,
+    install: Install,
 }
 
 /// Installs a host's certificates.
-type Take = Box<dyn Fn(&str, &[Issued]) + Send + Sync>;
+type Install = Box<dyn Fn(&str, &[Issued]) + Send + Sync>;
 
 impl Published {
-    /// `take` is called with a host's certificates whenever they change.
+    /// `install` is called with a host's certificates whenever they change.
     pub fn new(
         vault: Vault,
         config: ConfigWatch,
-        take: impl Fn(&str, &[Issued]) + Send + Sync + 'static,
+        install: impl Fn(&str, &[Issued]) + Send + Sync + 'static,
     ) -> Self {
         Published {
             vault,
             config,
             answers: Mutex::default(),
             presented: tokio::sync::Mutex::default(),
-            take: Box::new(take),
+            install: Box::new(install),
         }
     }
 
@@ -50,7 +50,7 @@ impl Published {
 
     /// Reads the records of all hosts that have changed.
     pub async fn refresh(&self) -> Result<(), Error> {
-        let mut shown = self.presented.lock().await;
+        let mut installed = self.presented.lock().await;
         let config = self.config.borrow().clone();
         for host in &config.hosts {
             let key = host_key(&host.name);
@@ -69,9 +69,9 @@ impl Published {
             let answers = record.order.map(|order| order.answers).unwrap_or_default();
             let answers = (version, answers);
             self.answers.lock().insert(host.name.clone(), answers);
-            let before = shown.insert(host.name.clone(), record.certificates.clone());
+            let before = installed.insert(host.name.clone(), record.certificates.clone());
             if before.unwrap_or_default() != record.certificates {
-                (self.take)(&host.name, &record.certificates);
+                (self.install)(&host.name, &record.certificates);
             }
         }
         Ok(())
@@ -86,7 +86,7 @@ impl Published {
                 tracing::warn!("new certificates cannot be read: {error}");
             }
             tokio::select! {
-                () = tokio::time::sleep(RETRY), if refreshed.is_err() => {}
+                () = tokio::time::sleep(RETRY_DELAY), if refreshed.is_err() => {}
                 changed = changes.changed() => if changed.is_err() { return },
                 changed = config.changed() => if changed.is_err() { return },
             }
@@ -95,8 +95,8 @@ impl Published {
 
     /// Finds a challenge response. The ordering member may have only just written it, and the CA can query any member, so this
     /// catches up with the store before it returns `None`.
-    pub async fn answer(&self, fits: impl Fn(&Answer) -> bool) -> Option<Answer> {
-        if let Some(answer) = self.find(&fits) {
+    pub async fn answer(&self, predicate: impl Fn(&Answer) -> bool) -> Option<Answer> {
+        if let Some(answer) = self.find(&predicate) {
             return Some(answer);
         }
         let fresh = async {
@@ -106,12 +106,12 @@ impl Published {
         if let Err(error) = fresh.await {
             tracing::warn!("cannot look up the response to an ACME challenge: {error}");
         }
-        self.find(&fits)
+        self.find(&predicate)
     }
 
-    fn find(&self, fits: impl Fn(&Answer) -> bool) -> Option<Answer> {
+    fn find(&self, predicate: impl Fn(&Answer) -> bool) -> Option<Answer> {
         let answers = self.answers.lock();
         let mut all = answers.values().flat_map(|(_, answers)| answers);
-        all.find(|answer| fits(answer)).cloned()
+        all.find(|answer| predicate(answer)).cloned()
     }
 }

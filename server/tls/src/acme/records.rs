@@ -15,13 +15,13 @@ use tokio::sync::{Mutex, watch};
 
 use crate::{Error as TlsError, Seal, local};
 
-/// Why nothing was read or written.
+/// Why a record could not be read or written.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The record has changed since it was read, and must be read again.
     #[error("another member changed the ACME record")]
     Changed,
-    /// The database or the cluster gives no answer.
+    /// The database or the cluster is unavailable.
     #[error("{0}")]
     Away(String),
 }
@@ -41,7 +41,7 @@ pub trait Records: Send + Sync + 'static {
     /// Waits until all earlier writes are visible on this member.
     async fn catch_up(&self) -> Result<(), Error>;
 
-    /// Changes whenever something may have been put.
+    /// A channel that is notified whenever a record may have changed.
     fn changes(&self) -> watch::Receiver<()>;
 }
 
@@ -82,8 +82,8 @@ impl Vault {
 
     /// A record's version, or 0 if it is absent.
     pub async fn version(&self, key: &str) -> Result<u64, Error> {
-        let there = self.records.get(key).await?;
-        Ok(there.map_or(0, |(_, version)| version))
+        let entry = self.records.get(key).await?;
+        Ok(entry.map_or(0, |(_, version)| version))
     }
 
     /// Writes a record if it is still at `version`. Returns the new version.
@@ -129,7 +129,11 @@ impl Rows {
         key: &str,
     ) -> Result<&'a mut Option<Versioned>, Error> {
         if !known.contains_key(key) {
-            let stored = self.storage.meta_get(&row(key)).await.map_err(away)?;
+            let stored = self
+                .storage
+                .meta_get(&row(key))
+                .await
+                .map_err(unavailable)?;
             known.insert(key.to_owned(), stored.map(|value| (value, 1)));
         }
         Ok(known.entry(key.to_owned()).or_default())
@@ -140,7 +144,7 @@ fn row(key: &str) -> String {
     format!("acme/{key}")
 }
 
-fn away(error: impl ToString) -> Error {
+fn unavailable(error: impl ToString) -> Error {
     Error::Away(error.to_string())
 }
 
@@ -153,15 +157,15 @@ impl Records for Rows {
 
     async fn put(&self, key: &str, value: Vec<u8>, version: u64) -> Result<u64, Error> {
         let mut known = self.known.lock().await;
-        let there = self.known(&mut known, key).await?;
-        if there.as_ref().map_or(0, |(_, version)| *version) != version {
+        let entry = self.known(&mut known, key).await?;
+        if entry.as_ref().map_or(0, |(_, version)| *version) != version {
             return Err(Error::Changed);
         }
         self.storage
             .meta_set(&row(key), &value)
             .await
-            .map_err(away)?;
-        *there = Some((value, version + 1));
+            .map_err(unavailable)?;
+        *entry = Some((value, version + 1));
         self.changes.send_replace(());
         Ok(version + 1)
     }
@@ -196,5 +200,5 @@ pub fn own_seal(data_directory: &Path) -> Result<Seal, TlsError> {
     Ok(Seal::new(&secret, PURPOSE))
 }
 
-/// What the key for records is derived for.
+/// The label with which the records' encryption key is derived from a secret.
 pub const PURPOSE: &str = "eider public certificates";

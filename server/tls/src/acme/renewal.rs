@@ -9,7 +9,7 @@ pub struct Window {
 
 impl Window {
     /// The default if the CA suggests no window: around the time at which a third of the lifetime is left.
-    pub fn of_life(begins: u64, ends: u64) -> Self {
+    pub fn from_lifetime(begins: u64, ends: u64) -> Self {
         let life = ends.saturating_sub(begins);
         Window {
             start: ends - life * 3 / 8,
@@ -17,8 +17,8 @@ impl Window {
         }
     }
 
-    /// The moment to renew at: the one chosen before while it fits, else a random one, so that not all who got a certificate
-    /// on the same day come back on the same day (§4.2).
+    /// The time at which to renew: `chosen`, if it is still in the window, or else a random one, which spreads the load on the CA
+    /// (RFC 9773 §4.2).
     pub fn moment(self, chosen: Option<u64>, random: u64) -> u64 {
         let Window { start, end } = self;
         match chosen {
@@ -35,10 +35,10 @@ mod tests {
     const DAY: u64 = 86_400;
 
     #[test]
-    fn a_third_of_any_life_is_left() {
+    fn renewal_happens_with_a_third_of_the_lifetime_left() {
         for days in [6, 45, 64, 90] {
             let (begins, ends) = (1_000 * DAY, (1_000 + days) * DAY);
-            let window = Window::of_life(begins, ends);
+            let window = Window::from_lifetime(begins, ends);
             for random in [0, 1, u64::MAX / 3, u64::MAX] {
                 let left = ends - window.moment(None, random);
                 assert!(left * 3 >= days * DAY, "{days} days: {left} s are left");
@@ -48,7 +48,7 @@ mod tests {
     }
 
     #[test]
-    fn a_moment_stays_until_the_window_leaves_it() {
+    fn a_chosen_time_is_kept_while_it_is_in_the_window() {
         let window = Window {
             start: 100,
             end: 200,

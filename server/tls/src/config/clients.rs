@@ -36,7 +36,7 @@ pub fn add_authorities(
     Ok(certificates)
 }
 
-/// The CAs whose client certificates log in.
+/// The CAs that are trusted for logins with a client certificate.
 #[derive(Debug)]
 pub struct ClientAuthorities(Arc<dyn ClientCertVerifier>);
 
@@ -57,15 +57,16 @@ impl ClientAuthorities {
 
     /// Checks that a chain's leaf, whose key the client holds, is currently valid for a login.
     pub fn check(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Result<(), TlsError> {
-        let (certificate, others) = chain
+        let (certificate, intermediates) = chain
             .split_first()
             .ok_or(TlsError::NoCertificatesPresented)?;
-        self.0.verify_client_cert(certificate, others, now)?;
+        self.0.verify_client_cert(certificate, intermediates, now)?;
         Ok(())
     }
 
-    /// A certificate that cannot be read has no key to check with either; [`check`](Self::check) takes none of those.
-    fn signed(
+    /// Returns the result of a signature check, but lets the handshake continue if the certificate cannot be parsed. That is safe
+    /// because [`check`](Self::check) rejects such a certificate.
+    fn tolerate_unparsable(
         certificate: &CertificateDer<'_>,
         verified: Result<HandshakeSignatureValid, TlsError>,
     ) -> Result<HandshakeSignatureValid, TlsError> {
@@ -103,7 +104,7 @@ impl ClientCertVerifier for ClientAuthorities {
         let verified = self
             .0
             .verify_tls12_signature(message, certificate, signature);
-        Self::signed(certificate, verified)
+        Self::tolerate_unparsable(certificate, verified)
     }
 
     fn verify_tls13_signature(
@@ -115,7 +116,7 @@ impl ClientCertVerifier for ClientAuthorities {
         let verified = self
             .0
             .verify_tls13_signature(message, certificate, signature);
-        Self::signed(certificate, verified)
+        Self::tolerate_unparsable(certificate, verified)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

@@ -17,24 +17,24 @@ use rustls::server::{ProducesTickets, StoresServerSessions};
 /// take a gigabyte. A client that exceeds it does a full handshake each time.
 const MAX_BYTES: usize = 4 * 1024;
 
-/// Tells apart what may be resumed from what may not.
+/// The certificate's hash, followed by one byte for whether a client certificate was requested.
 #[derive(Debug, Clone)]
-struct Mark(Vec<u8>);
+struct Tag(Vec<u8>);
 
 /// Tickets for one certificate, from a producer that all share.
 #[derive(Debug)]
 struct Tickets {
-    mark: Mark,
-    all: Arc<dyn ProducesTickets>,
+    tag: Tag,
+    shared: Arc<dyn ProducesTickets>,
 }
 
 /// Cached sessions for one certificate, in a cache that all share.
 struct Cached {
-    mark: Mark,
-    all: Arc<dyn StoresServerSessions>,
+    tag: Tag,
+    shared: Arc<dyn StoresServerSessions>,
 }
 
-/// Lets clients resume what they began with this certificate and with nothing else.
+/// Enables resumption, but only of sessions that began with this certificate.
 pub fn allow(
     config: &mut ServerConfig,
     certificate: &CertificateDer<'_>,
@@ -42,44 +42,44 @@ pub fn allow(
     tickets: &Arc<dyn ProducesTickets>,
     sessions: &Arc<dyn StoresServerSessions>,
 ) {
-    let mut mark = digest::digest(&digest::SHA256, certificate)
+    let mut tag = digest::digest(&digest::SHA256, certificate)
         .as_ref()
         .to_vec();
-    mark.push(asks_client.into());
-    let mark = Mark(mark);
+    tag.push(asks_client.into());
+    let tag = Tag(tag);
     config.ticketer = Arc::new(Tickets {
-        mark: mark.clone(),
-        all: tickets.clone(),
+        tag: tag.clone(),
+        shared: tickets.clone(),
     });
     config.session_storage = Arc::new(Cached {
-        mark,
-        all: sessions.clone(),
+        tag,
+        shared: sessions.clone(),
     });
 }
 
-impl Mark {
-    fn put_before(&self, bytes: &[u8]) -> Vec<u8> {
+impl Tag {
+    fn prepend_to(&self, bytes: &[u8]) -> Vec<u8> {
         [&self.0, bytes].concat()
     }
 }
 
 impl ProducesTickets for Tickets {
     fn enabled(&self) -> bool {
-        self.all.enabled()
+        self.shared.enabled()
     }
 
     fn lifetime(&self) -> u32 {
-        self.all.lifetime()
+        self.shared.lifetime()
     }
 
     fn encrypt(&self, plain: &[u8]) -> Option<Vec<u8>> {
         let is_short = plain.len() <= MAX_BYTES;
-        is_short.then(|| self.all.encrypt(&self.mark.put_before(plain)))?
+        is_short.then(|| self.shared.encrypt(&self.tag.prepend_to(plain)))?
     }
 
     fn decrypt(&self, cipher: &[u8]) -> Option<Vec<u8>> {
-        let plain = self.all.decrypt(cipher)?;
-        plain.strip_prefix(&self.mark.0[..]).map(<[u8]>::to_vec)
+        let plain = self.shared.decrypt(cipher)?;
+        plain.strip_prefix(&self.tag.0[..]).map(<[u8]>::to_vec)
     }
 }
 
@@ -91,18 +91,18 @@ impl fmt::Debug for Cached {
 
 impl StoresServerSessions for Cached {
     fn put(&self, key: Vec<u8>, value: Vec<u8>) -> bool {
-        value.len() <= MAX_BYTES && self.all.put(self.mark.put_before(&key), value)
+        value.len() <= MAX_BYTES && self.shared.put(self.tag.prepend_to(&key), value)
     }
 
     fn get(&self, key: &[u8]) -> Option<Vec<u8>> {
-        self.all.get(&self.mark.put_before(key))
+        self.shared.get(&self.tag.prepend_to(key))
     }
 
     fn take(&self, key: &[u8]) -> Option<Vec<u8>> {
-        self.all.take(&self.mark.put_before(key))
+        self.shared.take(&self.tag.prepend_to(key))
     }
 
     fn can_cache(&self) -> bool {
-        self.all.can_cache()
+        self.shared.can_cache()
     }
 }

@@ -24,16 +24,16 @@ use rustls::{
 };
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-use super::{ALPN_SERVER, NEWER_VERSION};
+use super::{ALPN_SERVER, TLS13_ONLY};
 
-/// The configurations that show one certificate to other servers.
+/// The rustls configurations that present one certificate to remote servers.
 pub struct ServerConfigs {
     pub starttls: Arc<ServerConfig>,
     pub direct: Arc<ServerConfig>,
     /// For outbound connections.
     pub connecting: Arc<ClientConfig>,
     /// For outbound connections that require TLS 1.3.
-    pub connecting_newer: Arc<ClientConfig>,
+    pub connecting_tls13: Arc<ClientConfig>,
 }
 
 impl ServerConfigs {
@@ -65,7 +65,7 @@ impl ServerConfigs {
             starttls: Arc::new(starttls),
             direct: Arc::new(direct),
             connecting: connecting(versions)?,
-            connecting_newer: connecting(NEWER_VERSION)?,
+            connecting_tls13: connecting(TLS13_ONLY)?,
         })
     }
 }
@@ -83,10 +83,10 @@ impl AnyCertificate {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, TlsError> {
-        let Some(odd) = odd_certificate(certificate) else {
+        let Some(parsed) = parse_nonstandard(certificate) else {
             return verify_tls12_signature(message, certificate, signature, &self.0);
         };
-        let key = &odd.public_key().subject_public_key.data;
+        let key = &parsed.public_key().subject_public_key.data;
         let schemes = self
             .0
             .mapping
@@ -108,16 +108,16 @@ impl AnyCertificate {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, TlsError> {
-        let Some(odd) = odd_certificate(certificate) else {
+        let Some(parsed) = parse_nonstandard(certificate) else {
             return verify_tls13_signature(message, certificate, signature, &self.0);
         };
-        let key = SubjectPublicKeyInfoDer::from(odd.public_key().raw);
+        let key = SubjectPublicKeyInfoDer::from(parsed.public_key().raw);
         verify_tls13_signature_with_raw_key(message, &key, signature, &self.0)
     }
 }
 
 /// The certificate, if it can be parsed but not by rustls.
-fn odd_certificate<'a>(certificate: &'a CertificateDer<'_>) -> Option<X509Certificate<'a>> {
+fn parse_nonstandard<'a>(certificate: &'a CertificateDer<'_>) -> Option<X509Certificate<'a>> {
     ParsedCertificate::try_from(certificate).err()?;
     Some(X509Certificate::from_der(certificate).ok()?.1)
 }

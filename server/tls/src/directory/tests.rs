@@ -12,19 +12,19 @@ use super::*;
 
 const HOST: &str = "chat.example";
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-const MARK: &str = "\u{feff}";
+const BYTE_ORDER_MARK: &str = "\u{feff}";
 
-/// A directory of its own, removed at the end.
-struct Folder(PathBuf);
+/// A temporary directory, which is removed when dropped.
+struct TempDirectory(PathBuf);
 
-impl Folder {
+impl TempDirectory {
     fn new() -> Self {
         let mut random = [0u8; 8];
         ::aws_lc_rs::rand::fill(&mut random).expect("randomness of the system");
         let name = format!("eider-certificates-{:016x}", u64::from_ne_bytes(random));
         let path = std::env::temp_dir().join(name);
         fs::create_dir(&path).expect("a new directory");
-        Folder(path)
+        TempDirectory(path)
     }
 
     fn write(&self, files: &[(&str, String)]) {
@@ -42,7 +42,7 @@ impl Folder {
         Directory::read(&config, clock::now()).expect("reads")
     }
 
-    /// The files passed over, with why and whether that is a fault.
+    /// The ignored files, each with the reason and whether it is an error.
     fn passed_over(&self) -> BTreeMap<String, (String, bool)> {
         let name = |path: &Path| {
             path.strip_prefix(&self.0)
@@ -57,13 +57,13 @@ impl Folder {
     }
 }
 
-impl Drop for Folder {
+impl Drop for TempDirectory {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(&self.0);
     }
 }
 
-/// A CA below a root, and what it signs.
+/// An intermediate CA for issuing test certificates.
 struct Authority {
     pem: String,
     issuer: Issuer<'static, KeyPair>,
@@ -92,7 +92,7 @@ impl Authority {
         }
     }
 
-    /// A certificate for the name from yesterday that ends after some days, and its key.
+    /// A certificate and its key, valid from yesterday until `days` from now.
     fn leaf(&self, name: &str, days: u32) -> (String, String) {
         self.leaf_of(name, self.now - DAY, self.now + DAY * days)
     }
@@ -112,9 +112,9 @@ fn der(pem: &str) -> Vec<u8> {
     contents.certificates[0].to_vec()
 }
 
-/// Files by name; their letters stand for the leaf, the middle of the chain, the key, a byte-order mark, a line's end
-/// taken away, an indentation of all, and a text.
-const FORMS: &[(&str, &[(&str, &str)])] = &[
+/// Directory layouts: a description, and the name and content of each file. In a content, `l` is the leaf, `m` the intermediate,
+/// `k` the key, `b` a byte-order mark and `t` unrelated text. `-` removes the last newline, and `i` indents the lines.
+const LAYOUTS: &[(&str, &[(&str, &str)])] = &[
     ("one file", &[("chat.example.pem", "lmk")]),
     ("key first", &[("chat.example.pem", "klm")]),
     (
@@ -166,12 +166,12 @@ fn ordinary_forms_give_the_whole_chain() {
         'i' => text.replace('\n', "\r\n  "),
         _ => text + "Le_Domain='chat.example'\n",
     };
-    for (form, files) in FORMS {
-        let folder = Folder::new();
+    for (form, files) in LAYOUTS {
+        let dir = TempDirectory::new();
         for (name, letters) in *files {
-            folder.write(&[(*name, letters.chars().fold(String::new(), write))]);
+            dir.write(&[(*name, letters.chars().fold(String::new(), write))]);
         }
-        let found = folder.read();
+        let found = dir.read();
         let faults: Vec<_> = found
             .passed_over
             .iter()
@@ -192,66 +192,66 @@ fn ordinary_forms_give_the_whole_chain() {
 fn binary_files_are_read() {
     let authority = Authority::new();
     let (leaf, key) = authority.leaf(HOST, 30);
-    let folder = Folder::new();
+    let dir = TempDirectory::new();
     let keys = pem::read(key.as_bytes()).expect("PEM").keys;
-    fs::write(folder.0.join("a.cer"), der(&leaf)).expect("written");
-    fs::write(folder.0.join("a.der"), keys[0].secret_der()).expect("written");
-    assert_eq!(folder.read().usable.len(), 1);
+    fs::write(dir.0.join("a.cer"), der(&leaf)).expect("written");
+    fs::write(dir.0.join("a.der"), keys[0].secret_der()).expect("written");
+    assert_eq!(dir.read().usable.len(), 1);
 }
 
 #[test]
-fn what_was_issued_last_is_shown() {
-    let (authority, folder) = (Authority::new(), Folder::new());
+fn the_newest_valid_certificate_is_presented() {
+    let (authority, dir) = (Authority::new(), TempDirectory::new());
     let now = authority.now;
     let (old, old_key) = authority.leaf_of(HOST, now - DAY * 300, now + DAY * 3000);
     let (new, new_key) = authority.leaf(HOST, 90);
-    folder.write(&[
+    dir.write(&[
         ("chat.example.pem", old + &old_key),
         ("fullchain.pem", new),
         ("privkey.pem", new_key),
     ]);
-    let shown = |folder: &Folder| folder.read().shown(HOST).expect("one").source.clone();
-    assert_eq!(shown(&folder), folder.0.join("fullchain.pem"));
+    let shown = |dir: &TempDirectory| dir.read().shown(HOST).expect("one").source.clone();
+    assert_eq!(shown(&dir), dir.0.join("fullchain.pem"));
     let (future, key) = authority.leaf_of(HOST, now + DAY, now + DAY * 90);
-    folder.write(&[("future.pem", future + &key)]);
-    assert_eq!(shown(&folder), folder.0.join("fullchain.pem"));
+    dir.write(&[("future.pem", future + &key)]);
+    assert_eq!(shown(&dir), dir.0.join("fullchain.pem"));
 }
 
 #[test]
 fn a_valid_wildcard_comes_before_an_expired_name() {
-    let (authority, folder) = (Authority::new(), Folder::new());
+    let (authority, dir) = (Authority::new(), TempDirectory::new());
     let now = authority.now;
     let (old, old_key) = authority.leaf_of(HOST, now - DAY * 90, now - DAY);
     let (wildcard, key) = authority.leaf("*.example", 30);
-    folder.write(&[
+    dir.write(&[
         ("chat.example.pem", old + &old_key),
         ("wildcard.pem", wildcard + &key),
     ]);
-    let shown = |folder: &Folder| folder.read().shown(HOST).expect("one").source.clone();
-    assert_eq!(shown(&folder), folder.0.join("wildcard.pem"));
-    let (reason, is_fault) = &folder.passed_over()["chat.example.pem"];
+    let shown = |dir: &TempDirectory| dir.read().shown(HOST).expect("one").source.clone();
+    assert_eq!(shown(&dir), dir.0.join("wildcard.pem"));
+    let (reason, is_fault) = &dir.passed_over()["chat.example.pem"];
     assert!(
         reason.contains("wildcard.pem is used") && !is_fault,
         "{reason}"
     );
     let (named, key) = authority.leaf(HOST, 10);
-    folder.write(&[("chat.example.pem", named + &key)]);
-    assert_eq!(shown(&folder), folder.0.join("chat.example.pem"));
+    dir.write(&[("chat.example.pem", named + &key)]);
+    assert_eq!(shown(&dir), dir.0.join("chat.example.pem"));
 }
 
 #[test]
 fn a_new_certificate_without_its_key_is_a_fault() {
-    let (authority, folder) = (Authority::new(), Folder::new());
+    let (authority, dir) = (Authority::new(), TempDirectory::new());
     let now = authority.now;
     let (old, old_key) = authority.leaf_of(HOST, now - DAY * 90, now - DAY);
     let (new, _) = authority.leaf(HOST, 90);
-    // Who signed both is of use to the old one, from either file.
-    folder.write(&[
+    // Both files contain the intermediate, which the old certificate's chain uses.
+    dir.write(&[
         ("old.pem", old + &authority.pem + &old_key),
         ("new.crt", new + &authority.pem),
     ]);
-    let told = folder.passed_over();
-    let (reason, is_fault) = &told["new.crt"];
+    let ignored = dir.passed_over();
+    let (reason, is_fault) = &ignored["new.crt"];
     assert!(
         reason.contains("no private key matches") && *is_fault,
         "{reason}"
@@ -259,32 +259,32 @@ fn a_new_certificate_without_its_key_is_a_fault() {
 }
 
 #[test]
-fn the_first_forms_come_before_others_of_the_same_time() {
+fn preferred_file_names_win_among_equally_new_certificates() {
     let authority = Authority::new();
-    let folder = Folder::new();
+    let dir = TempDirectory::new();
     let both = |(leaf, key): (String, String)| format!("{leaf}{key}");
-    folder.write(&[
+    dir.write(&[
         ("chat.example.pem", both(authority.leaf(HOST, 20))),
         ("chat.example/all.cer", both(authority.leaf(HOST, 300))),
         ("old.pem", both(authority.leaf(HOST, 10))),
     ]);
-    let source = || folder.read().usable[0].source.clone();
-    assert_eq!(source(), folder.0.join("chat.example.pem"));
-    let told = folder.passed_over();
-    assert_eq!(told.len(), 2, "{told:?}");
-    let (reason, is_fault) = &told["old.pem"];
+    let source = || dir.read().usable[0].source.clone();
+    assert_eq!(source(), dir.0.join("chat.example.pem"));
+    let ignored = dir.passed_over();
+    assert_eq!(ignored.len(), 2, "{ignored:?}");
+    let (reason, is_fault) = &ignored["old.pem"];
     assert!(
         reason.contains("chat.example.pem is used for chat.example") && !is_fault,
         "{reason}"
     );
-    folder.write(&[
+    dir.write(&[
         ("chat.example.pem", String::new()),
         ("old.pem", String::new()),
     ]);
-    assert_eq!(source(), folder.0.join("chat.example/all.cer"));
+    assert_eq!(source(), dir.0.join("chat.example/all.cer"));
 }
 
-/// File, cause, and whether somebody has to act.
+/// Each ignored file, a part of its reason, and whether it is an error.
 const CAUSES: &[(&str, &str, bool)] = &[
     (
         "a.crt",
@@ -308,16 +308,16 @@ const CAUSES: &[(&str, &str, bool)] = &[
 ];
 
 #[test]
-fn what_is_passed_over_is_told_with_its_cause() {
+fn ignored_files_are_reported_with_their_reasons() {
     let authority = Authority::new();
-    let folder = Folder::new();
+    let dir = TempDirectory::new();
     let (leaf, key) = authority.leaf(HOST, 30);
     let (_, other_key) = authority.leaf(HOST, 30);
-    let utf16: Vec<u8> = format!("{MARK}{leaf}")
+    let utf16: Vec<u8> = format!("{BYTE_ORDER_MARK}{leaf}")
         .encode_utf16()
         .flat_map(u16::to_le_bytes)
         .collect();
-    folder.write(&[
+    dir.write(&[
         ("a.crt", leaf),
         ("a.key", other_key),
         (
@@ -340,17 +340,12 @@ fn what_is_passed_over_is_told_with_its_cause() {
         ),
         ("film.mkv", "x".repeat(1024 * 1024 + 1)),
     ]);
-    fs::write(
-        folder.0.join("a.pfx"),
-        [0x30, 0x82, 1, 0, 2, 1, 3, 0x30, 0x80],
-    )
-    .expect("written");
-    fs::write(folder.0.join("wide.crt"), utf16).expect("written");
-    std::os::unix::fs::symlink("../../archive/cert1.pem", folder.0.join("cert.pem"))
-        .expect("linked");
-    let told = folder.passed_over();
+    fs::write(dir.0.join("a.pfx"), [0x30, 0x82, 1, 0, 2, 1, 3, 0x30, 0x80]).expect("written");
+    fs::write(dir.0.join("wide.crt"), utf16).expect("written");
+    std::os::unix::fs::symlink("../../archive/cert1.pem", dir.0.join("cert.pem")).expect("linked");
+    let ignored = dir.passed_over();
     for &(file, cause, is_fault) in CAUSES {
-        let (reason, fault) = told
+        let (reason, fault) = ignored
             .get(file)
             .unwrap_or_else(|| panic!("nothing of {file}"));
         assert!(
@@ -358,23 +353,23 @@ fn what_is_passed_over_is_told_with_its_cause() {
             "{file}: {reason}, {fault}"
         );
     }
-    assert_eq!(told.len(), 11, "{told:?}");
-    folder.write(&[("a.key", key)]);
-    let (_, is_fault) = &folder.passed_over()["encrypted.key"];
+    assert_eq!(ignored.len(), 11, "{ignored:?}");
+    dir.write(&[("a.key", key)]);
+    let (_, is_fault) = &dir.passed_over()["encrypted.key"];
     assert!(!is_fault, "nobody lacks it");
 }
 
 #[test]
-fn what_cannot_be_looked_into_is_no_absence() {
-    let folder = Folder::new();
+fn an_unreadable_directory_is_not_treated_as_empty() {
+    let dir = TempDirectory::new();
     let mut config = Config::default();
     let mut read = |place: PathBuf| {
         config.tls.certificate_directory = Some(place);
         Directory::read(&config, clock::now()).map(|found| found.passed_over)
     };
-    folder.write(&[("file", String::new())]);
-    assert!(read(folder.0.join("file")).is_err());
-    let missing = read(folder.0.join("missing")).expect("it is told");
+    dir.write(&[("file", String::new())]);
+    assert!(read(dir.0.join("file")).is_err());
+    let missing = read(dir.0.join("missing")).expect("it is told");
     assert!(
         missing[0].is_unread && missing[0].reason.contains("does not exist"),
         "{missing:?}"
@@ -384,11 +379,11 @@ fn what_cannot_be_looked_into_is_no_absence() {
 #[test]
 fn every_change_is_seen() {
     use std::os::unix::fs::PermissionsExt as _;
-    let folder = Folder::new();
-    let key = folder.0.join("chat.example/site.key");
-    folder.write(&[("chat.example/site.key", "one".to_owned())]);
+    let dir = TempDirectory::new();
+    let key = dir.0.join("chat.example/site.key");
+    dir.write(&[("chat.example/site.key", "one".to_owned())]);
     let mut config = Config::default();
-    config.tls.certificate_directory = Some(folder.0.clone());
+    config.tls.certificate_directory = Some(dir.0.clone());
     let list = || listing::list(&config).expect("reads");
     let mut before = list();
     assert_eq!(before, list());
@@ -399,7 +394,7 @@ fn every_change_is_seen() {
     fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).expect("changed");
     assert!(has_changed(), "permissions");
     let (new, written) = (
-        folder.0.join("chat.example/new"),
+        dir.0.join("chat.example/new"),
         fs::metadata(&key).and_then(|m| m.modified()),
     );
     fs::write(&new, "two").expect("written");

@@ -20,13 +20,13 @@ use crate::{ClientSocket, Error, TlsContext};
 const PROTOCOL: &[u8] = b"acme-tls/1";
 
 /// Whether the peer is a validating CA, which offers only this ALPN protocol (§3).
-pub fn is_wanted(hello: &ClientHello<'_>) -> bool {
+pub fn is_challenge(hello: &ClientHello<'_>) -> bool {
     let protocols = hello.alpn().map(Iterator::collect::<Vec<_>>);
     protocols.is_some_and(|all| all == [PROTOCOL])
 }
 
 /// Presents the challenge certificate and closes. This never results in a usable connection.
-pub async fn give(
+pub async fn respond(
     context: &TlsContext,
     start: StartHandshake<ClientSocket>,
     name: Option<String>,
@@ -40,11 +40,11 @@ pub async fn give(
         Some(Err(error)) => return io::Error::other(error).into(),
         None => return refuse(start, name).await,
     };
-    let shown = async {
+    let handshake = async {
         let mut stream = start.into_stream(Arc::new(config)).await?;
         stream.shutdown().await
     };
-    match shown.await {
+    match handshake.await {
         Ok(()) => HandshakeError::Proven(name.unwrap_or_default()),
         Err(error) => error.into(),
     }
@@ -58,8 +58,8 @@ fn config(answer: &Answer) -> Result<ServerConfig, Error> {
     let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
     let certificate = params.self_signed(&key)?;
     let key = PrivatePkcs8KeyDer::from(key.serialize_der()).into();
-    // Not by rustls' own loading, which refuses the extension.
-    let shown = CertifiedKey::new(
+    // Built directly, because the usual rustls constructor rejects the challenge's critical extension.
+    let certified_key = CertifiedKey::new(
         vec![certificate.der().clone()],
         aws_lc_rs::sign::any_supported_type(&key)?,
     );
@@ -67,7 +67,7 @@ fn config(answer: &Answer) -> Result<ServerConfig, Error> {
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()
-        .with_cert_resolver(Arc::new(SingleCertAndKey::from(shown)));
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(certified_key)));
     config.alpn_protocols = vec![PROTOCOL.to_vec()];
     Ok(config)
 }

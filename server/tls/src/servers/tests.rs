@@ -27,7 +27,7 @@ fn params(names: &[&str]) -> CertificateParams {
     params
 }
 
-/// A CA that servers here trust.
+/// A test CA, and a trust store that contains it.
 struct Authority {
     issuer: Issuer<'static, KeyPair>,
     trusted: ServerAuthorities,
@@ -52,71 +52,71 @@ impl Authority {
         }
     }
 
-    fn certifies(&self, params: &CertificateParams) -> PeerChain {
+    fn issue(&self, params: &CertificateParams) -> PeerChain {
         let key = KeyPair::generate().expect("key");
         let made = params.signed_by(&key, &self.issuer).expect("signed");
         PeerChain(vec![made.der().clone()])
     }
 
-    fn judges(&self, shown: &PeerChain, domain: &str) -> Result<(), Unproven> {
-        shown.proves(domain, &self.trusted, clock::now())
+    fn validate(&self, chain: &PeerChain, domain: &str) -> Result<(), Unproven> {
+        chain.proves(domain, &self.trusted, clock::now())
     }
 }
 
-fn is_for(names: &str) -> Result<(), Unproven> {
+fn name_mismatch(names: &str) -> Result<(), Unproven> {
     Err(Unproven::Name(names.to_owned()))
 }
 
 #[test]
-fn names_are_those_of_domains() {
+fn dns_names_and_wildcards_are_matched() {
     let authority = Authority::new();
-    let shown = authority.certifies(&params(&["example.org", "*.example.net"]));
-    let judge = |domain| authority.judges(&shown, domain);
-    assert_eq!(judge("example.org"), Ok(()));
-    assert_eq!(judge("EXAMPLE.org"), Ok(()));
-    assert_eq!(judge("a.example.net"), Ok(()));
+    let chain = authority.issue(&params(&["example.org", "*.example.net"]));
+    let verify = |domain| authority.validate(&chain, domain);
+    assert_eq!(verify("example.org"), Ok(()));
+    assert_eq!(verify("EXAMPLE.org"), Ok(()));
+    assert_eq!(verify("a.example.net"), Ok(()));
     for other in ["a.example.org", "example.net", "a.b.example.net", "org", ""] {
         assert_eq!(
-            judge(other),
-            is_for("example.org, *.example.net"),
+            verify(other),
+            name_mismatch("example.org, *.example.net"),
             "{other}"
         );
     }
-    let shown = authority.certifies(&params(&["a*.example.org", "*.*.example.org"]));
+    let chain = authority.issue(&params(&["a*.example.org", "*.*.example.org"]));
     for domain in ["ab.example.org", "a.b.example.org"] {
-        let judged = authority.judges(&shown, domain);
+        let result = authority.validate(&chain, domain);
         assert_eq!(
-            judged,
-            is_for("a*.example.org, *.*.example.org"),
+            result,
+            name_mismatch("a*.example.org, *.*.example.org"),
             "{domain}"
         );
     }
-    let shown = authority.certifies(&params(&["xn--bcher-kva.example"]));
-    assert_eq!(authority.judges(&shown, "bücher.example"), Ok(()));
+    let chain = authority.issue(&params(&["xn--bcher-kva.example"]));
+    assert_eq!(authority.validate(&chain, "bücher.example"), Ok(()));
     // The first letter is Cyrillic.
-    let shown = authority.certifies(&params(&["apple.example"]));
+    let chain = authority.issue(&params(&["apple.example"]));
     assert_eq!(
-        authority.judges(&shown, "аpple.example"),
-        is_for("apple.example")
+        authority.validate(&chain, "аpple.example"),
+        name_mismatch("apple.example")
     );
 }
 
 #[test]
-fn a_common_name_is_none() {
+fn the_common_name_is_ignored() {
     let authority = Authority::new();
     let mut common = params(&[]);
     common
         .distinguished_name
         .push(DnType::CommonName, "example.org");
-    let shown = authority.certifies(&common);
+    let chain = authority.issue(&common);
     assert_eq!(
-        authority.judges(&shown, "example.org"),
+        authority.validate(&chain, "example.org"),
         Err(Unproven::Nameless)
     );
 }
 
 #[test]
-fn only_servers_and_only_now() {
+fn key_usage_and_validity_period_are_checked() {
     use ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
     let authority = Authority::new();
     for (purposes, expected) in [
@@ -127,16 +127,19 @@ fn only_servers_and_only_now() {
     ] {
         let mut params = params(&["example.org"]);
         params.extended_key_usages.clone_from(&purposes);
-        let shown = authority.certifies(&params);
-        let judged = authority.judges(&shown, "example.org");
-        assert_eq!(judged, expected, "{purposes:?}");
+        let chain = authority.issue(&params);
+        let result = authority.validate(&chain, "example.org");
+        assert_eq!(result, expected, "{purposes:?}");
     }
-    let shown = authority.certifies(&params(&["example.org"]));
-    let judge = |at| shown.proves("example.org", &authority.trusted, at);
+    let chain = authority.issue(&params(&["example.org"]));
+    let verify = |at| chain.proves("example.org", &authority.trusted, at);
     let day = |at| OffsetDateTime::from(at).date();
     let now = clock::now();
-    assert_eq!(judge(now + 2 * DAY), Err(Unproven::Expired(day(now + DAY))));
-    assert_eq!(judge(now - 2 * DAY), Err(Unproven::Early(day(now - DAY))));
+    assert_eq!(
+        verify(now + 2 * DAY),
+        Err(Unproven::Expired(day(now + DAY)))
+    );
+    assert_eq!(verify(now - 2 * DAY), Err(Unproven::Early(day(now - DAY))));
     let expired = Unproven::Expired(day(SystemTime::UNIX_EPOCH));
     assert_eq!(expired.to_string(), "certificate expired on 1970-01-01");
 }
@@ -148,18 +151,18 @@ fn only_authorities_that_are_trusted() {
     params.distinguished_name.push(DnType::CommonName, "itself");
     let key = KeyPair::generate().expect("key");
     let own = params.self_signed(&key).expect("signed");
-    let judge = |shown| authority.judges(&shown, "example.org");
+    let verify = |chain| authority.validate(&chain, "example.org");
     assert_eq!(
-        judge(PeerChain(vec![own.der().clone()])),
+        verify(PeerChain(vec![own.der().clone()])),
         Err(Unproven::SelfSigned)
     );
-    assert_eq!(judge(PeerChain(Vec::new())), Err(Unproven::Nothing));
-    let stranger = judge(other.certifies(&params));
+    assert_eq!(verify(PeerChain(Vec::new())), Err(Unproven::Nothing));
+    let untrusted = verify(other.issue(&params));
     assert!(
-        matches!(stranger, Err(Unproven::Authority(_) | Unproven::Bad(_))),
-        "{stranger:?}"
+        matches!(untrusted, Err(Unproven::Authority(_) | Unproven::Bad(_))),
+        "{untrusted:?}"
     );
-    let garbage = judge(PeerChain(vec![vec![0x30, 0].into()]));
+    let garbage = verify(PeerChain(vec![vec![0x30, 0].into()]));
     assert!(matches!(garbage, Err(Unproven::Bad(_))), "{garbage:?}");
 }
 
@@ -181,17 +184,20 @@ fn a_self_signed_certificate_counts_if_the_operator_names_it() {
         let mut config = directory.config(&["localhost"]);
         config.federation.authorities = Some(file);
         let trusted = ServerAuthorities::load(&config).expect("loads");
-        let judge = |certificate: &rcgen::Certificate, domain, at| {
+        let verify = |certificate: &rcgen::Certificate, domain, at| {
             PeerChain(vec![certificate.der().clone()]).proves(domain, &trusted, at)
         };
         let now = clock::now();
-        assert_eq!(judge(&named, "friend.example", now), Ok(()));
-        assert_eq!(judge(&named, "bank.example", now), is_for("friend.example"));
+        assert_eq!(verify(&named, "friend.example", now), Ok(()));
         assert_eq!(
-            judge(&lookalike, "friend.example", now),
+            verify(&named, "bank.example", now),
+            name_mismatch("friend.example")
+        );
+        assert_eq!(
+            verify(&lookalike, "friend.example", now),
             Err(Unproven::SelfSigned)
         );
-        let late = judge(&named, "friend.example", now + 2 * DAY);
+        let late = verify(&named, "friend.example", now + 2 * DAY);
         assert!(matches!(late, Err(Unproven::Expired(_))), "{late:?}");
     }
 }
@@ -208,7 +214,7 @@ fn names_of_services_and_addresses() {
     for (name, expected) in [
         ("_xmpp-server.example.org", Ok(())),
         ("_xmpp-client.example.org", Err(Unproven::Nameless)),
-        ("_xmpp-server.example.net", is_for("example.net")),
+        ("_xmpp-server.example.net", name_mismatch("example.net")),
     ] {
         let kind = der(6, &[0x2b, 6, 1, 5, 5, 7, 8, 7]);
         let name_der = der(0xa0, &der(0x16, name.as_bytes()));
@@ -216,8 +222,12 @@ fn names_of_services_and_addresses() {
         let mut params = params(&[]);
         let names = CustomExtension::from_oid_content(&[2, 5, 29, 17], names);
         params.custom_extensions = vec![names];
-        let shown = authority.certifies(&params);
-        assert_eq!(authority.judges(&shown, "example.org"), expected, "{name}");
+        let chain = authority.issue(&params);
+        assert_eq!(
+            authority.validate(&chain, "example.org"),
+            expected,
+            "{name}"
+        );
     }
 }
 
@@ -230,31 +240,33 @@ fn with_address(names: &[&str], address: &str) -> CertificateParams {
 }
 
 #[test]
-fn an_authority_with_bounds_stays_within_them() {
+fn name_constraints_cannot_be_bypassed() {
     let authority = Authority::new();
     let leaf = with_address(&["chat.firm.example"], "bank.example");
-    let shown = authority.certifies(&leaf);
-    assert_eq!(authority.judges(&shown, "bank.example"), Ok(()));
+    let chain = authority.issue(&leaf);
+    assert_eq!(authority.validate(&chain, "bank.example"), Ok(()));
 
-    let mut bound = params(&[]);
-    bound.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    bound
+    let mut constrained = params(&[]);
+    constrained.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    constrained
         .distinguished_name
         .push(DnType::CommonName, "The firm's own");
-    bound.name_constraints = Some(NameConstraints {
+    constrained.name_constraints = Some(NameConstraints {
         permitted_subtrees: vec![GeneralSubtree::DnsName("firm.example".to_owned())],
         excluded_subtrees: Vec::new(),
     });
     let key = KeyPair::generate().expect("key");
-    let between = bound.signed_by(&key, &authority.issuer).expect("signed");
-    let issuer = Issuer::new(bound, key);
+    let intermediate = constrained
+        .signed_by(&key, &authority.issuer)
+        .expect("signed");
+    let issuer = Issuer::new(constrained, key);
     let key = KeyPair::generate().expect("key");
     let leaf = leaf.signed_by(&key, &issuer).expect("signed");
-    let shown = PeerChain(vec![leaf.der().clone(), between.der().clone()]);
-    assert_eq!(authority.judges(&shown, "chat.firm.example"), Ok(()));
+    let chain = PeerChain(vec![leaf.der().clone(), intermediate.der().clone()]);
+    assert_eq!(authority.validate(&chain, "chat.firm.example"), Ok(()));
     assert_eq!(
-        authority.judges(&shown, "bank.example"),
-        is_for("chat.firm.example")
+        authority.validate(&chain, "bank.example"),
+        name_mismatch("chat.firm.example")
     );
 }
 
@@ -282,12 +294,12 @@ async fn each_shows_its_certificate() {
         let (mut accepted, mut connected) =
             (accepted.expect("accepts"), connected.expect("connects"));
         let now = clock::now();
-        let judged = connected.shown.proves("theirs.example", &trust_theirs, now);
-        assert_eq!(judged, Ok(()));
-        let judged = accepted.shown.proves("ours.example", &trust_ours, now);
-        assert_eq!(judged, Ok(()));
-        let judged = accepted.shown.proves("ours.example", &trust_theirs, now);
-        assert!(judged.is_err(), "another authority, with the same name");
+        let result = connected.shown.proves("theirs.example", &trust_theirs, now);
+        assert_eq!(result, Ok(()));
+        let result = accepted.shown.proves("ours.example", &trust_ours, now);
+        assert_eq!(result, Ok(()));
+        let result = accepted.shown.proves("ours.example", &trust_theirs, now);
+        assert!(result.is_err(), "another authority, with the same name");
         let alpn = accepted.stream.get_ref().1.alpn_protocol();
         assert_eq!(alpn, direct.then_some(ALPN_SERVER));
         assert_eq!(connected.version, ProtocolVersion::TLSv1_3);
@@ -300,7 +312,7 @@ async fn each_shows_its_certificate() {
     }
 }
 
-/// Whoever shows a certificate without its key is nobody, whatever certificate that is.
+/// The handshake fails if the peer does not have its certificate's private key.
 #[tokio::test]
 async fn a_certificate_needs_its_key() {
     let is_self_signed = |why: &Unproven| *why == Unproven::SelfSigned;
@@ -325,7 +337,7 @@ async fn needs_its_key(params: &CertificateParams, is_expected: fn(&Unproven) ->
     );
     let certificate = params.self_signed(&made).expect("signed");
     let provider = Arc::new(aws_lc_rs::default_provider());
-    for (key, fits) in [(&made, true), (&other, false)] {
+    for (key, has_key) in [(&made, true), (&other, false)] {
         let key = rustls::pki_types::PrivatePkcs8KeyDer::from(key.serialize_der()).into();
         let key = aws_lc_rs::sign::any_supported_type(&key).expect("a key");
         let key = Arc::new(CertifiedKey::new(vec![certificate.der().clone()], key));
@@ -338,10 +350,10 @@ async fn needs_its_key(params: &CertificateParams, is_expected: fn(&Unproven) ->
                 context.accept_server(one, Some("localhost"), false),
                 connector.connect(name, theirs),
             );
-            assert_eq!(accepted.is_ok(), fits, "{version:?}: {accepted:?}");
+            assert_eq!(accepted.is_ok(), has_key, "{version:?}: {accepted:?}");
             if let Ok(accepted) = accepted {
-                let judged = accepted.shown.proves("example.org", &trusted, clock::now());
-                assert!(judged.as_ref().is_err_and(is_expected), "{judged:?}");
+                let result = accepted.shown.proves("example.org", &trusted, clock::now());
+                assert!(result.as_ref().is_err_and(is_expected), "{result:?}");
             }
             let (one, theirs) = duplex(16 * 1024);
             let acceptor = TlsAcceptor::from(configs.starttls.clone());
@@ -350,7 +362,7 @@ async fn needs_its_key(params: &CertificateParams, is_expected: fn(&Unproven) ->
                 context.connect_server(one, "localhost", "example.org", false, min),
                 acceptor.accept(theirs),
             );
-            assert_eq!(connected.is_ok(), fits, "{version:?}: {connected:?}");
+            assert_eq!(connected.is_ok(), has_key, "{version:?}: {connected:?}");
         }
     }
 }

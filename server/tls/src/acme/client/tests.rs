@@ -13,7 +13,7 @@ use super::super::account::Identity;
 use super::*;
 
 #[test]
-fn waits_are_read_in_both_forms() {
+fn retry_after_is_parsed_as_seconds_or_a_date() {
     let answer = |text: &str| {
         let answer = Response::builder().header(RETRY_AFTER, text);
         answer.body(Bytes::new()).unwrap()
@@ -51,7 +51,7 @@ async fn authority(name: &str, answer: String) -> (Acme, PathBuf) {
             let _ = socket.read(&mut [0; 4_096]).await;
             match answer.is_empty() {
                 true => std::future::pending().await,
-                // Whoever has read enough has gone.
+                // The write fails if the client disconnects at its size limit.
                 false => drop(socket.write_all(answer.as_bytes()).await),
             }
         }
@@ -68,7 +68,7 @@ async fn refusal(name: &str, answer: String) -> Refusal {
 }
 
 #[tokio::test]
-async fn an_authority_that_is_busy_says_how_long() {
+async fn a_rate_limit_error_has_its_retry_after() {
     let problem = r#"{"type":"urn:ietf:params:acme:error:rateLimited","detail":"too many"}"#;
     let head = "HTTP/1.1 429 Too Many Requests\r\nRetry-After: 7200\r\nConnection: close";
     let kind = "Content-Type: application/problem+json";
@@ -80,7 +80,7 @@ async fn an_authority_that_is_busy_says_how_long() {
 }
 
 #[tokio::test]
-async fn an_answer_without_end_is_not_read() {
+async fn an_oversized_response_is_rejected() {
     let body = "x".repeat(https::BODY_BYTES + 1);
     let length = body.len();
     let answer = format!("HTTP/1.1 200 OK\r\nContent-Length: {length}\r\n\r\n{body}");
@@ -92,7 +92,7 @@ async fn an_answer_without_end_is_not_read() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_authority_that_hangs_is_left() {
+async fn a_request_to_a_hanging_ca_times_out() {
     let refusal = refusal("hangs", String::new()).await;
     assert!(refusal.what.contains("did not respond within"), "{refusal}");
     assert_eq!(refusal.kind, None);
@@ -101,14 +101,14 @@ async fn an_authority_that_hangs_is_left() {
 #[test]
 fn a_single_refused_name_is_found_in_the_text() {
     let ordered = ["example.org", "chat.example.org"].map(str::to_owned);
-    let blamed = |kind: &str| {
+    let rejected_names = |kind: &str| {
         let refusal = Refusal {
             kind: Some(kind.to_owned()),
-            ..Refusal::away("Cannot issue for \"chat.example.org\": forbidden by policy")
+            ..Refusal::other("Cannot issue for \"chat.example.org\": forbidden by policy")
         };
-        let names = refusal.blamed(&ordered).into_iter();
+        let names = refusal.rejected_names(&ordered).into_iter();
         names.map(|(name, _)| name).collect::<Vec<_>>()
     };
-    assert_eq!(blamed("rejectedIdentifier"), ["chat.example.org"]);
-    assert!(blamed("serverInternal").is_empty());
+    assert_eq!(rejected_names("rejectedIdentifier"), ["chat.example.org"]);
+    assert!(rejected_names("serverInternal").is_empty());
 }

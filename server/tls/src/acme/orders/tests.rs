@@ -46,55 +46,64 @@ fn answer(name: &str) -> Answer {
 
 #[test]
 fn an_order_goes_through_all_states() {
-    let mut own = order(wanted(&["a.example", "b.example"]), START);
-    let proven = |a: Proven, b: Proven| {
+    let mut stored = order(wanted(&["a.example", "b.example"]), START);
+    let validation = |a: Validation, b: Validation| {
         let names = vec![("a.example".to_owned(), a), ("b.example".to_owned(), b)];
-        Seen {
+        OrderState {
             status: OrderStatus::Pending,
             names,
             problem: None,
         }
     };
-    let open = |name: &str, is_told| Proven::Open {
+    let open = |name: &str, is_ready| Validation::Open {
         answer: answer(name),
-        is_told,
+        is_ready,
     };
     let (a, b) = ("a.example", "b.example");
     let both = vec![answer(a), answer(b)];
-    let next = |own: &Order, seen: Seen| own.next(&seen, START + HOUR);
-    let seen = proven(open(a, false), open(b, false));
-    assert_eq!(next(&own, seen.clone()), Next::Answer(both.clone()));
-    own.answers = both;
-    assert_eq!(next(&own, seen), Next::Tell);
+    let next = |stored: &Order, ca_state: OrderState| stored.next(&ca_state, START + HOUR);
+    let ca_state = validation(open(a, false), open(b, false));
+    assert_eq!(next(&stored, ca_state.clone()), Next::Answer(both.clone()));
+    stored.answers = both;
+    assert_eq!(next(&stored, ca_state), Next::ReportReady);
     assert_eq!(
-        next(&own, proven(open(a, true), open(b, false))),
-        Next::Tell
+        next(&stored, validation(open(a, true), open(b, false))),
+        Next::ReportReady
     );
-    assert_eq!(next(&own, proven(open(a, true), Proven::Yes)), Next::Wait);
-    assert_eq!(next(&own, proven(Proven::Yes, Proven::Yes)), Next::Wait);
-    // What the others come to is waited for: one order tells of all names.
-    let no = || Proven::No("it leads elsewhere".to_owned());
-    assert_eq!(next(&own, proven(open(a, true), no())), Next::Wait);
+    assert_eq!(
+        next(&stored, validation(open(a, true), Validation::Valid)),
+        Next::Wait
+    );
+    assert_eq!(
+        next(&stored, validation(Validation::Valid, Validation::Valid)),
+        Next::Wait
+    );
+    // After one name fails, the order waits for the others, so that it yields a result for every name.
+    let no = || Validation::Invalid("it leads elsewhere".to_owned());
+    assert_eq!(next(&stored, validation(open(a, true), no())), Next::Wait);
     let failed = vec![(b.to_owned(), "it leads elsewhere".to_owned())];
-    let end = Next::End(failed, String::new());
-    assert_eq!(next(&own, proven(Proven::Yes, no())), end);
+    let end = Next::GiveUp(failed, String::new());
+    assert_eq!(next(&stored, validation(Validation::Valid, no())), end);
 
-    let of = |status| Seen {
+    let of = |status| OrderState {
         status,
         names: Vec::new(),
         problem: None,
     };
-    assert_eq!(next(&own, of(OrderStatus::Ready)), Next::Finalise);
-    assert_eq!(next(&own, of(OrderStatus::Processing)), Next::Wait);
-    assert_eq!(next(&own, of(OrderStatus::Valid)), Next::Fetch);
+    assert_eq!(next(&stored, of(OrderStatus::Ready)), Next::Finalise);
+    assert_eq!(next(&stored, of(OrderStatus::Processing)), Next::Wait);
+    assert_eq!(next(&stored, of(OrderStatus::Valid)), Next::Fetch);
     assert!(matches!(
-        next(&own, of(OrderStatus::Invalid)),
-        Next::End(..)
+        next(&stored, of(OrderStatus::Invalid)),
+        Next::GiveUp(..)
     ));
-    let late = own.next(&of(OrderStatus::Processing), START + DAY);
-    assert!(matches!(late, Next::End(..)));
-    // A certificate that is there is fetched however late it is.
-    assert_eq!(own.next(&of(OrderStatus::Valid), START + DAY), Next::Fetch);
+    let late = stored.next(&of(OrderStatus::Processing), START + DAY);
+    assert!(matches!(late, Next::GiveUp(..)));
+    // An issued certificate is fetched even after the order's timeout.
+    assert_eq!(
+        stored.next(&of(OrderStatus::Valid), START + DAY),
+        Next::Fetch
+    );
 }
 
 #[test]
@@ -111,8 +120,8 @@ fn a_name_that_fails_holds_up_no_other() {
     let rest = names[..1].to_vec();
     assert_eq!(record.next(&names, START), Step::Begin(rest.clone()));
     record.issue(issued(rest, START, 90), START);
-    assert_eq!(record.next(&names, START), Step::Rest(START + FIRST_WAIT));
-    // It is tried again by itself, with all others, whose certificate stays until that has worked.
+    assert_eq!(record.next(&names, START), Step::Sleep(START + FIRST_WAIT));
+    // The failed name is retried automatically, together with the others. Their certificate stays until that succeeds.
     let later = START + FIRST_WAIT;
     assert_eq!(record.next(&names, later), Step::Begin(names.clone()));
     record.order = Some(order(names.clone(), later));
@@ -122,7 +131,7 @@ fn a_name_that_fails_holds_up_no_other() {
         later,
     );
     assert_eq!(record.certificates.len(), 1);
-    assert_eq!(record.next(&names, later), Step::Rest(later + SECOND_WAIT));
+    assert_eq!(record.next(&names, later), Step::Sleep(later + SECOND_WAIT));
     record.issue(issued(names.clone(), later, 90), later);
     assert_eq!(record.certificates.len(), 1);
     assert!(record.unproven.is_empty());
@@ -143,21 +152,21 @@ fn a_certificate_stays_for_the_names_that_the_new_one_lacks() {
 }
 
 #[test]
-fn who_is_in_a_hurry_waits_for_the_authority_alone() {
+fn a_manual_renewal_skips_all_waits_except_retry_after() {
     let names = wanted(&["a.example"]);
     let mut record = Record::default();
     record.issue(issued(names.clone(), START, 90), START);
     record.refuse("too many".to_owned(), START, Some(2 * HOUR));
-    record.hurry();
-    assert_eq!(record.next(&names, START), Step::Rest(START + 2 * HOUR));
+    record.request_renewal_now();
+    assert_eq!(record.next(&names, START), Step::Sleep(START + 2 * HOUR));
     record.refuse("no such account".to_owned(), START, None);
-    record.hurry();
+    record.request_renewal_now();
     assert_eq!(record.next(&names, START), Step::Begin(names.clone()));
     for _ in 0..ORDERS_A_DAY {
         record.count(START);
     }
-    assert_eq!(record.next(&names, START), Step::Rest(START + DAY));
-    record.hurry();
+    assert_eq!(record.next(&names, START), Step::Sleep(START + DAY));
+    record.request_renewal_now();
     assert_eq!(record.next(&names, START), Step::Begin(names));
 }
 
@@ -167,7 +176,7 @@ fn a_failed_renewal_by_hand_orders_no_duplicate_of_a_fresh_certificate() {
     for (later, is_ordered) in [(HOUR, false), (2 * DAY, true)] {
         let mut record = Record::default();
         record.issue(issued(names[..1].to_vec(), START, 90), START);
-        record.hurry();
+        record.request_renewal_now();
         let failed = vec![(names[1].clone(), "no address".to_owned())];
         record.give_up(failed, String::new(), START + later);
         let next = record.next(&names, START + later);
@@ -182,17 +191,17 @@ fn another_ca_gets_a_new_order() {
     record.issue(issued(names.clone(), START, 90), START);
     assert!(record.follow_issuer("staging"));
     assert!(!record.follow_issuer("staging"));
-    assert!(matches!(record.next(&names, START), Step::Rest(_)));
+    assert!(matches!(record.next(&names, START), Step::Sleep(_)));
     record.refuse("too many".to_owned(), START, Some(HOUR));
     assert!(record.follow_issuer("production"));
     assert_eq!(record.next(&names, START), Step::Begin(names));
     assert_eq!(record.certificates.len(), 1);
 }
 
-/// Numbers that look random, the same in each run.
-struct Dice(u64);
+/// A deterministic random number generator (xorshift).
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn below(&mut self, end: u64) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -201,72 +210,79 @@ impl Dice {
     }
 }
 
-/// What a CA remembers.
+/// A simulated CA.
 #[derive(Default)]
 struct Authority {
-    /// When orders were made, by a clock that is right.
+    /// The real times of all orders.
     orders: Vec<u64>,
-    /// The same of failed proofs, by name.
+    /// The real times of failed validations, by name.
     failures: BTreeMap<String, Vec<u64>>,
-    order: Option<(OrderStatus, BTreeMap<String, Proven>)>,
+    order: Option<(OrderStatus, BTreeMap<String, Validation>)>,
 }
 
 impl Authority {
-    fn has_limits_kept(&self, jumps: &[u64]) {
+    fn assert_within_limits(&self, jumps: &[u64]) {
         let within = |all: &[u64], span: u64| {
             let last = all.last().copied().unwrap_or_default();
             all.iter().filter(|at| *at + span > last).count()
         };
-        // Each jump may make what was counted look old, once.
-        let forgiven = 1 + within(jumps, DAY);
-        assert!(within(&self.orders, DAY) <= ORDERS_A_DAY * forgiven);
+        // Each jump of the clock can reset the server's counts once.
+        let allowance = 1 + within(jumps, DAY);
+        assert!(within(&self.orders, DAY) <= ORDERS_A_DAY * allowance);
         for all in self.failures.values() {
-            assert!(within(all, HOUR) < 5 * forgiven, "{all:?}");
+            assert!(within(all, HOUR) < 5 * allowance, "{all:?}");
         }
     }
 
-    /// What becomes of an order between two looks.
-    fn go_on(&mut self, now: u64, dice: &mut Dice, is_good: bool) {
+    /// Advances the order's state at the CA between two polls.
+    fn advance(&mut self, now: u64, rng: &mut Rng, is_reliable: bool) {
         let Some((status, names)) = &mut self.order else {
             return;
         };
-        if *status == OrderStatus::Processing && dice.below(3) == 0 {
+        if *status == OrderStatus::Processing && rng.below(3) == 0 {
             *status = OrderStatus::Valid;
         }
-        for (name, proven) in names.iter_mut() {
-            if !matches!(proven, Proven::Open { is_told: true, .. }) {
+        for (name, validation) in names.iter_mut() {
+            if !matches!(validation, Validation::Open { is_ready: true, .. }) {
                 continue;
             }
-            *proven = match dice.below(4) {
+            *validation = match rng.below(4) {
                 0 => continue,
-                1 if !is_good || name.starts_with("never") => {
+                1 if !is_reliable || name.starts_with("never") => {
                     self.failures.entry(name.clone()).or_default().push(now);
-                    Proven::No("no".to_owned())
+                    Validation::Invalid("no".to_owned())
                 }
                 _ if name.starts_with("never") => continue,
-                _ => Proven::Yes,
+                _ => Validation::Valid,
             };
         }
         let all: Vec<_> = names.values().collect();
-        if all.iter().all(|proven| **proven == Proven::Yes) && *status == OrderStatus::Pending {
+        if all
+            .iter()
+            .all(|validation| **validation == Validation::Valid)
+            && *status == OrderStatus::Pending
+        {
             *status = OrderStatus::Ready;
         }
-        if all.iter().any(|proven| matches!(proven, Proven::No(_))) {
+        if all
+            .iter()
+            .any(|validation| matches!(validation, Validation::Invalid(_)))
+        {
             *status = OrderStatus::Invalid;
         }
     }
 }
 
-/// Does one step as the orderer does, and as badly as it can go.
-fn turn(
+/// Performs one step like the real orderer, with random failures. Returns the seconds to wait.
+fn run_step(
     record: &mut Record,
-    theirs: &mut Authority,
+    ca: &mut Authority,
     (now, real): (u64, u64),
     names: &[String],
-    (dice, is_good): (&mut Dice, bool),
+    (rng, is_reliable): (&mut Rng, bool),
 ) -> u64 {
     match record.next(names, now) {
-        Step::Rest(until) => {
+        Step::Sleep(until) => {
             assert!(until > now, "a rest that is over");
             return (until - now).min(HOUR);
         }
@@ -274,54 +290,56 @@ fn turn(
             assert!(record.order.is_none() && !names.is_empty());
             record.order = Some(order(names, now));
         }
-        Step::Forget => record.order = None,
-        Step::AskWhen => record.certificates[0].asked_at.began = now,
-        Step::Announce => {
+        Step::Abandon => record.order = None,
+        Step::FetchRenewalInfo => record.certificates[0].asked_at.began = now,
+        Step::Submit => {
             record.count(now);
-            match dice.below(if is_good { 20 } else { 4 }) {
-                0 => record.miss("away".to_owned(), now),
-                1 => record.refuse("no".to_owned(), now, Some(dice.below(HOUR))),
-                // Killed before the address was kept.
-                2 => theirs.orders.push(real),
+            match rng.below(if is_reliable { 20 } else { 4 }) {
+                0 => record.back_off_unreachable("away".to_owned(), now),
+                1 => record.refuse("no".to_owned(), now, Some(rng.below(HOUR))),
+                // The process crashed before it stored the order's URL.
+                2 => ca.orders.push(real),
                 _ => {
-                    theirs.orders.push(real);
-                    let own = record.order.as_mut().expect("it was announced");
-                    own.url = Some("url".to_owned());
+                    ca.orders.push(real);
+                    let stored = record.order.as_mut().expect("it was announced");
+                    stored.url = Some("url".to_owned());
                     let open = |name: &String| {
                         let answer = answer(name);
                         (
                             name.clone(),
-                            Proven::Open {
+                            Validation::Open {
                                 answer,
-                                is_told: false,
+                                is_ready: false,
                             },
                         )
                     };
-                    theirs.order =
-                        Some((OrderStatus::Pending, own.names.iter().map(open).collect()));
+                    ca.order = Some((
+                        OrderStatus::Pending,
+                        stored.names.iter().map(open).collect(),
+                    ));
                 }
             }
         }
-        Step::Ask => return ask(record, theirs, now),
+        Step::Poll => return poll_order(record, ca, now),
     }
     0
 }
 
-fn ask(record: &mut Record, theirs: &mut Authority, now: u64) -> u64 {
-    let own = record.order.as_mut().expect("it was asked for");
-    let (status, names) = theirs.order.as_mut().expect("it was made");
-    let seen = Seen {
+fn poll_order(record: &mut Record, ca: &mut Authority, now: u64) -> u64 {
+    let stored = record.order.as_mut().expect("it was asked for");
+    let (status, names) = ca.order.as_mut().expect("it was made");
+    let ca_state = OrderState {
         status: *status,
         names: names.clone().into_iter().collect(),
         problem: None,
     };
-    match own.next(&seen, now) {
-        Next::Answer(answers) => own.answers = answers,
-        Next::Tell => {
-            for proven in names.values_mut() {
-                if let Proven::Open { answer, is_told } = proven {
-                    assert!(own.answers.contains(answer), "told before it was kept");
-                    *is_told = true;
+    match stored.next(&ca_state, now) {
+        Next::Answer(answers) => stored.answers = answers,
+        Next::ReportReady => {
+            for validation in names.values_mut() {
+                if let Validation::Open { answer, is_ready } = validation {
+                    assert!(stored.answers.contains(answer), "told before it was kept");
+                    *is_ready = true;
                 }
             }
         }
@@ -332,43 +350,43 @@ fn ask(record: &mut Record, theirs: &mut Authority, now: u64) -> u64 {
         }
         Next::Fetch => {
             assert_eq!(*status, OrderStatus::Valid);
-            let issued = issued(own.names.clone(), now, 6);
+            let issued = issued(stored.names.clone(), now, 6);
             record.issue(issued, now);
         }
-        Next::End(names, what) => record.give_up(names, what, now),
+        Next::GiveUp(names, what) => record.give_up(names, what, now),
     }
     0
 }
 
 #[test]
-fn no_authority_loses_patience() {
+fn the_rate_limits_of_the_ca_are_never_exceeded() {
     for seed in 1..=300 {
-        let mut dice = Dice(0x9e37_79b9_7f4a_7c15_u64.wrapping_mul(seed));
-        let (mut record, mut theirs) = (Record::default(), Authority::default());
+        let mut rng = Rng(0x9e37_79b9_7f4a_7c15_u64.wrapping_mul(seed));
+        let (mut record, mut ca) = (Record::default(), Authority::default());
         let names = wanted(&["a.example", "never.example", "c.example"]);
-        let is_good = seed % 2 == 0;
+        let is_reliable = seed % 2 == 0;
         let (mut real, mut ahead, mut jumps) = (START, 0, Vec::new());
         for _ in 0..3_000 {
-            if dice.below(500) == 0 {
-                ahead = dice.below(3) * dice.below(400 * DAY);
+            if rng.below(500) == 0 {
+                ahead = rng.below(3) * rng.below(400 * DAY);
                 jumps.push(real);
             }
             let now = real + ahead;
-            record.set_right(now);
+            record.clamp_future_times(now);
             let clocks = (now, real);
-            let waits = turn(
+            let waits = run_step(
                 &mut record,
-                &mut theirs,
+                &mut ca,
                 clocks,
                 &names,
-                (&mut dice, is_good),
+                (&mut rng, is_reliable),
             );
-            theirs.go_on(real, &mut dice, is_good);
-            theirs.has_limits_kept(&jumps);
-            // A process that is killed begins at once, however long it wanted to wait.
-            real += if dice.below(50) == 0 { 1 } else { waits.max(1) };
+            ca.advance(real, &mut rng, is_reliable);
+            ca.assert_within_limits(&jumps);
+            // After a crash, the process restarts without waiting.
+            real += if rng.below(50) == 0 { 1 } else { waits.max(1) };
         }
-        if is_good && jumps.is_empty() {
+        if is_reliable && jumps.is_empty() {
             let newest = record.certificates.first().expect("it has one by now");
             assert_eq!(newest.names, wanted(&["a.example", "c.example"]));
         }
