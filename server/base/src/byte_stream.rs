@@ -1,4 +1,4 @@
-//! Byte streams that carry a client's XML, whether its socket is on this member or on another.
+//! Byte streams that carry a client's XML. In a cluster, the client's socket may be on another member than its session.
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
@@ -11,10 +11,10 @@ pub trait Relayed: Bytes {
     /// Sets whether a flush waits until the member that has the socket has written everything.
     fn confirm_writes(&self, is_wanted: bool);
 
-    /// The written bytes that the member that has the socket has not confirmed.
+    /// The number of written bytes that the other member has not yet confirmed as written to the socket.
     fn unconfirmed_bytes(&self) -> usize;
 
-    /// Gives the client back to the member that has its socket. That member closes its direction, and reads everything that is
-    /// sent from now on itself instead of forwarding it.
+    /// Returns the client to the member that has its socket, because the session is moving. That member stops forwarding the
+    /// client's input, and reads all further output itself instead of passing it to the client.
     fn give_back(&self);
 }

@@ -5,13 +5,13 @@ use std::time::SystemTime;
 
 use eider_storage::Timestamp;
 
-/// The time of day.
+/// The current wall-clock time.
 #[expect(clippy::disallowed_methods, reason = "this is where time enters")]
 pub fn now() -> SystemTime {
     SystemTime::now()
 }
 
-/// The time of day as the storage keeps it.
+/// The current time as a database timestamp.
 pub fn timestamp() -> Timestamp {
     Timestamp::from_system(now())
 }

@@ -15,8 +15,8 @@ const MAX_ALIASES: usize = 8;
 /// A DNS resolver. Each query has a timeout, and a missing record is an empty result, not an error.
 pub struct Dns {
     resolver: TokioResolver,
-    /// Whether the operator has named the server.
-    is_named: bool,
+    /// Whether a name server was configured, instead of the system's resolver.
+    has_custom_server: bool,
 }
 
 impl Dns {
@@ -28,12 +28,12 @@ impl Dns {
         let builder = match server {
             None => TokioResolver::builder_tokio().map_err(|error| error.to_string())?,
             Some(server) => {
-                let ways = [ConnectionConfig::udp(), ConnectionConfig::tcp()];
-                let ways = ways.map(|mut way| {
-                    way.port = server.port();
-                    way
+                let transports = [ConnectionConfig::udp(), ConnectionConfig::tcp()];
+                let transports = transports.map(|mut transport| {
+                    transport.port = server.port();
+                    transport
                 });
-                let server = NameServerConfig::new(server.ip(), true, ways.into());
+                let server = NameServerConfig::new(server.ip(), true, transports.into());
                 let config = ResolverConfig::from_parts(None, Vec::new(), vec![server]);
                 let provider = TokioRuntimeProvider::default();
                 let mut builder = TokioResolver::builder_with_config(config, provider);
@@ -42,13 +42,16 @@ impl Dns {
             }
         };
         let resolver = builder.build().map_err(|error| error.to_string())?;
-        let is_named = server.is_some();
-        Ok(Dns { resolver, is_named })
+        let has_custom_server = server.is_some();
+        Ok(Dns {
+            resolver,
+            has_custom_server,
+        })
     }
 
     /// Whether the resolver may know a domain. Only a configured server can know private ones.
     pub fn can_know(&self, domain: &str) -> bool {
-        if self.is_named {
+        if self.has_custom_server {
             domain.contains('.') && domain.parse::<IpAddr>().is_err()
         } else {
             is_public(domain)

@@ -60,10 +60,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_may_have_changed_something_is_not_told_that_it_failed() {
+    fn an_unknown_commit_outcome_is_reported_as_unknown() {
         use eider_storage::Error;
-        let told = storage_error(&Error::Unknown("commit".into()));
-        assert_eq!(told.text.as_deref(), Some(UNKNOWN));
+        let reply = storage_error(&Error::Unknown("commit".into()));
+        assert_eq!(reply.text.as_deref(), Some(UNKNOWN));
         assert_eq!(storage_error(&Error::Unavailable("gone".into())).text, None);
     }
 }

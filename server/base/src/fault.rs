@@ -1,41 +1,41 @@
-//! Kill points, at which the loss tests make the process crash. They exist only in builds with debug assertions.
+//! Kill points, at which the message loss tests make the process crash. They exist only in builds with debug assertions.
 
 /// A moment in the life of a message, or of the order for a certificate, at which a power cut must lose nothing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Point {
-    /// Handed to the archive writer.
+    /// A message was queued for the archive writer.
     Queued,
-    /// Its rows are durable.
+    /// A message was committed to the database.
     Committed,
-    /// In the mailboxes of its recipients.
+    /// A message was queued for its recipients' sessions.
     Routed,
-    /// Written to a client's socket.
+    /// A message was written to a client's socket.
     Written,
     /// A recipient's acknowledgement was read.
     AcknowledgementRead,
-    /// Its delivery debt is cleared.
+    /// A message's delivery debt, the stored record that it must still be delivered, was cleared.
     DebtCleared,
-    /// The sender was told.
+    /// A message was acknowledged to its sender.
     AcknowledgementSent,
-    /// One of several in a room has been told.
+    /// A room has sent a stanza to only some of its occupants.
     RoomHalfTold,
-    /// A room's change is stored, and nobody told.
+    /// A room's change is stored, but the occupants have not been notified.
     RoomChanged,
     /// A room and its occupants have been loaded after a start or a slot move.
     RoomLoaded,
-    /// A message for another server lies in its queue.
+    /// A message for a remote server was queued.
     OutboxHandedOver,
-    /// It was written to that server.
+    /// A message was written to the remote server.
     OutboxWritten,
-    /// That server has confirmed it.
+    /// The remote server has confirmed the message.
     OutboxConfirmed,
-    /// Its row is deleted.
+    /// The message was deleted from the outbox in the database.
     OutboxCleared,
     /// The ACME account's key is stored.
     AccountKept,
     /// The CA has created the account.
     AccountMade,
-    /// The key and names of an order are kept.
+    /// The key and the names of a certificate order are stored.
     OrderKept,
     /// The CA has created the order.
     OrderMade,
@@ -49,7 +49,7 @@ pub enum Point {
     Finalised,
     /// The certificate was downloaded.
     Fetched,
-    /// The certificate is kept.
+    /// The certificate is stored.
     CertificateKept,
     /// An invitation has created an account, which is not a contact of the inviter yet.
     InvitationRedeemed,
@@ -58,7 +58,7 @@ pub enum Point {
 }
 
 impl Point {
-    /// As in `EIDER_KILL_AT`.
+    /// The point's name in `EIDER_KILL_AT`.
     pub fn as_str(self) -> &'static str {
         match self {
             Point::Queued => "queued",
@@ -118,18 +118,18 @@ pub fn reached(point: Point) {
     }
 }
 
-/// Nothing, in release builds.
+/// Does nothing in release builds.
 #[cfg(not(debug_assertions))]
 #[inline(always)]
 pub fn reached(_: Point) {}
 
-/// Whether `EIDER_UNSAFE_NO_SYNC` asks for commits that do not wait for the disk: the loss test must notice.
+/// Whether `EIDER_UNSAFE_NO_SYNC` turns off syncing commits to disk. It is used to check that the loss test detects lost data.
 #[cfg(debug_assertions)]
 pub fn no_sync() -> bool {
     std::env::var_os("EIDER_UNSAFE_NO_SYNC").is_some_and(|value| !value.is_empty())
 }
 
-/// Never, in release builds.
+/// Always false in release builds.
 #[cfg(not(debug_assertions))]
 #[inline(always)]
 pub fn no_sync() -> bool {

@@ -19,7 +19,7 @@ use rustls::{ClientConfig, RootCertStore};
 
 use crate::errors::causes;
 
-/// The longest answer read: a secret may have 64 KiB, a chain of certificates has a few.
+/// The maximum size of a response body. An AWS secret can have 64 KiB, and a certificate chain a few KiB.
 pub const BODY_BYTES: usize = 256 * 1024;
 
 /// The public root CAs. They are built in, because a minimal system may have no CA bundle.
@@ -45,7 +45,7 @@ pub fn authorities(path: &Path) -> Result<RootCertStore, String> {
 /// An HTTP/1.1 client with a fixed set of trusted CAs and a timeout for each request.
 pub struct Https<B, C = HttpConnector> {
     client: Client<HttpsConnector<C>, B>,
-    within: Duration,
+    time_limit: Duration,
 }
 
 impl<B> Https<B>
@@ -54,18 +54,18 @@ where
     B::Data: Send,
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
-    /// Creates a client. `within` is the timeout for a whole response, and `plain` allows `http:` URLs.
+    /// Creates a client. `time_limit` is the timeout for a whole response, and `allow_http` allows `http:` URLs.
     ///
     /// # Errors
     /// If TLS cannot be configured.
     pub fn new(
         trusted: RootCertStore,
-        within: Duration,
-        plain: bool,
+        time_limit: Duration,
+        allow_http: bool,
     ) -> Result<Https<B>, rustls::Error> {
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
-        Https::over(tcp, trusted, within, plain)
+        Https::over(tcp, trusted, time_limit, allow_http)
     }
 }
 
@@ -83,8 +83,8 @@ where
     pub fn over(
         tcp: C,
         trusted: RootCertStore,
-        within: Duration,
-        plain: bool,
+        time_limit: Duration,
+        allow_http: bool,
     ) -> Result<Self, rustls::Error> {
         let provider = rustls::crypto::aws_lc_rs::default_provider();
         let tls = ClientConfig::builder_with_provider(provider.into())
@@ -92,14 +92,14 @@ where
             .with_root_certificates(trusted)
             .with_no_client_auth();
         let connector = HttpsConnectorBuilder::new().with_tls_config(tls);
-        let connector = if plain {
+        let connector = if allow_http {
             connector.https_or_http()
         } else {
             connector.https_only()
         };
         let connector = connector.enable_http1().wrap_connector(tcp);
         let client = Client::builder(TokioExecutor::new()).build(connector);
-        Ok(Https { client, within })
+        Ok(Https { client, time_limit })
     }
 
     /// Sends a request and returns the head of the response. The caller must limit the time for this, and the body.
@@ -107,10 +107,10 @@ where
     /// # Errors
     /// Why there is no response.
     pub async fn start(&self, request: Request<B>) -> Result<Response<Incoming>, String> {
-        let place = request.uri().host().unwrap_or_default().to_owned();
+        let host = request.uri().host().unwrap_or_default().to_owned();
         self.client.request(request).await.map_err(|error| {
             let cause = error.source().map(causes).unwrap_or_default();
-            format!("{place} cannot be reached: {cause}")
+            format!("{host} cannot be reached: {cause}")
         })
     }
 
@@ -119,19 +119,19 @@ where
     /// # Errors
     /// If no complete response arrives.
     pub async fn ask(&self, request: Request<B>) -> Result<Response<Bytes>, String> {
-        let place = request.uri().host().unwrap_or_default().to_owned();
+        let host = request.uri().host().unwrap_or_default().to_owned();
         let answer = async {
             let (parts, body) = self.start(request).await?.into_parts();
             let body = Limited::new(body, BODY_BYTES).collect().await;
             let body =
-                body.map_err(|error| format!("cannot read the response from {place}: {error}"))?;
+                body.map_err(|error| format!("cannot read the response from {host}: {error}"))?;
             Ok(Response::from_parts(parts, body.to_bytes()))
         };
-        let answer = tokio::time::timeout(self.within, answer).await;
-        let late = |_| {
-            let seconds = self.within.as_secs();
-            format!("{place} did not respond within {seconds} s")
+        let answer = tokio::time::timeout(self.time_limit, answer).await;
+        let timed_out = |_| {
+            let seconds = self.time_limit.as_secs();
+            format!("{host} did not respond within {seconds} s")
         };
-        answer.map_err(late)?
+        answer.map_err(timed_out)?
     }
 }

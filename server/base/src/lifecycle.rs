@@ -1,5 +1,5 @@
 //! The life of the process: signals, graceful and immediate shutdown, readiness, systemd notifications, the lock on the data
-//! directory, the open file limit, and the runtime's threads.
+//! directory, the open file limit, and the runtime's threads. A graceful shutdown is called a drain.
 
 mod systemd;
 
@@ -25,18 +25,18 @@ pub fn restarts() -> bool {
     RESTARTS.load(Ordering::SeqCst)
 }
 
-/// Whether the server takes clients.
+/// Whether the server accepts clients.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Readiness {
-    /// Parts are being built.
+    /// The server is still starting.
     Starting,
-    /// All listeners accept.
+    /// All listeners accept connections.
     Ready,
     /// Accepting connections, but a dependency such as the database is missing. The text names it.
     Degraded(String),
     /// The listeners are closed until the serving members can be reached. The text gives the reason.
     Closed(String),
-    /// No new streams; the present ones are being ended.
+    /// The server is shutting down: it accepts no new streams, and closes the existing ones.
     Draining,
 }
 
@@ -51,7 +51,7 @@ impl Readiness {
         }
     }
 
-    /// What is missing.
+    /// Why the server is degraded, if it is.
     pub fn reason(&self) -> Option<&str> {
         match self {
             Self::Degraded(reason) | Self::Closed(reason) => Some(reason),
@@ -59,20 +59,20 @@ impl Readiness {
         }
     }
 
-    /// Whether clients that come now are let in.
+    /// Whether new clients are accepted.
     pub fn is_open(&self) -> bool {
         matches!(self, Self::Ready | Self::Degraded(_))
     }
 }
 
-/// The handle by which parts learn of a stop and are waited for. Cheap to clone.
+/// The shared handle with which tasks learn of a shutdown, and the shutdown waits for them. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Lifecycle {
     soft: CancellationToken,
     hard: CancellationToken,
     tasks: TaskTracker,
     readiness: Arc<watch::Sender<Readiness>>,
-    obstacle: Arc<Mutex<Option<String>>>,
+    degraded_reason: Arc<Mutex<Option<String>>>,
     phase: Arc<Mutex<String>>,
 }
 
@@ -90,14 +90,14 @@ impl Lifecycle {
             hard: CancellationToken::new(),
             tasks: TaskTracker::new(),
             readiness: Arc::new(watch::Sender::new(Readiness::Starting)),
-            obstacle: Arc::default(),
+            degraded_reason: Arc::default(),
             phase: Arc::default(),
         }
     }
 
     /// Records the current startup step for `eider status` and systemd. For example: "waiting for the database".
     pub fn begin(&self, phase: String) {
-        systemd::tell(&format!("STATUS={phase}"));
+        systemd::notify(&format!("STATUS={phase}"));
         *self.phase.lock() = phase;
     }
 
@@ -111,7 +111,7 @@ impl Lifecycle {
         &self.soft
     }
 
-    /// Cancelled when there is no more time: stop where you are.
+    /// Cancelled when the drain has ended or timed out. Tasks must then stop immediately.
     pub fn hard_stop(&self) -> &CancellationToken {
         &self.hard
     }
@@ -135,15 +135,15 @@ impl Lifecycle {
         }
     }
 
-    /// Ends the drain: whatever is not done stays undone.
+    /// Stops immediately, without waiting for unfinished work.
     pub fn stop_now(&self) {
         self.stop();
         self.hard.cancel();
     }
 
     /// Sets or clears a reason for which an otherwise ready server is degraded.
-    pub fn obstruct(&self, obstacle: Option<String>) {
-        let before = std::mem::replace(&mut *self.obstacle.lock(), obstacle);
+    pub fn obstruct(&self, degraded_reason: Option<String>) {
+        let before = std::mem::replace(&mut *self.degraded_reason.lock(), degraded_reason);
         let now = self.readiness.borrow().clone();
         if now == Readiness::Ready || before.is_some_and(|why| now == Readiness::Degraded(why)) {
             self.set_readiness(Readiness::Ready);
@@ -152,8 +152,8 @@ impl Lifecycle {
 
     /// Sets the readiness. `Draining` is final.
     pub fn set_readiness(&self, readiness: Readiness) {
-        let obstacle = self.obstacle.lock().clone();
-        let readiness = match (readiness, obstacle) {
+        let degraded_reason = self.degraded_reason.lock().clone();
+        let readiness = match (readiness, degraded_reason) {
             (Readiness::Ready, Some(why)) => Readiness::Degraded(why),
             (readiness, _) => readiness,
         };
@@ -171,8 +171,8 @@ impl Lifecycle {
         self.readiness.subscribe()
     }
 
-    /// Waits until every tracked task has ended, for `grace` at most or until a hard stop; then the hard
-    /// stop is given. Returns whether all had ended by themselves.
+    /// Waits for all tracked tasks, until `grace` has passed or a hard stop is requested, and then triggers the hard stop.
+    /// Returns whether all tasks finished in time.
     pub async fn drained(&self, grace: Duration) -> bool {
         self.tasks.close();
         let all = tokio::select! {
@@ -211,7 +211,7 @@ pub fn watch_signals(
             }
             if RESTARTS.swap(false, Ordering::SeqCst) {
                 tracing::info!("received a stop signal: the server will not restart");
-                systemd::tell("STOPPING=1");
+                systemd::notify("STOPPING=1");
                 continue;
             }
             if lifecycle.hard.is_cancelled() {
@@ -227,7 +227,7 @@ pub fn watch_signals(
                 tracing::info!(
                     "draining: no new connections are accepted; send the signal again to stop immediately"
                 );
-                systemd::tell("STOPPING=1");
+                systemd::notify("STOPPING=1");
                 lifecycle.stop();
             }
         }
@@ -235,7 +235,8 @@ pub fn watch_signals(
     Ok(())
 }
 
-/// Reloads, and tells systemd when it begins and ends. READY=1 would end a start, or a stop, that is under way.
+/// Reloads, and notifies systemd before and after. It does not notify while starting or stopping, because READY=1 would be wrong
+/// then.
 fn reload_with_systemd(lifecycle: &Lifecycle, reload: impl Fn()) {
     let now = lifecycle.readiness.borrow().clone();
     if matches!(now, Readiness::Starting | Readiness::Draining) {
@@ -243,9 +244,9 @@ fn reload_with_systemd(lifecycle: &Lifecycle, reload: impl Fn()) {
     }
     let now = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
     let micros = now.tv_sec * 1_000_000 + now.tv_nsec / 1_000;
-    systemd::tell(&format!("RELOADING=1\nMONOTONIC_USEC={micros}"));
+    systemd::notify(&format!("RELOADING=1\nMONOTONIC_USEC={micros}"));
     reload();
-    systemd::tell("READY=1");
+    systemd::notify("READY=1");
 }
 
 /// Makes a command exit on SIGTERM and SIGINT if it is PID 1 of a container, which has no default signal actions.
@@ -275,16 +276,16 @@ const RECHECK_DELAY: Duration = Duration::from_secs(1);
 /// The exit code if another stop signal arrives after the hard stop.
 const EXIT_UNFINISHED: i32 = 1;
 
-/// Reports readiness to systemd. Until the hard stop, notifies its watchdog whenever `beats` returns true.
+/// Reports readiness to systemd. Until the hard stop, notifies its watchdog whenever `is_healthy` returns true.
 pub fn tell_systemd_ready(
     lifecycle: &Lifecycle,
     status: &str,
-    beats: impl Fn() -> bool + Send + Sync + 'static,
+    is_healthy: impl Fn() -> bool + Send + Sync + 'static,
 ) {
     if *lifecycle.readiness.borrow() == Readiness::Draining {
         return;
     }
-    systemd::tell(&format!("READY=1\nSTATUS={status}"));
+    systemd::notify(&format!("READY=1\nSTATUS={status}"));
     let Some(interval) = systemd::watchdog() else {
         return;
     };
@@ -294,8 +295,8 @@ pub fn tell_systemd_ready(
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
-                _ = ticks.tick() => if beats_soon(&beats, RECHECK_DELAY).await {
-                    systemd::tell("WATCHDOG=1");
+                _ = ticks.tick() => if is_healthy_soon(&is_healthy, RECHECK_DELAY).await {
+                    systemd::notify("WATCHDOG=1");
                 } else {
                     tracing::error!("the archive writer is stuck: not notifying the systemd watchdog");
                 },
@@ -305,27 +306,27 @@ pub fn tell_systemd_ready(
     });
 }
 
-/// Keeps systemd's watchdog content during work that follows the hard stop and has its own time limit.
+/// Keeps notifying systemd's watchdog during work that follows the hard stop and has its own time limit.
 pub async fn with_watchdog<T>(work: impl Future<Output = T>) -> T {
     let Some(interval) = systemd::watchdog() else {
         return work.await;
     };
     let mut work = std::pin::pin!(work);
     loop {
-        systemd::tell("WATCHDOG=1");
+        systemd::notify("WATCHDOG=1");
         if let Ok(done) = tokio::time::timeout(interval / 4, &mut work).await {
             return done;
         }
     }
 }
 
-/// Checks `beats`, and once more after `moment`, because a process that was suspended looks stuck at first.
-async fn beats_soon(beats: &impl Fn() -> bool, moment: Duration) -> bool {
-    if beats() {
+/// Checks `is_healthy`, and once more after `delay`, because a process that was suspended looks stuck at first.
+async fn is_healthy_soon(is_healthy: &impl Fn() -> bool, delay: Duration) -> bool {
+    if is_healthy() {
         return true;
     }
-    tokio::time::sleep(moment).await;
-    beats()
+    tokio::time::sleep(delay).await;
+    is_healthy()
 }
 
 /// Sets the umask so that only this user can read new files: databases, backups and keys contain secrets.
@@ -333,7 +334,7 @@ pub fn keep_files_private() {
     rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o077));
 }
 
-/// The data directory, which belongs to one process at a time while this lives.
+/// An exclusive lock on the data directory, held until this is dropped.
 #[derive(Debug)]
 pub struct DataDirectory {
     _lock: std::fs::File,
@@ -346,7 +347,7 @@ impl DataDirectory {
     /// `WouldBlock` if another process has the lock, or the error from creating or writing the directory.
     pub fn take(path: &std::path::Path) -> std::io::Result<DataDirectory> {
         prepare_data_directory(path)?;
-        // The file stays: a lock on one that is deleted would keep nobody out.
+        // The file is never deleted, because a lock on a deleted file would not exclude other processes.
         let lock = std::fs::File::create(path.join("lock"))?;
         lock.try_lock()?;
         Ok(DataDirectory { _lock: lock })
@@ -378,7 +379,7 @@ fn prepare_data_directory(path: &std::path::Path) -> std::io::Result<()> {
     }
 }
 
-/// Raises the limit on open files to the hard limit. Returns the limit that holds now; `None` without one.
+/// Raises the limit on open files to the hard limit. Returns the resulting limit, or `None` if it is unlimited.
 pub fn raise_file_limit() -> Option<u64> {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let now = getrlimit(Resource::Nofile);
@@ -392,7 +393,7 @@ pub fn raise_file_limit() -> Option<u64> {
     }
 }
 
-/// The runtime that serves: as many threads as configured, else one per core.
+/// Builds the server's Tokio runtime with `worker_threads` threads, or one per core if that is 0.
 ///
 /// # Errors
 /// If the system refuses threads.
@@ -441,15 +442,15 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_was_paused_with_the_watchdog_gets_a_second_look() {
-        let looks = std::cell::Cell::new(0);
-        let look = |well_from: u32| {
-            looks.set(looks.get() + 1);
-            looks.get() >= well_from
+    async fn a_failed_health_check_is_repeated_once() {
+        let checks = std::cell::Cell::new(0);
+        let check = |healthy_from: u32| {
+            checks.set(checks.get() + 1);
+            checks.get() >= healthy_from
         };
-        assert!(beats_soon(&|| look(2), Duration::ZERO).await);
-        assert_eq!(looks.take(), 2);
-        assert!(!beats_soon(&|| look(3), Duration::ZERO).await);
+        assert!(is_healthy_soon(&|| check(2), Duration::ZERO).await);
+        assert_eq!(checks.take(), 2);
+        assert!(!is_healthy_soon(&|| check(3), Duration::ZERO).await);
     }
 
     #[test]

@@ -64,7 +64,7 @@ pub struct ByKind<M> {
     pub message: M,
     /// Presences.
     pub presence: M,
-    /// Info queries.
+    /// IQ stanzas.
     pub iq: M,
 }
 
@@ -127,7 +127,7 @@ macro_rules! metrics {
         #[doc = $doc:literal]
         $vis:vis $field:ident : $ty:ty = $make:ident $(($($arg:expr),+))? $(=> $across:ident)?
     ),* $(,)?) => {
-        /// All metrics; made once by the composition root, shared as `Arc<Metrics>`.
+        /// All metrics. They are created once at startup, and shared as `Arc<Metrics>`.
         pub struct Metrics {
             $( #[doc = $doc] $vis $field: $ty, )*
             /// This member's id. It stays empty on a single server.
@@ -359,7 +359,7 @@ impl Metrics {
             .inc();
     }
 
-    /// Counts one end of a session. `reason` is one of a few words.
+    /// Counts a closed session. `reason` becomes a label, so it must come from a small fixed set.
     pub fn session_ended(&self, reason: &'static str) {
         self.session_ends.get_or_create(&[("reason", reason)]).inc();
     }
@@ -380,7 +380,7 @@ impl Metrics {
         }
     }
 
-    /// Counts the limit that refused a stanza, if any. To be called by whoever answers with the error.
+    /// Counts the limit that caused a stanza error, if any. The code that sends the error must call this.
     pub fn stanza_error(&self, error: &StanzaError) {
         if let Some(limit) = error.limit {
             self.refused(limit);
@@ -413,7 +413,7 @@ impl Metrics {
             .inc();
     }
 
-    /// The levels of one pool of connections.
+    /// The gauges of one database connection pool.
     pub fn pool(&self, pool: &'static str) -> PoolLevels {
         PoolLevels {
             busy: self.pool_busy.get_or_create_owned(&[("pool", pool)]),
@@ -421,7 +421,7 @@ impl Metrics {
         }
     }
 
-    /// Shows how many members of the cluster have a role.
+    /// Sets the number of cluster members that have a role.
     pub fn members(&self, role: &'static str, count: i64) {
         self.cluster_members
             .get_or_create(&[("role", role)])
@@ -448,12 +448,12 @@ impl Metrics {
         self.cache_max.set(&[name], max as f64);
     }
 
-    /// Adds a function that sets levels and [`Sampled`] values just before they are shown.
+    /// Registers a function that sets gauges and [`Sampled`] values at the start of each scrape.
     pub fn on_scrape(&self, sampler: impl Fn(&Metrics) + Send + Sync + 'static) {
         self.samplers.lock().push(Box::new(sampler));
     }
 
-    /// The text of the exposition (OpenMetrics 1.0).
+    /// Renders all metrics in the OpenMetrics 1.0 text format.
     pub fn render(&self) -> String {
         // Held to the end, so that another scrape does not clear what this one has read.
         let samplers = self.samplers.lock();

@@ -1,4 +1,4 @@
-//! Tells public IP addresses from private ones, to which strangers must not be able to direct this server.
+//! Distinguishes public IP addresses from private ones, to which untrusted input must not make this server connect.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::LazyLock;
@@ -41,10 +41,10 @@ pub fn is_allowed(ip: IpAddr, networks: &[IpNet]) -> bool {
     match ip {
         IpAddr::V4(_) => !is_private(ip),
         // RFC 6052: on IPv6-only networks, DNS64 embeds IPv4 addresses in this prefix.
-        IpAddr::V6(six) => match six.segments() {
+        IpAddr::V6(ipv6) => match ipv6.segments() {
             [0x64, 0xff9b, 0, 0, 0, 0, high, low] => {
-                let four = Ipv4Addr::from(u32::from(high) << 16 | u32::from(low));
-                is_allowed(four.into(), networks)
+                let ipv4 = Ipv4Addr::from(u32::from(high) << 16 | u32::from(low));
+                is_allowed(ipv4.into(), networks)
             }
             // The only range allocated so far.
             [0x2000..=0x3fff, ..] => !is_private(ip),

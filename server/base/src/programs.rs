@@ -1,4 +1,5 @@
-//! Starts the operator's programs so that nothing they have started outlives them.
+//! Starts external programs that the operator has configured, each in a process group, so that their child processes can be
+//! killed too.
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
@@ -31,12 +32,12 @@ pub fn spawn(command: &mut Command) -> Result<(Child, Group), String> {
     Ok((child, Group(id)))
 }
 
-/// Reads to the end, and keeps the last of it.
-pub async fn tail(from: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
+/// Reads `from` until EOF, and keeps its last `SHOWN_BYTES` bytes in `output`.
+pub async fn tail(from: Option<impl AsyncRead + Unpin>, output: &mut Vec<u8>) {
     let Some(mut from) = from else { return };
     let mut buffer = [0; 4096];
     while let Ok(read @ 1..) = from.read(&mut buffer).await {
-        kept.extend_from_slice(&buffer[..read]);
-        kept.drain(..kept.len().saturating_sub(SHOWN_BYTES));
+        output.extend_from_slice(&buffer[..read]);
+        output.drain(..output.len().saturating_sub(SHOWN_BYTES));
     }
 }

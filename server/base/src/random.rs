@@ -4,8 +4,7 @@ use aws_lc_rs::rand::SecureRandom;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
-/// Text of `N` random bytes, in the alphabet of base64url: fit for nonces, ids and
-/// localparts after lower-casing.
+/// `N` random bytes in base64url, for nonces and ids.
 pub fn token<const N: usize>(random: &dyn SecureRandom) -> String {
     let mut bytes = [0u8; N];
     random

@@ -18,14 +18,14 @@ pub const KEY_LEN_BYTES: usize = 32;
 /// Length of an id, in characters of the URL-safe base64 alphabet.
 pub const ID_LEN: usize = 22;
 
-/// Makes and reads ids under a key of the installation.
+/// Encodes and decodes ids with this installation's key.
 pub struct SealedIds {
     encrypting: EncryptingKey,
     decrypting: DecryptingKey,
 }
 
 impl SealedIds {
-    /// Uses `key`, which storage keeps for as long as the ids are good.
+    /// Uses `key`, which must not change while the ids are in use.
     pub fn new(key: &[u8; KEY_LEN_BYTES]) -> SealedIds {
         let unbound =
             || UnboundCipherKey::new(&AES_256, key).expect("the key has AES-256's length");
@@ -56,7 +56,7 @@ impl SealedIds {
         URL_SAFE_NO_PAD.encode(block)
     }
 
-    /// Decodes an id. A foreign id yields meaningless numbers or `None`.
+    /// Decodes an id. One that was not created with this key yields meaningless numbers or `None`.
     pub fn open(&self, id: &str) -> Option<(u64, u64)> {
         let mut block: [u8; 16] = URL_SAFE_NO_PAD.decode(id).ok()?.try_into().ok()?;
         self.decrypting

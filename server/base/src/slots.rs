@@ -1,7 +1,7 @@
-//! Slots, and a member's view of their homes.
+//! Slots, the units by which a cluster divides its work among its members.
 //!
-//! Every account, room, pubsub node and remote domain is hashed to one slot, and every slot has one home. A name moves between
-//! members only together with its slot.
+//! Every account, room, pubsub node and remote domain is hashed to one slot. The member that currently serves a slot is its home.
+//! A name moves between members only together with its slot.
 
 use std::collections::BTreeSet;
 
@@ -14,9 +14,9 @@ pub const DOMAIN_SLOTS: usize = 256;
 /// The slots for names, the keeper's slot, and the slots for domains.
 pub const ALL_SLOTS: usize = SLOTS + 1 + DOMAIN_SLOTS;
 
-/// One process of a member, from start to exit.
+/// Identifies one process of a cluster member, from start to exit. A restarted member has a new run.
 pub type Run = u64;
-/// The absence of a run.
+/// The [`Run`] value that stands for no member.
 pub const NOBODY: Run = 0;
 
 /// A group of names or remote domains that have the same home and move together.
@@ -27,8 +27,7 @@ pub struct Slot(u16);
 pub type Slots = BTreeSet<Slot>;
 
 impl Slot {
-    /// The slot for what a cluster has only once, such as components. It follows the slots for names, and its home is
-    /// the keeper.
+    /// The slot for what a cluster has only once, such as components. The member that serves it is called the keeper.
     pub const KEEPER: Slot = Slot(SLOTS as u16);
 
     /// The slot of a bare JID. `key` is specific to the cluster, so that outsiders cannot choose names that collide in one slot.
@@ -74,11 +73,11 @@ impl Slot {
         self > Slot::KEEPER
     }
 
-    /// The first outbox row number above `last` that belongs to this slot. Slots use disjoint numbers because their homes write
-    /// to the outbox concurrently.
+    /// The first row number above `last` that this slot may use in the outbox, the database queue for remote servers. Slots use
+    /// disjoint numbers because their homes write to it concurrently.
     pub fn number_after(self, last: i64) -> i64 {
-        let (next, turns) = (last + 1, DOMAIN_SLOTS as i64 + 1);
-        next + (i64::from(self.0) - next).rem_euclid(turns)
+        let (next, stride) = (last + 1, DOMAIN_SLOTS as i64 + 1);
+        next + (i64::from(self.0) - next).rem_euclid(stride)
     }
 
     /// The slot's number.
@@ -146,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_spread_evenly_and_otherwise_under_another_key() {
+    fn names_spread_evenly_and_differently_under_another_key() {
         let mut counts = [0u32; SLOTS];
         let names = || (0..409_600).map(|number| format!("user{number}@example.org"));
         names().for_each(|name| counts[Slot::of(7, &name).index()] += 1);
@@ -165,13 +164,13 @@ mod tests {
 
     #[test]
     fn no_two_slots_give_the_same_number() {
-        let givers = || Slot::of_domains().chain([Slot::KEEPER]);
+        let outbox_slots = || Slot::of_domains().chain([Slot::KEEPER]);
         let two = |slot: Slot| {
             let first = slot.number_after(1_000);
             [first, slot.number_after(first)]
         };
-        let given: BTreeSet<i64> = givers().flat_map(two).collect();
-        assert_eq!(given.len(), 2 * givers().count());
-        assert_eq!(given.first(), Some(&1_001));
+        let numbers: BTreeSet<i64> = outbox_slots().flat_map(two).collect();
+        assert_eq!(numbers.len(), 2 * outbox_slots().count());
+        assert_eq!(numbers.first(), Some(&1_001));
     }
 }

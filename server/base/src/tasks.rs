@@ -84,12 +84,12 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn there_is_one_piece_of_work_and_none_after_the_end() {
-        let (errand, ended) = (BackgroundTask::default(), CancellationToken::new());
+    async fn only_one_task_runs_and_none_after_the_session_ends() {
+        let (background, ended) = (BackgroundTask::default(), CancellationToken::new());
         let held = Arc::new(());
         for _ in 0..100 {
             let mine = held.clone();
-            errand.start(&ended, async move {
+            background.start(&ended, async move {
                 std::future::pending::<()>().await;
                 drop(mine);
             });
@@ -97,11 +97,11 @@ mod tests {
         while Arc::strong_count(&held) > 2 {
             tokio::task::yield_now().await;
         }
-        assert!(errand.is_under_way());
+        assert!(background.is_under_way());
         ended.cancel();
         while Arc::strong_count(&held) > 1 {
             tokio::task::yield_now().await;
         }
-        assert!(!errand.is_under_way());
+        assert!(!background.is_under_way());
     }
 }

@@ -1,8 +1,8 @@
 //! Decodes text files as editors and shells save them: removes byte-order marks, and reports encodings other than UTF-8.
 //! Also tells which characters can be shown.
 
-/// U+FEFF in UTF-8: what Windows puts before a text.
-const MARK: &str = "\u{feff}";
+/// The byte-order mark, which Windows programs put at the start of a text file.
+const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 /// Decodes a file. Removes byte-order marks at the start of any line, because files may have been concatenated.
 ///
@@ -21,11 +21,13 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
         let line = bytes[..at].iter().filter(|byte| **byte == b'\n').count() + 1;
         format!("line {line} is not in UTF-8: save the file as UTF-8, or run iconv -f WINDOWS-1252 -t UTF-8 OLD > NEW")
     })?;
-    if !text.contains(MARK) {
+    if !text.contains(BYTE_ORDER_MARK) {
         return Ok(text);
     }
     let lines = text.split_inclusive('\n');
-    Ok(lines.map(|line| line.trim_start_matches(MARK)).collect())
+    Ok(lines
+        .map(|line| line.trim_start_matches(BYTE_ORDER_MARK))
+        .collect())
 }
 
 /// Detects UTF-16 by its byte-order mark, or by the zero in every other byte of Latin text.
@@ -48,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn marks_go_where_files_begin() {
+    fn byte_order_marks_are_removed_at_line_starts() {
         let joined = "\u{feff}one\n\u{feff}two\u{feff}\n";
         assert_eq!(decode(joined.into()).as_deref(), Ok("one\ntwo\u{feff}\n"));
         assert_eq!(decode(b"plain".to_vec()).as_deref(), Ok("plain"));

@@ -44,8 +44,8 @@ pub struct TraceEvent {
     pub bytes: usize,
 }
 
-/// Events that a slow reader may be behind by; further ones are left out.
-const EVENTS_WAITING: usize = 1_024;
+/// The number of events that are queued for a slow reader. Additional ones are dropped.
+const QUEUE_CAPACITY: usize = 1_024;
 
 /// The traced accounts and their readers. Cheap to clone. Without traces, a check is one atomic load.
 #[derive(Debug, Clone, Default)]
@@ -85,7 +85,7 @@ impl Tracer {
 
     /// Begins a trace of an account (bare JID); it ends when the reader is dropped.
     pub fn follow(&self, account: &str) -> TraceReader {
-        let (sender, receiver) = mpsc::channel(EVENTS_WAITING);
+        let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
         self.0
             .accounts
             .write()
@@ -118,7 +118,7 @@ impl TraceReader {
 
 impl Drop for TraceReader {
     fn drop(&mut self) {
-        // Closes the channel first, so that its sender is the one found closed.
+        // Close the channel first, so that `retain` below removes this reader's sender.
         self.receiver = None;
         let inner = &self.tracer.0;
         let mut accounts = inner.accounts.write();
@@ -168,13 +168,13 @@ mod tests {
     async fn a_slow_reader_costs_a_bounded_amount() {
         let tracer = Tracer::new();
         let mut reader = tracer.follow("anna@localhost");
-        for _ in 0..EVENTS_WAITING + 10 {
+        for _ in 0..QUEUE_CAPACITY + 10 {
             tracer.record("anna@localhost", || event("1"));
         }
         let mut got = 0;
         while reader.receiver.as_mut().unwrap().try_recv().is_ok() {
             got += 1;
         }
-        assert_eq!(got, EVENTS_WAITING);
+        assert_eq!(got, QUEUE_CAPACITY);
     }
 }

@@ -14,8 +14,8 @@ const TIMEOUT_EXTENSION: Duration = Duration::from_secs(60);
 /// How often the timeout is extended.
 const EXTENSION_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Tells the service manager, where there is one: lines of `NAME=value`.
-pub(super) fn tell(lines: &str) {
+/// Sends lines of `NAME=value` to systemd, if it has started this process.
+pub(super) fn notify(lines: &str) {
     let Some(socket) = env::var_os("NOTIFY_SOCKET") else {
         return;
     };
@@ -42,12 +42,12 @@ pub async fn patiently<T>(work: impl Future<Output = T>) -> T {
     loop {
         tokio::select! {
             done = &mut work => return done,
-            _ = ticks.tick() => tell(&format!("EXTEND_TIMEOUT_USEC={}", TIMEOUT_EXTENSION.as_micros())),
+            _ = ticks.tick() => notify(&format!("EXTEND_TIMEOUT_USEC={}", TIMEOUT_EXTENSION.as_micros())),
         }
     }
 }
 
-/// The time within which the watchdog wants to hear of this process; `None` without one.
+/// The watchdog's timeout, or `None` if it is not enabled for this process.
 pub(super) fn watchdog() -> Option<Duration> {
     let number = |name| env::var(name).ok()?.parse::<u64>().ok();
     let is_other = env::var_os("WATCHDOG_PID").is_some()
@@ -65,7 +65,7 @@ mod tests {
         let name = format!("eider-notify-{}", std::process::id());
         let file = env::temp_dir().join(&name);
         let abstract_name = SocketAddr::from_abstract_name(&name).unwrap();
-        for (address, told) in [
+        for (address, socket_name) in [
             (
                 SocketAddr::from_pathname(&file).unwrap(),
                 file.clone().into_os_string(),
@@ -73,10 +73,10 @@ mod tests {
             (abstract_name, format!("@{name}").into()),
         ] {
             let manager = UnixDatagram::bind_addr(&address).unwrap();
-            send(&told, "READY=1").unwrap();
-            let mut said = [0; 16];
-            let length = manager.recv(&mut said).unwrap();
-            assert_eq!(&said[..length], b"READY=1");
+            send(&socket_name, "READY=1").unwrap();
+            let mut received = [0; 16];
+            let length = manager.recv(&mut received).unwrap();
+            assert_eq!(&received[..length], b"READY=1");
         }
         std::fs::remove_file(file).unwrap();
         assert!(send("@".as_ref(), "READY=1").is_err());

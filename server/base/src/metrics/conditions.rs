@@ -83,11 +83,11 @@ impl Trigger {
 pub enum Scope {
     /// Each member, about itself.
     Member,
-    /// The keeper, from the values of all members, so that one cause is one alert.
+    /// One member (the keeper) evaluates the values of all members, so that one cause raises only one alert.
     Cluster,
 }
 
-/// Something that administrators should be told about.
+/// A condition that raises an alert.
 #[derive(Debug, Clone, Copy)]
 pub struct Condition {
     /// Its name in options, messages and the log.
@@ -100,7 +100,7 @@ pub struct Condition {
     pub measure: Measure,
     /// The label that names the alert's subject. Each subject has an alert of its own.
     pub by: Option<&'static str>,
-    /// When it holds.
+    /// The values at which the condition is met.
     pub trigger: Trigger,
     /// For how long it must hold, by default, before the alert begins.
     pub seconds: u32,
@@ -200,8 +200,8 @@ pub const CONDITIONS: &[Condition] = &[
         name: "certificate-expiring",
         severity: Urgency::Warning,
         scope: Scope::Cluster,
-        // A share, because 6-day certificates are always close to their end. ACME renews with a third or more left, and
-        // the local CA with 30 days.
+        // A percentage, because 6-day certificates are always close to expiry. ACME renews with a third or more left, and the
+        // local CA with 30 days.
         measure: Measure::Percent {
             part: "eider_certificate_remaining_seconds",
             whole: "eider_certificate_lifetime_seconds",

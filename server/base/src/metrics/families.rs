@@ -89,7 +89,7 @@ type Labels = &'static [&'static str];
 /// The registered families. Each method that creates one takes its name and its doc comment.
 pub(super) struct Families {
     pub(super) registry: Registry,
-    /// Those that each scrape reads again.
+    /// The families that each scrape clears and samples again.
     pub(super) sampled: Vec<Sampled>,
     descriptions: Vec<Description>,
 }

@@ -16,10 +16,10 @@ use super::charts::{Series, all_series};
 
 /// The time between two samples.
 pub const SAMPLE_SECONDS: u32 = 10;
-/// The longest period for which a row is stored. Memory holds the current one and the one before it, so that their rows can be
-/// computed from it.
+/// The longest period that one database row covers. Memory holds the samples of the current and the previous hour, from which
+/// those rows are computed.
 pub const HOUR_SECONDS: u32 = 3_600;
-/// More rows than two hours have. Only a clock that is changed can make it matter.
+/// A limit above the number of samples in two hours. It is reached only if the system clock is changed.
 const ROWS_MAX: usize = 800;
 
 /// This member's samples of the last one to two hours, oldest first, with the values of [`all_series`].

@@ -31,10 +31,10 @@ impl Sampled {
     /// Sets a value for the current scrape. `labels` are the values of the declared labels, in order.
     pub fn set(&self, labels: &[&str], value: f64) {
         // The encoder does not escape label values, and `Values` splits them at commas.
-        let plain = labels
+        let sanitised = labels
             .iter()
             .map(|text| text.replace(['"', '\\', '\n', ','], "_"));
-        let labels = self.labels.iter().copied().zip(plain).collect();
+        let labels = self.labels.iter().copied().zip(sanitised).collect();
         self.values.lock().insert(labels, value);
     }
 

@@ -28,7 +28,8 @@ pub(super) fn value(
         }
         Measure::Quantile(share) => quantile(series, share, before, now),
         Measure::Share(of) => {
-            let shares = samples.filter_map(|used| Some(used.value / beside(now, of, used)?));
+            let shares = samples
+                .filter_map(|used| Some(used.value / value_with_same_labels(now, of, used)?));
             shares.reduce(f64::max)
         }
     };
@@ -38,15 +39,15 @@ pub(super) fn value(
 }
 
 /// The value of the sample that has this name and the same labels as `sample`.
-fn beside(values: &Values, name: &str, sample: &Sample) -> Option<f64> {
+fn value_with_same_labels(values: &Values, name: &str, sample: &Sample) -> Option<f64> {
     let mut samples = values.samples.iter();
     let found = samples.find(|other| other.name == name && other.labels == sample.labels);
     found.map(|other| other.value)
 }
 
-/// A counter that is new, or lower than before, has started from 0.
+/// A counter's increase since `before`. If it is new or has decreased, it is taken to have started from 0.
 fn increase(before: &Values, sample: &Sample) -> f64 {
-    let earlier = beside(before, &sample.name, sample);
+    let earlier = value_with_same_labels(before, &sample.name, sample);
     sample.value
         - earlier
             .filter(|earlier| *earlier <= sample.value)

@@ -1,4 +1,5 @@
-//! Reduces one member's rows to longer steps, and combines the rows of several members. A step without rows stays a gap.
+//! Downsamples one cluster member's metric history to longer time steps, and combines the histories of several members. A step
+//! without data stays a gap.
 
 use std::collections::BTreeMap;
 
@@ -58,7 +59,7 @@ impl Period {
     }
 }
 
-/// What is known so far about one step of one member.
+/// The accumulated values of one time step.
 struct Step {
     start: i64,
     seconds: i64,
