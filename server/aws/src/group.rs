@@ -23,7 +23,7 @@ const METADATA_TIMEOUT: Duration = Duration::from_secs(2);
 /// This instance's Auto Scaling group, with the identifiers needed to complete its lifecycle actions.
 pub struct Group {
     name: String,
-    machine: String,
+    instance_id: String,
     region: String,
     metadata_client: Client,
 }
@@ -40,7 +40,7 @@ impl Group {
             .build();
         Ok(Group {
             name: name.to_owned(),
-            machine: read(&metadata_client, "instance-id").await?,
+            instance_id: read(&metadata_client, "instance-id").await?,
             region: read(&metadata_client, "placement/region").await?,
             metadata_client,
         })
@@ -51,8 +51,9 @@ impl Group {
     /// # Errors
     /// If the metadata cannot be read.
     pub async fn ends(&self) -> Result<bool, String> {
-        let wanted = read(&self.metadata_client, "autoscaling/target-lifecycle-state").await?;
-        Ok(wanted == "Terminated")
+        let target_state =
+            read(&self.metadata_client, "autoscaling/target-lifecycle-state").await?;
+        Ok(target_state == "Terminated")
     }
 
     /// Completes a lifecycle action. Returns false if the hook was not open.
@@ -60,8 +61,11 @@ impl Group {
     /// # Errors
     /// If the request fails.
     pub async fn go_on(&self, hook: &str) -> Result<bool, String> {
-        let more = [("LifecycleActionResult", "CONTINUE")];
-        match self.tell("CompleteLifecycleAction", hook, &more).await {
+        let parameters = [("LifecycleActionResult", "CONTINUE")];
+        match self
+            .call_action("CompleteLifecycleAction", hook, &parameters)
+            .await
+        {
             // The hook is not open yet, or was completed earlier.
             Err(refusal) if refusal.contains("No active Lifecycle Action") => Ok(false),
             result => result.map(|()| true),
@@ -73,17 +77,23 @@ impl Group {
     /// # Errors
     /// If the request fails.
     pub async fn wait(&self, hook: &str) -> Result<(), String> {
-        self.tell("RecordLifecycleActionHeartbeat", hook, &[]).await
+        self.call_action("RecordLifecycleActionHeartbeat", hook, &[])
+            .await
     }
 
-    async fn tell(&self, action: &str, hook: &str, more: &[(&str, &str)]) -> Result<(), String> {
+    async fn call_action(
+        &self,
+        action: &str,
+        hook: &str,
+        parameters: &[(&str, &str)],
+    ) -> Result<(), String> {
         let form = Serializer::new(String::new())
             .append_pair("Action", action)
             .append_pair("Version", "2011-01-01")
             .append_pair("AutoScalingGroupName", &self.name)
             .append_pair("LifecycleHookName", hook)
-            .append_pair("InstanceId", &self.machine)
-            .extend_pairs(more)
+            .append_pair("InstanceId", &self.instance_id)
+            .extend_pairs(parameters)
             .finish();
         let request = Request::post("/")
             .header(
@@ -96,13 +106,13 @@ impl Group {
     }
 }
 
-async fn read(metadata_client: &Client, what: &str) -> Result<String, String> {
+async fn read(metadata_client: &Client, path: &str) -> Result<String, String> {
     let value = metadata_client
-        .get(format!("/latest/meta-data/{what}"))
+        .get(format!("/latest/meta-data/{path}"))
         .await;
     let value = value.map_err(|error| {
         format!(
-            "cannot read {what} from the instance metadata: {}",
+            "cannot read {path} from the instance metadata: {}",
             causes(&error)
         )
     })?;

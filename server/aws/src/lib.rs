@@ -22,7 +22,7 @@ use eider_base::https::Https;
 use eider_base::{clock, https};
 use http_body_util::Full;
 
-/// How long one answer may take.
+/// The timeout for loading credentials, and for one request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How much of an error response is included in the message.
 const ERROR_BODY_CHARACTERS: usize = 400;
@@ -38,8 +38,8 @@ impl Service {
     /// The service's base URL for a region.
     fn endpoint(self, region: &str) -> String {
         let set = |variable: &str| std::env::var(variable).ok().filter(|url| !url.is_empty());
-        let own = format!("AWS_ENDPOINT_URL_{}", self.variable);
-        if let Some(url) = set(&own).or_else(|| set("AWS_ENDPOINT_URL")) {
+        let service_variable = format!("AWS_ENDPOINT_URL_{}", self.variable);
+        if let Some(url) = set(&service_variable).or_else(|| set("AWS_ENDPOINT_URL")) {
             return url.trim_end_matches('/').to_owned();
         }
         let domain = if region.starts_with("cn-") {
@@ -56,32 +56,37 @@ impl Service {
 
     /// Signs and sends a request whose URI is only a path, and returns the response body.
     async fn call(self, region: &str, request: Request<String>) -> Result<Bytes, String> {
-        let place = self.endpoint(region);
-        let signing = tokio::time::timeout(REQUEST_TIMEOUT, self.signed(&place, region, request));
-        let late = |_| Err("timeout while loading AWS credentials".to_owned());
-        let signed = signing.await.unwrap_or_else(late);
-        let signed = signed.map_err(|what| format!("{place}: {what}"))?;
+        let base_url = self.endpoint(region);
+        let signing =
+            tokio::time::timeout(REQUEST_TIMEOUT, self.signed(&base_url, region, request));
+        let timed_out = |_| Err("timeout while loading AWS credentials".to_owned());
+        let signed = signing.await.unwrap_or_else(timed_out);
+        let signed = signed.map_err(|reason| format!("{base_url}: {reason}"))?;
         let https = Https::new(https::public_authorities(), REQUEST_TIMEOUT, true);
         let https = https.map_err(|error| error.to_string())?;
         let answer = https.ask(signed.map(Full::new)).await?;
         if answer.status().is_success() {
             return Ok(answer.into_body());
         }
-        let said = String::from_utf8_lossy(answer.body());
-        let said: String = said.trim().chars().take(ERROR_BODY_CHARACTERS).collect();
+        let error_body = String::from_utf8_lossy(answer.body());
+        let error_body: String = error_body
+            .trim()
+            .chars()
+            .take(ERROR_BODY_CHARACTERS)
+            .collect();
         Err(format!(
-            "{place} responded with {}: {said}",
+            "{base_url} responded with {}: {error_body}",
             answer.status()
         ))
     }
 
     async fn signed(
         self,
-        place: &str,
+        base_url: &str,
         region: &str,
         request: Request<String>,
     ) -> Result<Request<Bytes>, String> {
-        let identity = keys().await?.into();
+        let identity = credentials().await?.into();
         let settings = v4::SigningParams::builder()
             .identity(&identity)
             .region(region)
@@ -90,7 +95,7 @@ impl Service {
             .settings(SigningSettings::default());
         let settings = settings.build().map_err(|error| error.to_string())?.into();
         let (mut head, body) = request.into_parts();
-        let address = format!("{place}{}", head.uri);
+        let address = format!("{base_url}{}", head.uri);
         head.uri = address
             .parse()
             .map_err(|_| "invalid endpoint URL".to_owned())?;
@@ -135,7 +140,7 @@ impl ProvideCredentials for OwnKeys {
     }
 }
 
-async fn keys() -> Result<Credentials, String> {
-    let keys = OwnKeys.provide_credentials().await;
-    keys.map_err(|error| format!("no AWS credentials found: {}", causes(&error)))
+async fn credentials() -> Result<Credentials, String> {
+    let credentials = OwnKeys.provide_credentials().await;
+    credentials.map_err(|error| format!("no AWS credentials found: {}", causes(&error)))
 }

@@ -42,24 +42,25 @@ pub async fn change(zone: &str, change: Change, name: &str, text: &str) -> Resul
          </Change></Changes></ChangeBatch></ChangeResourceRecordSetsRequest>"
     );
     let path = format!("/2013-04-01/hostedzone/{zone}/rrset");
-    let mut answer = ask(Method::POST, &path, body).await?;
-    while change == Change::Set && !answer.contains("<Status>INSYNC</Status>") {
-        let id = text_between(&answer, "<Id>/change/", "</Id>");
-        let id = id
-            .ok_or_else(|| format!("the response from Route 53 contains no change ID: {answer}"))?;
+    let mut response = send_request(Method::POST, &path, body).await?;
+    while change == Change::Set && !response.contains("<Status>INSYNC</Status>") {
+        let id = text_between(&response, "<Id>/change/", "</Id>");
+        let id = id.ok_or_else(|| {
+            format!("the response from Route 53 contains no change ID: {response}")
+        })?;
         let path = format!("/2013-04-01/change/{id}");
         tokio::time::sleep(POLL_INTERVAL).await;
-        answer = ask(Method::GET, &path, String::new()).await?;
+        response = send_request(Method::GET, &path, String::new()).await?;
     }
     Ok(())
 }
 
-async fn ask(method: Method, path: &str, body: String) -> Result<String, String> {
+async fn send_request(method: Method, path: &str, body: String) -> Result<String, String> {
     let request = Request::builder().method(method).uri(path);
     let request = request.header("content-type", "text/xml").body(body);
     let request = request.map_err(|error| error.to_string())?;
-    let answer = SERVICE.call(REGION, request).await?;
-    Ok(String::from_utf8_lossy(&answer).into_owned())
+    let response = SERVICE.call(REGION, request).await?;
+    Ok(String::from_utf8_lossy(&response).into_owned())
 }
 
 fn text_between<'a>(text: &'a str, before: &str, after: &str) -> Option<&'a str> {

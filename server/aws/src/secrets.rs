@@ -18,21 +18,21 @@ const SERVICE: Service = Service {
 /// # Errors
 /// If the secret cannot be read.
 pub fn read(reference: &str) -> Result<String, String> {
-    let asking = || {
+    let fetch_blocking = || {
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| error.to_string())?;
-        runtime.block_on(ask(reference))
+        runtime.block_on(fetch(reference))
     };
-    // A thread of its own: a runtime cannot begin within another.
-    let waiting = || std::thread::scope(|scope| scope.spawn(asking).join());
+    // Use a separate thread, because a Tokio runtime cannot run inside another.
+    let fetch_on_thread = || std::thread::scope(|scope| scope.spawn(fetch_blocking).join());
     let read = match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
-        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(waiting),
-        _ => waiting(),
+        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(fetch_on_thread),
+        _ => fetch_on_thread(),
     };
     read.unwrap_or_else(|_| Err("the thread that reads the secret panicked".to_owned()))
 }
 
-async fn ask(reference: &str) -> Result<String, String> {
+async fn fetch(reference: &str) -> Result<String, String> {
     let (arn, key) = match reference.split_once('#') {
         Some((arn, key)) => (arn, Some(key)),
         None => (reference, None),
