@@ -1,7 +1,7 @@
 //! Accounts from a program that speaks ejabberd's extauth protocol.
 //!
-//! Requests and replies are packets with a length of two bytes, and carry no id. A program is therefore used again only after
-//! it has given exactly one reply. In every other case it is killed, and the next query starts a new one.
+//! Requests and replies are packets with a two-byte length prefix, and carry no id. A process is therefore reused only after it
+//! has given exactly one reply. In every other case it is killed, and the next query starts a new one.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -26,7 +26,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) struct Extauth {
     host: String,
     settings: CommandSettings,
-    places: Semaphore,
+    permits: Semaphore,
     idle: Mutex<Vec<Process>>,
 }
 
@@ -55,7 +55,7 @@ impl Process {
     }
 
     /// Whether it has exited, or has written something that would be taken for the next reply.
-    fn is_spoiled(&mut self) -> bool {
+    fn is_unusable(&mut self) -> bool {
         self.stdout.read_u8().now_or_never().is_some()
     }
 
@@ -84,7 +84,7 @@ impl Extauth {
         let settings = host.source.command.clone();
         Extauth {
             host: host.name.clone(),
-            places: Semaphore::new(settings.processes as usize),
+            permits: Semaphore::new(settings.processes as usize),
             settings,
             idle: Mutex::default(),
         }
@@ -99,9 +99,9 @@ impl Extauth {
         let [program, arguments @ ..] = self.settings.program.as_slice() else {
             return Err(Fault::new("no program is configured"));
         };
-        let _place = self.places.acquire().await.map_err(Fault::new)?;
+        let _permit = self.permits.acquire().await.map_err(Fault::new)?;
         let mut idle = self.idle.lock().pop();
-        idle.take_if(Process::is_spoiled);
+        idle.take_if(Process::is_unusable);
         loop {
             let is_new = idle.is_none();
             let mut process = match idle.take() {
@@ -136,9 +136,10 @@ impl Source for Extauth {
         let head = format!("auth:{name}:{}", self.host);
         steps.note(|| format!("send {head}:(password)"));
         let request = format!("{head}:{password}");
-        Ok(match self.ask(&request, steps).await? {
-            true => Checked::Right(Person::default()),
-            false => Checked::Wrong,
+        Ok(if self.ask(&request, steps).await? {
+            Checked::Right(Person::default())
+        } else {
+            Checked::Wrong
         })
     }
 
@@ -149,9 +150,10 @@ impl Source for Extauth {
         }
         let request = format!("isuser:{name}:{}", self.host);
         steps.note(|| format!("send {request}"));
-        Ok(match self.ask(&request, steps).await? {
-            true => Found::Exists(Person::default()),
-            false => Found::Absent,
+        Ok(if self.ask(&request, steps).await? {
+            Found::Exists(Person::default())
+        } else {
+            Found::Absent
         })
     }
 }

@@ -51,8 +51,8 @@ fn get(url: &str, authorization: Option<String>) -> Result<Request<Full<Bytes>>,
     request.body(Full::default()).map_err(Fault::new)
 }
 
-/// A URL as it may be shown. Its query may contain a key.
-fn shown(url: &str) -> &str {
+/// A URL without its query, which may contain a key, for logs and errors.
+fn without_query(url: &str) -> &str {
     url.split('?').next().unwrap_or_default()
 }
 
@@ -60,7 +60,7 @@ fn shown(url: &str) -> &str {
 impl Source for Http {
     async fn check(&self, name: &str, password: &str, steps: &Steps) -> Result<Checked, Fault> {
         let url = self.settings.url.as_str();
-        steps.note(|| format!("GET {} with the password of {name}", shown(url)));
+        steps.note(|| format!("GET {} with the password of {name}", without_query(url)));
         let basic = format!("Basic {}", STANDARD.encode(format!("{name}:{password}")));
         let request = get(url, Some(basic))?;
         let status = self.client.start(request).await.map_err(Fault)?.status();
@@ -72,7 +72,10 @@ impl Source for Http {
                 Ok(Found::Exists(person) | Found::Disabled(person)) => person,
                 _ => Person::default(),
             })),
-            _ => Err(Fault(format!("{} responded with {status}", shown(url)))),
+            _ => Err(Fault(format!(
+                "{} responded with {status}",
+                without_query(url)
+            ))),
         }
     }
 
@@ -85,13 +88,13 @@ impl Source for Http {
             .append_pair("user", name)
             .append_pair("host", &self.host)
             .finish();
-        steps.note(|| format!("GET {}?{query}", shown(url)));
-        let mark = if url.contains('?') { '&' } else { '?' };
+        steps.note(|| format!("GET {}?{query}", without_query(url)));
+        let separator = if url.contains('?') { '&' } else { '?' };
         let token = self.settings.lookup_token.as_ref();
         let bearer = token.map(|token| format!("Bearer {}", token.reveal()));
-        let request = get(&format!("{url}{mark}{query}"), bearer)?;
+        let request = get(&format!("{url}{separator}{query}"), bearer)?;
         let response = self.client.ask(request).await.map_err(Fault)?;
-        let (status, url) = (response.status(), shown(url));
+        let (status, url) = (response.status(), without_query(url));
         steps.note(|| format!("the response is {status}"));
         if !status.is_success() {
             return Err(Fault(format!("{url} responded with {status}")));

@@ -62,7 +62,8 @@ impl Directory {
         search.run(ldap, steps).await
     }
 
-    /// The only user name of an entry. Of several values, it is the one in the DN, or else the first in alphabetical order.
+    /// An entry's single user name. If the attribute has several values, it is the one in the DN, or else the first in
+    /// alphabetical order.
     ///
     /// Directories match names loosely, for example without accents. Without this, one entry could have several accounts.
     fn name_of(&self, entry: &SearchEntry) -> Option<String> {

@@ -28,7 +28,7 @@ pub use steps::Steps;
 pub use unknown_names::Sender;
 pub use wrong_passwords::Unchecked;
 
-/// The most characters that are kept of a full name.
+/// Longer display names are truncated to this many characters.
 const DISPLAY_NAME_CHARS: usize = 200;
 /// The longest permanent id.
 const ID_BYTES: usize = 255;
@@ -48,7 +48,7 @@ impl Fault {
 /// What a source knows about somebody who may log in.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Person {
-    /// The permanent id in the source, which somebody who gets the same name later does not have.
+    /// The user's permanent id in the source. It distinguishes them from a later user with the same name.
     pub id: Option<String>,
     /// Changes when the password is set or a lockout is lifted, as far as the source shows that.
     pub password_version: String,
@@ -61,7 +61,7 @@ pub struct Person {
 }
 
 impl Person {
-    /// Somebody without keys. The name is shortened, and loses the characters that cannot be shown.
+    /// A person with only a display name, which is truncated and stripped of unprintable characters.
     fn named(display_name: Option<&str>) -> Person {
         let all = display_name.unwrap_or_default().trim().chars();
         let shown = all.filter(|c| text::is_printable(*c));
@@ -86,7 +86,7 @@ fn permanent_id(value: Option<Value>) -> Result<Option<String>, Fault> {
     }
 }
 
-/// The answer to a password.
+/// The result of a password check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Checked {
     /// The password is right, and the person may log in.
@@ -99,7 +99,7 @@ pub enum Checked {
     Disabled,
 }
 
-/// The answer to a name.
+/// The result of looking up a user name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Found {
     /// The person exists and may log in.
@@ -108,7 +108,7 @@ pub enum Found {
     Disabled(Person),
     /// Nobody has this name.
     Absent,
-    /// This source, as it is configured, does not answer such questions. That is not a fault.
+    /// The source is not configured for lookups, or does not support them. That is not a fault.
     CannotTell,
 }
 
@@ -126,7 +126,7 @@ pub struct SourceGroup {
 /// One host's source. Callers use it through [`HostSource`], which adds the timeout and limits concurrency.
 ///
 /// Each future may be dropped at any await, and a connection or program must not be reused with an answer outstanding. `name` is
-/// a prepared localpart, and may contain any character that one may have.
+/// a normalised JID localpart, which implementations must escape themselves.
 #[async_trait]
 pub trait Source: Send + Sync {
     /// Checks a password, which is as the user typed it and never empty.
@@ -135,7 +135,7 @@ pub trait Source: Send + Sync {
     /// Looks a name up without a password.
     async fn look_up(&self, name: &str, steps: &Steps) -> Result<Found, Fault>;
 
-    /// All groups with all their members; never a part of them. `None` if the source provides no groups.
+    /// Lists all groups with all their members. An incomplete listing is a fault. `None` if the source provides no groups.
     async fn groups(&self, _steps: &Steps) -> Result<Option<Vec<SourceGroup>>, Fault> {
         Ok(None)
     }

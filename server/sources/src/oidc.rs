@@ -1,7 +1,8 @@
 //! An OpenID Connect provider as the source of a host's accounts.
 //!
-//! The provider is never given a password. It vouches for a person with a signed token: on the account page (`sign_in.rs`), or
-//! through a client that logs in with OAUTHBEARER. All other clients use device passwords.
+//! Eider never sends the provider a password. The provider authenticates ("vouches for") a user with a signed token, which
+//! arrives on the account page (`sign_in.rs`) or from a client that logs in with OAUTHBEARER. All other clients use device
+//! passwords, which the user generates on the account page.
 
 mod grant;
 mod provider;
@@ -41,7 +42,7 @@ impl Rejected {
     }
 }
 
-/// What shows later that a person may still log in.
+/// The token data from a login, which is stored to check later that the user is still allowed to log in.
 pub enum Evidence {
     /// From a sign-in on the account page.
     RefreshToken(String),
@@ -54,7 +55,7 @@ pub enum Evidence {
     },
 }
 
-/// A person for whom the provider has vouched.
+/// A user whom the provider has authenticated.
 pub struct Vouched {
     /// The account that the claims name.
     pub account: BareJid,
@@ -73,7 +74,7 @@ pub struct Oidc {
 }
 
 impl Oidc {
-    /// Sends no request yet.
+    /// Creates the source without contacting the provider.
     pub fn new(host: &Host) -> Result<Oidc, Fault> {
         let timeout = Duration::from_millis(host.source.timeout_ms.into());
         Ok(Oidc {
@@ -130,7 +131,7 @@ impl Source for Oidc {
         Ok(Checked::Wrong)
     }
 
-    /// A provider cannot be asked about a name, so only a test sends requests.
+    /// OpenID Connect has no lookup by name. For `eider user test`, which records steps, this probes the provider instead.
     async fn look_up(&self, _: &str, steps: &Steps) -> Result<Found, Fault> {
         if steps.is_recording() {
             self.probe(steps).await?;

@@ -21,7 +21,7 @@ use crate::{Checked, Fault, Found, Source, SourceGroup, Steps};
 pub(crate) const LISTING_TIMEOUTS: u32 = 12;
 /// How often a failing source is asked whether it answers again.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
-/// The name that is looked up for that.
+/// The user name that is looked up to probe a failing source.
 const PROBE_NAME: &str = "eider-probe";
 
 /// The sources of all hosts.
@@ -99,22 +99,23 @@ pub struct HostSource {
     pub kind: SourceKind,
     /// The settings with which it was opened.
     pub settings: SourceSettings,
-    /// The names that stanzas were sent to in vain.
+    /// The recipients of recent stanzas that the source did not know.
     pub unknown: UnknownNames,
     pub(crate) wrong: WrongPasswords,
     source: Result<Arc<dyn Source>, Fault>,
-    places: Semaphore,
+    permits: Semaphore,
     /// Whether the last query ended in a fault.
     is_failing: AtomicBool,
-    /// Whether that was a timeout.
+    /// Whether the last query timed out.
     is_slow: AtomicBool,
+    /// When and why the source's answers were last found implausible.
     doubt: Mutex<Option<(Instant, Fault)>>,
     answered: AtomicU64,
     failed: AtomicU64,
 }
 
 impl HostSource {
-    /// Opens a host's source for the caller alone. `None` if the host has none.
+    /// Opens a separate instance of a host's source, which is not shared. `None` if the host has none.
     pub fn open(host: &Host) -> Option<HostSource> {
         let kind = host.source.kind?;
         let source = crate::open(host, kind);
@@ -123,7 +124,7 @@ impl HostSource {
             kind,
             settings: host.source.clone(),
             unknown: UnknownNames::new(host.source.unknown_names_per_minute),
-            places: Semaphore::new(host.source.concurrent_queries as usize),
+            permits: Semaphore::new(host.source.concurrent_queries as usize),
             is_failing: AtomicBool::new(source.is_err()),
             is_slow: AtomicBool::new(false),
             doubt: Mutex::default(),
@@ -157,7 +158,7 @@ impl HostSource {
     pub async fn look_up(&self, name: &str, steps: &Steps) -> Result<Found, Fault> {
         let query = |source: Arc<dyn Source>| async move { source.look_up(name, steps).await };
         let found = self.run(1, query).await;
-        // That answer needs no query, so it says nothing about an outage.
+        // `CannotTell` is returned without a query, so it says nothing about an outage.
         if !matches!(found, Ok(Found::CannotTell)) {
             self.record(found.as_ref().err());
         }
@@ -195,7 +196,8 @@ impl HostSource {
         *self.doubt.lock() = reason.map(|reason| (Instant::now(), reason));
     }
 
-    /// Why the source's answers are implausible. That expires, because another member may have become the keeper.
+    /// The reason from [`HostSource::set_doubt`]. It expires, because another cluster member may have taken over the checks that
+    /// would clear it.
     pub fn doubt(&self) -> Option<Fault> {
         let (at, reason) = self.doubt.lock().clone()?;
         let seconds = u64::from(self.settings.recheck_seconds.max(60));
@@ -212,7 +214,7 @@ impl HostSource {
         }
     }
 
-    /// Runs a query within `timeouts` times `timeout_ms`, which includes the wait for its turn.
+    /// Runs a query within `timeouts` times `timeout_ms`, including the time that it is queued, and records the outcome.
     pub async fn ask<T, F: Future<Output = Result<T, Fault>>>(
         &self,
         timeouts: u32,
@@ -229,13 +231,13 @@ impl HostSource {
         query: impl FnOnce(Arc<dyn Source>) -> F,
     ) -> Result<T, Fault> {
         let time = Duration::from_millis(self.settings.timeout_ms.into()) * timeouts;
-        let asking = async move {
+        let querying = async move {
             let source = self.source.clone()?;
-            let _place = self.places.acquire().await.map_err(Fault::new)?;
+            let _permit = self.permits.acquire().await.map_err(Fault::new)?;
             query(source).await
         };
         let began = tokio::time::Instant::now();
-        let answer = tokio::time::timeout(time, asking).await;
+        let answer = tokio::time::timeout(time, querying).await;
         // A source with several servers gives up on each of them before the whole time has passed.
         let is_slow = !matches!(answer, Ok(Ok(_))) && began.elapsed() >= time / 2;
         self.is_slow.store(is_slow, Ordering::Relaxed);

@@ -10,12 +10,12 @@ const STEPS_MAX: usize = 100;
 pub struct Steps(Option<Mutex<Vec<String>>>);
 
 impl Steps {
-    /// Steps that are kept.
+    /// Creates a list that records the steps.
     pub fn recording() -> Steps {
         Steps(Some(Mutex::default()))
     }
 
-    /// Whether somebody reads the steps.
+    /// Whether the steps are recorded.
     pub fn is_recording(&self) -> bool {
         self.0.is_some()
     }

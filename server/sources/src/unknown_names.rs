@@ -1,4 +1,5 @@
-//! Limits the queries that stanzas for random names cause: remembers the names that a source did not know, and counts them.
+//! Limits the queries that stanzas for nonexistent users cause at an account source, with a cache of unknown names and a limit
+//! per minute.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +11,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 /// The most names that are remembered for one host.
 const NAMES_MAX: usize = 4_096;
 
-/// Who has sent a stanza. Each kind has its own limit, so that strangers cannot use up that of colleagues.
+/// The kind of a stanza's sender. Each has its own limit, so that outsiders cannot use up the limit of the host's own users.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sender {
     /// An account of the recipient's host.
@@ -36,7 +37,7 @@ impl UnknownNames {
         }
     }
 
-    /// Whether the source has recently not known this name.
+    /// Whether the source has reported this name as unknown within the last minute.
     pub fn has(&self, name: &str, now: Instant) -> bool {
         self.since.get(name).is_some_and(|at| now < at + MINUTE)
     }
@@ -57,7 +58,7 @@ impl UnknownNames {
         is_allowed
     }
 
-    /// Takes a query back, because it has found somebody.
+    /// Removes a query from the count, because the user turned out to exist.
     pub fn take_back(&self, sender: Sender) {
         if let Some((_, queries)) = &mut self.counts.lock()[sender as usize] {
             *queries = queries.saturating_sub(1);

@@ -1,4 +1,5 @@
-//! Limits the wrong passwords that reach a source. A directory locks a user after a few, and a phone repeats an old one for days.
+//! Limits how many wrong passwords reach an account source. A directory locks a user out after a few, and a phone may retry an
+//! old password for days. So a refused password is "held" for a while: it is refused again without being sent.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
@@ -14,7 +15,8 @@ use crate::{Checked, Fault, Found, HostSource, Person, Steps};
 /// The most names that are remembered for one host, and the most passwords for one name.
 const NAMES_MAX: usize = 16_384;
 const PASSWORDS_MAX: usize = 8;
-/// The minutes for which a password is held back after each refusal. It may have become right, so it is sent again.
+/// How many minutes a password is held after each successive refusal. After that it is sent again, because it may have become
+/// right.
 const HOLD_MINUTES: [u64; 5] = [1, 10, 60, 8 * 60, 24 * 60];
 const HOUR: Duration = Duration::from_secs(3_600);
 
@@ -38,7 +40,7 @@ impl From<Fault> for Unchecked {
 struct Refused {
     /// A keyed hash, shortened so that it is of little use for recovering the password.
     password: u32,
-    /// A hash of what a lookup showed then.
+    /// The hash of the user's entry in the source at that time. The hold ends if it changes.
     entry: u64,
     at: Instant,
     /// The index in [`HOLD_MINUTES`]. `None` if only another member has sent the password.
@@ -70,7 +72,7 @@ fn next_step(last: Option<usize>, person: &Person) -> usize {
 #[derive(Default)]
 struct History {
     refused: Vec<Refused>,
-    /// When those since the last right one were sent. Empty if there is no limit.
+    /// The times at which wrong passwords were sent since the last right one. Empty if there is no limit.
     sent: Vec<Instant>,
 }
 
@@ -123,7 +125,7 @@ impl HostSource {
         is_repeat: bool,
     ) -> Result<Checked, Unchecked> {
         let steps = Steps::default();
-        // These never see the password.
+        // These kinds of source are never sent the password, so they cannot lock the user out.
         if matches!(self.kind, SourceKind::Sql | SourceKind::Oidc) {
             return Ok(self.check(name, password, &steps).await?);
         }
@@ -168,8 +170,8 @@ impl HostSource {
         Ok(checked)
     }
 
-    /// Looks a user up, which counts towards no lockout. The hash changes when the user is created, enabled, unlocked or given a
-    /// new password.
+    /// Looks a user up, which cannot cause a lockout, and also returns a hash of their entry. The hash changes when the user is
+    /// created, enabled, unlocked or given a new password.
     async fn entry(&self, name: &str) -> Result<(u64, Person), Fault> {
         let steps = Steps::default();
         let Found::Exists(person) = self.look_up(name, &steps).await? else {

@@ -9,7 +9,7 @@ use super::search::{Search, values};
 use super::{Directory, identity};
 use crate::{Fault, SourceGroup, Steps};
 
-/// Entries that may be groups within groups.
+/// The filter for entries that have members, and so may be nested groups.
 const WITH_MEMBERS: &str = "(|(member=*)(uniqueMember=*)(memberUid=*))";
 /// The most parts in which one group's members are read.
 const RANGES_MAX: usize = 100;
@@ -51,9 +51,10 @@ pub(super) async fn all(
     }
     let known: HashSet<&str> = names.values().map(String::as_str).collect();
     let shared = read(directory, &mut ldap, base, &settings.group_filter, steps).await?;
-    let nested = match settings.nested_groups {
-        true => read(directory, &mut ldap, base, WITH_MEMBERS, steps).await?,
-        false => HashMap::new(),
+    let nested = if settings.nested_groups {
+        read(directory, &mut ldap, base, WITH_MEMBERS, steps).await?
+    } else {
+        HashMap::new()
     };
     let mut groups = Vec::new();
     for (dn, group) in &shared {
@@ -156,7 +157,7 @@ fn range_of(entry: &SearchEntry) -> Option<(String, Vec<String>)> {
     })
 }
 
-/// Two spellings of a DN may differ in case, and in spaces after commas.
+/// Normalises a DN for comparison. Two spellings may differ in case, and in spaces after commas.
 fn comparable(dn: &str) -> String {
     dn.to_lowercase().replace(", ", ",")
 }

@@ -1,10 +1,12 @@
-//! The attributes that distinguish an entry from a later one of the same name, and a password from the previous one.
+//! Reads the LDAP attributes that show whether an entry was replaced by another of the same name, and whether its password has
+//! changed.
 
 use ldap3::SearchEntry;
 
 use super::search::values;
 
-/// Active Directory, 389 Directory Server and RFC 4530. `entryUUID` is last, because old entries of 389 can gain it later.
+/// The attributes with an entry's permanent id in Active Directory, 389 Directory Server and RFC 4530. `entryUUID` is last,
+/// because 389 Directory Server can add it to existing entries later.
 pub(super) const ID_ATTRIBUTES: [&str; 3] = ["objectGUID", "nsUniqueId", "entryUUID"];
 /// These change with the password or a lockout, but not with each failed bind.
 pub(super) const PASSWORD_ATTRIBUTES: [&str; 6] = [
@@ -43,7 +45,8 @@ pub(super) fn password_version(entry: &SearchEntry) -> String {
     Vec::from_iter(names.map(|name| values(entry, name).concat())).join(" ")
 }
 
-/// OpenLDAP and 389 Directory Server keep these attributes after a lockout has expired.
+/// Whether the entry may be locked out. It is not certain, because OpenLDAP and 389 Directory Server keep these attributes after
+/// a lockout has expired.
 pub(super) fn may_be_locked(entry: &SearchEntry) -> bool {
     ["pwdAccountLockedTime", "accountUnlockTime"]
         .iter()

@@ -22,11 +22,11 @@ use crate::{Fault, Steps, authorities};
 /// An idle connection is not reused after this time, because firewalls drop such connections silently.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 
-/// It is closed when it is dropped.
+/// A connection to one LDAP server, which is closed when dropped.
 struct Connection {
     ldap: Ldap,
     server: usize,
-    used: Instant,
+    last_used: Instant,
     _driver: AbortOnDropHandle<()>,
 }
 
@@ -35,7 +35,7 @@ pub(super) struct Servers {
     tls: Arc<ClientConfig>,
     /// The server that answered last.
     current: AtomicUsize,
-    /// There are never more than the limit on concurrent queries.
+    /// The pool of idle connections. The limit on concurrent queries also limits its size.
     idle: Mutex<Vec<Connection>>,
 }
 
@@ -97,13 +97,13 @@ impl Servers {
         query: impl Fn(Ldap) -> F + Copy,
     ) -> Result<T, Fault> {
         let urls = &self.settings.urls;
-        // Ends a little before the caller's timeout, which could not name the server.
-        let share = time.mul_f64(0.95 / urls.len().max(1) as f64);
+        // Time out a little before the caller does, so that the error can name the server.
+        let time_per_server = time.mul_f64(0.95 / urls.len().max(1) as f64);
         let (first, mut faults) = (self.current.load(Ordering::Relaxed), Vec::new());
         for server in (first..urls.len()).chain(0..first) {
             // The library panics on a malformed reply.
             let attempt = AssertUnwindSafe(self.attempt(server, steps, query)).catch_unwind();
-            let fault = match timeout(share, attempt).await {
+            let fault = match timeout(time_per_server, attempt).await {
                 Ok(Ok(Ok(answer))) => {
                     self.current.store(server, Ordering::Relaxed);
                     return Ok(answer);
@@ -112,7 +112,10 @@ impl Servers {
                 Ok(Err(_)) => Fault::new("the reply is not valid LDAP"),
                 Err(_) => {
                     self.idle.lock().retain(|idle| idle.server != server);
-                    Fault(format!("no answer within {} ms", share.as_millis()))
+                    Fault(format!(
+                        "no answer within {} ms",
+                        time_per_server.as_millis()
+                    ))
                 }
             };
             steps.note(|| format!("failed: {fault}"));
@@ -129,7 +132,7 @@ impl Servers {
     ) -> Result<T, Fault> {
         let mut connection = self.connection(server, steps).await?;
         let answer = query(connection.ldap.clone()).await?;
-        connection.used = Instant::now();
+        connection.last_used = Instant::now();
         self.idle.lock().push(connection);
         Ok(answer)
     }
@@ -137,7 +140,7 @@ impl Servers {
     async fn connection(&self, server: usize, steps: &Steps) -> Result<Connection, Fault> {
         let idle = {
             let mut idle = self.idle.lock();
-            idle.retain(|one| one.server == server && one.used.elapsed() < IDLE_MAX);
+            idle.retain(|one| one.server == server && one.last_used.elapsed() < IDLE_MAX);
             idle.pop()
         };
         // It may still be bound as a user. The new bind also shows whether it is alive.
@@ -167,7 +170,7 @@ impl Servers {
         let mut connection = Connection {
             ldap,
             server,
-            used: Instant::now(),
+            last_used: Instant::now(),
             _driver: AbortOnDropHandle::new(driver),
         };
         let dn = self.settings.bind_dn.as_deref();

@@ -49,7 +49,7 @@ pub(super) fn disabled_by(entry: &SearchEntry, now: SystemTime) -> Option<&'stat
     })
 }
 
-/// RFC 4517 §3.3.13
+/// Formats a time as an LDAP GeneralizedTime (RFC 4517 §3.3.13).
 fn generalized_time(time: SystemTime) -> String {
     let time = OffsetDateTime::from(time);
     let (year, month, day) = (time.year(), u8::from(time.month()), time.day());
@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_are_disabled_only_for_good_or_by_date() {
+    fn entries_are_disabled_by_flags_and_dates_but_not_by_lockouts() {
         // 2023-11-14 22:13:20 UTC, day 19675.
         let now = UNIX_EPOCH + Duration::from_secs(1_700_000_000);
         for (attribute, disabling, harmless) in [
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn only_known_refusals_are_answers() {
+    fn unknown_bind_errors_are_faults() {
         let answer = |rc: u32, code: &str| {
             let result = LdapResult {
                 rc,

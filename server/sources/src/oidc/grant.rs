@@ -12,16 +12,16 @@ use super::provider::Provider;
 use super::{Evidence, Oidc};
 use crate::Fault;
 
-/// How often a write is tried while others change the same grant.
+/// The maximum attempts to update a grant that others are changing concurrently.
 const ATTEMPTS: usize = 8;
-/// A refresh is over after this time, which is longer than its three requests and their timeouts.
+/// How long one cluster member has the exclusive right to redeem a token. It exceeds the timeouts of a refresh's three requests.
 const CLAIM_SECONDS: i64 = 4 * 60;
 /// For this long, a refusal may be an outage: Keycloak refuses all tokens while the directory behind it is down.
-const DOUBT_SECONDS: i64 = 3_600;
+const OUTAGE_GRACE_SECONDS: i64 = 3_600;
 /// A refused token is tried again for this long.
 const RETRY_SECONDS: i64 = 7 * 86_400;
 
-/// What is stored of an account's standing at the provider. Times are in Unix seconds.
+/// An account's stored refresh token, and the results of earlier checks with the provider. Times are in Unix seconds.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 struct Grant {
@@ -44,7 +44,7 @@ impl Grant {
         if seconds >= RETRY_SECONDS {
             self.refresh_token = None;
         }
-        if seconds < DOUBT_SECONDS {
+        if seconds < OUTAGE_GRACE_SECONDS {
             Standing::Refused
         } else {
             Standing::Revoked
@@ -52,7 +52,7 @@ impl Grant {
     }
 }
 
-/// The result of a check.
+/// Whether the provider still allows a user to log in, as far as a check can tell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Standing {
     /// The provider has renewed the refresh token.
@@ -65,18 +65,18 @@ pub enum Standing {
     Revoked,
     /// There is no refresh token, and all access tokens have expired.
     Lapsed,
-    /// There has been no login, or the key of the seal has changed since.
+    /// There has been no login, or the encryption key has changed since.
     Unknown,
     /// Another check is under way, or the person has just signed in again.
     Undecided,
 }
 
-/// The grants of all accounts.
+/// The stored OpenID Connect state (grant) of each account.
 #[derive(Clone)]
 pub struct Grants {
     /// The database.
     pub storage: Arc<dyn Storage>,
-    /// Its key is not in the database, so a backup contains no usable token.
+    /// Encrypts the grants. Its key is not in the database, so a backup contains no usable token.
     pub seal: Arc<Seal>,
 }
 
@@ -107,7 +107,8 @@ impl Grants {
         .await
     }
 
-    /// Asks the provider about an account. It runs to its end, because the answer may contain the only valid refresh token.
+    /// Redeems an account's refresh token. This continues even if the caller is cancelled, because the response may contain the
+    /// only valid refresh token.
     pub async fn check(&self, oidc: &Oidc, account: AccountId) -> Result<Standing, Fault> {
         let (this, provider) = (self.clone(), oidc.provider.clone());
         to_its_end(async move { this.refresh(&provider, account).await }).await
@@ -156,7 +157,7 @@ impl Grants {
         self.update(account, store).await?
     }
 
-    /// Changes a grant atomically. One that was sealed under another key counts as missing.
+    /// Changes a grant atomically. A grant that was encrypted with another key is treated as missing.
     async fn update<T>(
         &self,
         account: AccountId,
@@ -190,14 +191,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_is_doubted_for_an_hour_and_retried_for_a_week() {
+    fn a_refusal_is_final_after_an_hour_and_retried_for_a_week() {
         let mut grant = Grant {
             refresh_token: Some("token".to_owned()),
             ..Grant::default()
         };
         assert_eq!(grant.refused(1), Standing::Refused);
-        assert_eq!(grant.refused(DOUBT_SECONDS), Standing::Refused);
-        assert_eq!(grant.refused(1 + DOUBT_SECONDS), Standing::Revoked);
+        assert_eq!(grant.refused(OUTAGE_GRACE_SECONDS), Standing::Refused);
+        assert_eq!(grant.refused(1 + OUTAGE_GRACE_SECONDS), Standing::Revoked);
         assert!(grant.refresh_token.is_some());
         assert_eq!(grant.refused(1 + RETRY_SECONDS), Standing::Revoked);
         assert!(grant.refresh_token.is_none());

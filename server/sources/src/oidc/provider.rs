@@ -21,7 +21,7 @@ use crate::authorities;
 
 /// The least time between two fetches of the keys, so that made-up key ids cannot flood the provider.
 const FETCH_INTERVAL: Duration = Duration::from_secs(60);
-/// The same until a fetch has succeeded.
+/// The minimum time between two fetches until the first one succeeds.
 const FIRST_FETCH_INTERVAL: Duration = Duration::from_secs(2);
 /// Keys are fetched again at this age, so that a withdrawn key stops working.
 const KEYS_MAX_AGE: Duration = Duration::from_secs(10 * 60);
@@ -39,7 +39,7 @@ pub struct Endpoints {
     token_endpoint_auth_methods_supported: Vec<String>,
 }
 
-/// What the provider published at one time.
+/// A cached copy of the provider's endpoints and signing keys.
 pub struct Published {
     pub endpoints: Endpoints,
     pub keys: Vec<Jwk>,
@@ -55,7 +55,7 @@ pub struct Tokens {
     error: Option<String>,
 }
 
-/// One provider, with the copy of what it publishes. Errors are texts for the log.
+/// The HTTP client for one provider, with its cached endpoints and keys. Errors are messages for the log.
 pub struct Provider {
     pub settings: OidcSettings,
     client: Https<Full<Bytes>>,
@@ -100,7 +100,7 @@ impl Provider {
         known: Option<Instant>,
     ) -> Result<Arc<Published>, String> {
         let this = self.clone();
-        // A client that disconnects must not use up the turn without a result.
+        // Finish even if the client that triggered the fetch disconnects, because fetches are rate limited.
         to_its_end(async move {
             let mut pause = this.pause.lock().await;
             let current = this.published.lock().clone();

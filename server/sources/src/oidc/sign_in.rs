@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Evidence, Oidc, Rejected, Vouched, token};
 
-/// The secrets of one sign-in. The browser keeps them, sealed, until it returns from the provider.
+/// The secrets of one sign-in. The browser stores them, encrypted, until it returns from the provider.
 #[derive(Serialize, Deserialize)]
 pub struct PendingSignIn {
     /// The host whose provider is asked.

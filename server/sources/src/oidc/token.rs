@@ -28,7 +28,7 @@ pub async fn verify(
     let start = Instant::now();
     let mut published = provider.published().await.map_err(Rejected::Fault)?;
     if keys(&published, &header).is_empty() && published.fetched < start {
-        // If it is too early to fetch, the key may be one that the provider has just introduced.
+        // If the rate limit prevents a fetch, report a fault and not an invalid token, because the key may be new.
         let newer = provider.newer_than(Some(published.fetched)).await;
         published = newer.map_err(Rejected::Fault)?;
     }
@@ -64,13 +64,16 @@ fn header(settings: &OidcSettings, token: &str) -> Result<Header, Rejected> {
 
 /// The published keys that may have signed a token with this header.
 fn keys(published: &Published, header: &Header) -> Vec<DecodingKey> {
-    let is_named = |key: &&Jwk| {
-        let about = &key.common;
-        (header.kid.is_none() || about.key_id == header.kid)
-            && matches!(about.public_key_use, None | Some(PublicKeyUse::Signature))
+    let is_candidate = |key: &&Jwk| {
+        let parameters = &key.common;
+        (header.kid.is_none() || parameters.key_id == header.kid)
+            && matches!(
+                parameters.public_key_use,
+                None | Some(PublicKeyUse::Signature)
+            )
     };
-    let named = published.keys.iter().filter(is_named);
-    let usable = named.filter_map(|key| DecodingKey::from_jwk(key).ok());
+    let candidates = published.keys.iter().filter(is_candidate);
+    let usable = candidates.filter_map(|key| DecodingKey::from_jwk(key).ok());
     usable
         .filter(|key| key.family() == header.alg.family())
         .collect()
@@ -95,23 +98,24 @@ pub fn identify(
     claims: &Value,
 ) -> Result<(BareJid, String), Rejected> {
     let claim = settings.name_claim.as_str();
-    let refused = |what: &str| Rejected::Invalid(format!("the claim `{claim}` {what}"));
+    let refused = |problem: &str| Rejected::Invalid(format!("the claim `{claim}` {problem}"));
     let value = claims[claim].as_str();
     let value = value.ok_or_else(|| refused("is missing"))?;
-    // Amazon Cognito sends a text.
+    // Amazon Cognito sends this claim as a string instead of a boolean.
     let verified = &claims["email_verified"];
     if claim == "email" && *verified != true && *verified != "true" {
         return Err(refused("is not verified"));
     }
-    let own = settings.name_domain.as_deref().unwrap_or(host);
+    let expected_domain = settings.name_domain.as_deref().unwrap_or(host);
     let name = match value.split_once('@') {
-        Some((name, domain)) if domain.eq_ignore_ascii_case(own) => name,
+        Some((name, domain)) if domain.eq_ignore_ascii_case(expected_domain) => name,
         None if claim != "email" => value,
-        _ => return Err(refused(&format!("is not an address at {own}"))),
+        _ => return Err(refused(&format!("is not an address at {expected_domain}"))),
     };
     let account =
         BareJid::new(Some(name), host).map_err(|_| refused("is not a valid user name"))?;
-    // Preparation maps fullwidth letters and the like to ASCII, but the provider takes such a name for another person's.
+    // JID normalisation maps fullwidth letters and the like to ASCII, so two different users of the provider could get the same
+    // account.
     if !name.is_ascii() && account.localpart().is_some_and(str::is_ascii) {
         return Err(refused("imitates another user name"));
     }

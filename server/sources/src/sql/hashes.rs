@@ -1,4 +1,4 @@
-//! The password hashes that an organisation's table may contain, with limits on what they may cost.
+//! Parses and verifies the password hashes in an SQL account source, with limits on their CPU and memory cost.
 
 use std::num::NonZeroU32;
 
@@ -27,7 +27,7 @@ pub(super) enum Hash {
 }
 
 impl Hash {
-    /// An error never quotes the text, which may be a password in the clear.
+    /// Parses a stored hash. An error never quotes the text, which may be a password in the clear.
     pub(super) fn parse(text: &str) -> Result<Hash, Fault> {
         let parsed = if text.starts_with("$argon2") {
             parse_argon2(text)
@@ -65,12 +65,12 @@ impl Hash {
         }
     }
 
-    /// Whether the password fits.
+    /// Whether the password matches. The hashing runs on a blocking thread.
     pub(super) async fn verify(self, password: &str) -> Result<bool, Fault> {
-        let (turn, password) = (HASHING.acquire().await, password.to_owned());
+        let (permit, password) = (HASHING.acquire().await, password.to_owned());
         let work = move || {
-            // The work cannot be cancelled, so it keeps its turn even if the caller gives up.
-            let _turn = turn;
+            // The work cannot be cancelled, so it keeps its permit even if the caller gives up.
+            let _permit = permit;
             self.verify_now(&password)
         };
         tokio::task::spawn_blocking(work)
