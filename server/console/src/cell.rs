@@ -8,8 +8,8 @@ use eider_xmpp::datetime;
 
 use crate::format;
 
-/// Text that may come from a stranger. Templates escape it and put it in `<bdi>`. The characters that could break out of that
-/// isolation, or disguise the text itself, are displayed as their code points.
+/// Untrusted text. Templates escape it and put it in `<bdi>`. The characters that could break out of that isolation, or disguise
+/// the text itself, are displayed as their code points.
 #[derive(Clone, Default)]
 pub struct Text(String);
 
@@ -125,9 +125,10 @@ impl Cell {
 /// A text, or a dash if it is empty.
 pub fn text(text: impl Into<String>) -> Cell {
     let text = Text::new(text);
-    let (text, class) = match text.is_empty() {
-        true => (Text::new("–"), "none"),
-        false => (text, ""),
+    let (text, class) = if text.is_empty() {
+        (Text::new("–"), "none")
+    } else {
+        (text, "")
     };
     Cell {
         text,

@@ -1,4 +1,4 @@
-//! Draws a chart as SVG, together with a summary and a table for those who cannot see it.
+//! Draws a chart as SVG, together with a summary and a table for screen readers.
 
 use std::fmt::Write as _;
 
@@ -10,7 +10,7 @@ use eider_xmpp::datetime;
 use crate::format;
 
 /// The most points of one line. Longer series are averaged.
-const POINTS: usize = 120;
+const MAX_POINTS: usize = 120;
 
 #[derive(Template)]
 #[template(path = "console/chart.html")]
@@ -45,7 +45,7 @@ impl Chart {
             let time = datetime::format_seconds((history.start + at as i64 * step) * 1_000_000);
             let mut row = vec![time.get(5..19).unwrap_or_default().replace('T', " ")];
             let values = series.iter().map(|one| one.get(at).copied().flatten());
-            row.extend(values.map(|value| written(value, chart.unit)));
+            row.extend(values.map(|value| format_value(value, chart.unit)));
             drawn.rows.push(row);
         }
         drawn
@@ -68,10 +68,10 @@ impl Chart {
         for (one, values) in chart.series.iter().zip(series) {
             // Members' newest values may be one step old.
             let newest = one.values.iter().rev().take(3).flatten().next();
-            let latest = written(newest.map(|value| f64::from(*value)), unit);
+            let latest = format_value(newest.map(|value| f64::from(*value)), unit);
             let known = || values.iter().flatten().copied();
-            let lowest = written(known().reduce(f64::min), unit);
-            let highest = written(known().reduce(f64::max), unit);
+            let lowest = format_value(known().reduce(f64::min), unit);
+            let highest = format_value(known().reduce(f64::max), unit);
             let name = one.title.clone();
             let _ = write!(
                 summary,
@@ -87,7 +87,7 @@ impl Chart {
         }
         let span = (step(history, chart) * series.first().map_or(0, Vec::len) as i64) as f64;
         let ago = |seconds: f64| format!("{} ago", format::duration(seconds));
-        let scale = [top, top / 2.0, 0.0].map(|mark| written(Some(mark), unit));
+        let scale = [top, top / 2.0, 0.0].map(|mark| format_value(Some(mark), unit));
         Self {
             title: chart.title.clone(),
             latest: lines.first().map_or("–", |line| &line.latest).to_owned(),
@@ -101,7 +101,7 @@ impl Chart {
 }
 
 fn values_per_point(values: usize) -> usize {
-    values.div_ceil(POINTS).max(1)
+    values.div_ceil(MAX_POINTS).max(1)
 }
 
 /// The seconds between two points.
@@ -160,7 +160,7 @@ fn paths(values: &[Option<f64>], top: f64) -> (String, String) {
     (line, area)
 }
 
-fn written(value: Option<f64>, unit: Unit) -> String {
+fn format_value(value: Option<f64>, unit: Unit) -> String {
     let Some(value) = value else {
         return "–".to_owned();
     };

@@ -43,7 +43,7 @@ impl Field {
         Self { control, ..self }
     }
 
-    /// Makes it a list of values with their labels. Each line of its value is selected.
+    /// Turns the field into a `select` with these values and labels. A choice is selected if it is a line of the field's value.
     pub fn select(mut self, choices: Vec<(String, String)>) -> Self {
         for (value, label) in choices {
             self.choices.push(Choice {

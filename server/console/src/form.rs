@@ -33,18 +33,18 @@ struct Form {
 }
 
 /// An operation that the caller may run, with its inputs.
-struct Offer {
+struct OperationForm {
     entry: &'static Entry,
     inputs: Vec<Input>,
     /// Its key in [`wording`].
     key: &'static str,
 }
 
-impl Offer {
+impl OperationForm {
     async fn find(visit: &Visit, name: &str) -> Result<Self, Failure> {
         let Some(entry) = visit::entry(name).filter(|entry| !entry.declaration.streams) else {
-            let what = format!("there is no form for the operation {name}");
-            return Err(Failure::new(FailureKind::NotFound, what));
+            let message = format!("there is no form for the operation {name}");
+            return Err(Failure::new(FailureKind::NotFound, message));
         };
         if !visit.may(name) {
             return Err(layout::forbidden(name));
@@ -92,7 +92,7 @@ impl Offer {
     }
 
     async fn run(&self, visit: &Visit, form: &Pairs) -> Result<Value, Failure> {
-        let usage = |what: String| Failure::new(FailureKind::Usage, what);
+        let usage = |message: String| Failure::new(FailureKind::Usage, message);
         let arguments = self.arguments(visit, form).map_err(usage)?;
         let request = (self.entry.parse)(arguments).map_err(|e| usage(e.to_string()))?;
         let mut replies = start(visit, request);
@@ -103,8 +103,8 @@ impl Offer {
                 reply => visit.note(reply),
             }
         }
-        let what = "the operation ended without a result, so it may or may not have been done";
-        Err(Failure::new(FailureKind::Failed, what))
+        let message = "the operation ended without a result, so it may or may not have been done";
+        Err(Failure::new(FailureKind::Failed, message))
     }
 }
 
@@ -116,7 +116,7 @@ pub fn start(visit: &Visit, request: Request) -> mpsc::Receiver<Reply> {
     replies
 }
 
-/// A link must not choose a password, nor anything that the form does not show.
+/// The input's value if the URL fixes it. A URL cannot set a password or a hidden input, which the user would not see.
 fn fixed_value<'a>(visit: &'a Visit, input: &Input) -> Option<&'a str> {
     let value = visit.query.get(&input.path);
     value.filter(|_| input.kind != Kind::Password && !input.is_hidden)
@@ -124,33 +124,33 @@ fn fixed_value<'a>(visit: &'a Visit, input: &Input) -> Option<&'a str> {
 
 /// The page to return to, which is always one of the console's.
 fn back(visit: &Visit) -> &str {
-    let is_ours = |url: &&str| {
-        let is_plain = url.bytes().all(|byte| byte.is_ascii_graphic());
-        is_plain && url.starts_with("/console") && !url.contains('#')
+    let is_console_url = |url: &&str| {
+        let is_printable = url.bytes().all(|byte| byte.is_ascii_graphic());
+        is_printable && url.starts_with("/console") && !url.contains('#')
     };
     visit
         .query
         .get("back")
-        .filter(is_ours)
+        .filter(is_console_url)
         .unwrap_or("/console")
 }
 
 pub async fn show(visit: Visit, Path(name): Path<String>) -> Response {
-    let offer = Offer::find(&visit, &name).await;
-    let page = offer.map(|offer| offer.page(&visit, None, Prose::default()));
+    let operation = OperationForm::find(&visit, &name).await;
+    let page = operation.map(|operation| operation.page(&visit, None, Prose::default()));
     layout::show(&visit, page).await
 }
 
 pub async fn submit(visit: Visit, Path(name): Path<String>, body: Bytes) -> Response {
-    let offer = match Offer::find(&visit, &name).await {
-        Ok(offer) => offer,
+    let operation = match OperationForm::find(&visit, &name).await {
+        Ok(operation) => operation,
         Err(failure) => return layout::show(&visit, Err(failure)).await,
     };
     let form = Pairs::parse(&body);
-    let value = match offer.run(&visit, &form).await {
+    let value = match operation.run(&visit, &form).await {
         Ok(value) => value,
         Err(failure) => {
-            let page = offer.page(&visit, Some(&form), Notice::failed(&failure).text);
+            let page = operation.page(&visit, Some(&form), Notice::failed(&failure).text);
             return layout::render(&visit, layout::status_of(&failure), page).await;
         }
     };
@@ -158,12 +158,13 @@ pub async fn submit(visit: Visit, Path(name): Path<String>, body: Bytes) -> Resp
     let is_complete = visit.silent.lock().is_empty() && value["pending_members"][0].is_null();
     let separator = if back.contains('?') { '&' } else { '?' };
     if is_complete
-        && !wording::done(offer.key).is_empty()
-        && let Ok(target) = HeaderValue::try_from(format!("{back}{separator}done={}", offer.key))
+        && !wording::done(operation.key).is_empty()
+        && let Ok(target) =
+            HeaderValue::try_from(format!("{back}{separator}done={}", operation.key))
     {
         return (StatusCode::SEE_OTHER, [(header::LOCATION, target)]).into_response();
     }
-    let mut page = Page::new(&wording::title(offer.key), "This is the result.")
+    let mut page = Page::new(&wording::title(operation.key), "This is the result.")
         .action(Some(Action::link("Back", back.to_owned())));
     page.sections = result::sections(&name, value);
     layout::show(&visit, Ok(page)).await

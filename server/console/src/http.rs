@@ -110,7 +110,7 @@ impl Internal {
             .merge(login::routes(self.clone()))
     }
 
-    /// Passes an authenticated request to its handler. A streamed response, such as a trace, ends when `is_valid` says no.
+    /// Passes an authenticated request to its handler. A streamed response, such as a trace, ends when `is_valid` returns false.
     async fn pass_on<F>(
         &self,
         caller: Caller,

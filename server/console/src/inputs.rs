@@ -106,7 +106,7 @@ impl Input {
             (true, None) if self.is_required => return Err(self.problem("is required")),
             (true, None) => return Ok(()),
         };
-        *slot(arguments, &self.path) = value;
+        *value_at(arguments, &self.path) = value;
         Ok(())
     }
 
@@ -143,8 +143,8 @@ impl Input {
     }
 }
 
-/// The place of a path in the arguments, which is created if necessary.
-fn slot<'a>(mut at: &'a mut Value, path: &str) -> &'a mut Value {
+/// The JSON value at `path`, which is created if necessary.
+fn value_at<'a>(mut at: &'a mut Value, path: &str) -> &'a mut Value {
     for key in path.split('/') {
         at = if key == "0" || key == "1" {
             let index = usize::from(key == "1");
@@ -173,13 +173,15 @@ pub fn of(entry: &Entry) -> &'static [Input] {
 }
 
 fn derive(entry: &Entry) -> Vec<Input> {
-    let mut named = Vec::new();
-    let schema = (entry.input)(&mut named);
-    let named = named.into_iter().map(|(name, one)| (name, json!(one)));
-    let named: HashMap<String, Value> = named.collect();
+    let mut definitions = Vec::new();
+    let schema = (entry.input)(&mut definitions);
+    let definitions = definitions
+        .into_iter()
+        .map(|(name, one)| (name, json!(one)));
+    let definitions: HashMap<String, Value> = definitions.collect();
     let mut inputs = Vec::new();
     for (name, help) in entry.fields {
-        add(&mut inputs, name, help.trim(), &schema, &named);
+        add(&mut inputs, name, help.trim(), &schema, &definitions);
     }
     inputs
 }
@@ -190,21 +192,21 @@ fn add(
     path: &str,
     help: &str,
     parent: &Value,
-    named: &HashMap<String, Value>,
+    definitions: &HashMap<String, Value>,
 ) {
     let name = path.rsplit('/').next().unwrap_or_default();
-    let schema = resolve(&parent["properties"][name], named);
+    let schema = resolve(&parent["properties"][name], definitions);
     let is_required = strings(&parent["required"]).iter().any(|one| one == name);
     if let Some(properties) = schema["properties"].as_object().filter(|_| is_required) {
         let mut keys: Vec<&String> = properties.keys().collect();
         keys.sort_by_key(|key| (*key != "name", !strings(&schema["required"]).contains(key)));
         for key in keys {
             let help = properties[key]["description"].as_str().unwrap_or_default();
-            add(inputs, &format!("{path}/{key}"), help, schema, named);
+            add(inputs, &format!("{path}/{key}"), help, schema, definitions);
         }
         return;
     }
-    let mut input = Input::new(path, help, kind(name, schema, named));
+    let mut input = Input::new(path, help, kind(name, schema, definitions));
     input.when_empty = match input.kind {
         // Without a limit, some operations read a whole table.
         Kind::Integer if name == "limit" => Some(json!(ROWS)),
@@ -228,9 +230,9 @@ fn add(
     inputs.push(input);
 }
 
-fn kind(name: &str, schema: &Value, named: &HashMap<String, Value>) -> Kind {
+fn kind(name: &str, schema: &Value, definitions: &HashMap<String, Value>) -> Kind {
     let is = |kind: &str| has_type(schema, kind);
-    let items = resolve(&schema["items"], named);
+    let items = resolve(&schema["items"], definitions);
     if schema["enum"].is_array() {
         let values = strings(&schema["enum"]).into_iter();
         let labelled = values.map(|value| (value.clone(), format::label(&value)));
@@ -251,14 +253,16 @@ fn kind(name: &str, schema: &Value, named: &HashMap<String, Value>) -> Kind {
 }
 
 /// Follows a reference, and skips the alternative `null` of an optional value.
-fn resolve<'a>(schema: &'a Value, named: &'a HashMap<String, Value>) -> &'a Value {
+fn resolve<'a>(schema: &'a Value, definitions: &'a HashMap<String, Value>) -> &'a Value {
     let target = schema["$ref"].as_str().and_then(|to| to.rsplit('/').next());
-    if let Some(target) = target.and_then(|name| named.get(name)) {
-        return resolve(target, named);
+    if let Some(target) = target.and_then(|name| definitions.get(name)) {
+        return resolve(target, definitions);
     }
     let alternatives = schema["oneOf"].as_array().or(schema["anyOf"].as_array());
     match alternatives.map(Vec::as_slice) {
-        Some([null, other] | [other, null]) if null["type"] == "null" => resolve(other, named),
+        Some([null, other] | [other, null]) if null["type"] == "null" => {
+            resolve(other, definitions)
+        }
         _ => schema,
     }
 }
@@ -284,7 +288,7 @@ pub fn sample(entry: &Entry, host: &str) -> Value {
             Kind::Choice(choices) => choices.first().map_or("", |choice| choice.0.as_str()),
             _ => host,
         };
-        // The operation then refuses the arguments, and is not offered.
+        // After an error, the arguments are incomplete. The operation then rejects them, and is not offered.
         let _ = input.apply(entered, &mut arguments);
     }
     arguments

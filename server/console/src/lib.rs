@@ -1,6 +1,6 @@
-//! The web console. It is rendered on the server, and reaches the server only through operations, with the rights of whoever
-//! has logged in. `pages/` puts the pages together from the parts in `view` and `cell`, whose templates are in
-//! `server/console/templates/console/`. All changes go through `form`.
+//! The web console for administrators. It is rendered on the server, and reads or changes state only through the operations of
+//! `eider-admin`, with the rights of the logged-in user. `pages/` builds the pages from the parts in `view` and `cell`, whose
+//! templates are in `server/console/templates/console/`. All changes go through `form`.
 
 mod assets;
 mod cell;

@@ -108,7 +108,7 @@ fn row((key, value): (&String, &Value)) -> (String, Cell) {
     (format::label(key), any(key, value))
 }
 
-/// A value of any type. Its key can name its unit.
+/// Formats any JSON value as a cell. A key that ends in `bytes` or `_seconds` selects the unit.
 pub fn any(key: &str, value: &Value) -> Cell {
     match (value, value.as_u64()) {
         (Value::Bool(flag), _) => cell::yes_no(*flag),

@@ -98,7 +98,7 @@ fn adapt(visit: &Visit, operation: &str, input: &mut Input) {
     }
 }
 
-/// The scopes that the caller can pass on.
+/// The scopes that the caller has, and so can give to a token or a login link.
 fn scopes(visit: &Visit) -> Vec<String> {
     let offered = table().filter(|entry| entry.declaration.front_ends.contains(&FrontEnd::Http));
     let named: BTreeSet<String> = offered.map(|entry| entry.declaration.scope()).collect();

@@ -48,19 +48,20 @@ impl Pairs {
     }
 }
 
-/// The row of an operation that HTTP offers.
+/// The operation with this name in the table of operations, if it is available over HTTP.
 pub fn entry(name: &str) -> Option<&'static Entry> {
     let found = table().find(|entry| entry.declaration.name == name);
     found.filter(|entry| entry.declaration.front_ends.contains(&FrontEnd::Http))
 }
 
+/// The context of one authenticated request, which every page function receives.
 #[derive(Clone)]
 pub struct Visit {
     pub caller: Caller,
     pub commands: Arc<Commands>,
     pub path: String,
     pub query: Pairs,
-    /// The cluster members that are missing from a result.
+    /// The cluster members that did not answer, and whose data is therefore missing from the page.
     pub silent: Arc<Mutex<BTreeSet<String>>>,
 }
 
@@ -82,7 +83,7 @@ impl<S: Sync> FromRequestParts<S> for Visit {
 }
 
 impl Visit {
-    /// Runs an operation that reads. It gives up if the answer takes longer than anybody would wait for a page.
+    /// Runs a read-only operation, with `READ_TIMEOUT`.
     pub async fn ask<O: Operation>(&self, arguments: Value) -> Result<O::Output, Failure> {
         let result = self.call(O::DECLARATION.name, arguments, Some(READ_TIMEOUT));
         parse_output(result.await)
@@ -121,7 +122,7 @@ impl Visit {
         })
     }
 
-    /// Remembers the silent members of a progress report.
+    /// Records the cluster members that a progress report lists as not answering.
     pub fn note(&self, reply: Reply) {
         if let Reply::Progress { silent, .. } = reply {
             self.silent.lock().extend(silent);
@@ -252,7 +253,7 @@ impl Visit {
         })
     }
 
-    /// The same for the most important button of a page.
+    /// Like [`Visit::action`], but styled as the page's main button.
     pub fn primary(&self, label: &str, operation: &str, fixed: &[(&str, &str)]) -> Option<Action> {
         self.action(label, operation, fixed).map(|action| Action {
             class: "primary",

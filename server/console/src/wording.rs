@@ -1,5 +1,5 @@
-//! What the console calls operations, and what it says before and after them. An operation that is missing here still works: it
-//! gets its name as a title, and its result is shown.
+//! The titles, confirmation warnings and success messages of operations. An operation that is missing here still works: it gets
+//! its name as a title, and its result is shown.
 
 use crate::format;
 use crate::visit::Pairs;

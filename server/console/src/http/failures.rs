@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 use super::{Internal, Peer};
 
-/// More than can exist at one time.
+/// The limit of `valid_tokens`. It is higher than the number of API tokens that can exist.
 const VALID_TOKENS_MAX: usize = 2_000;
 
 /// The state of the limit on this member.
@@ -37,9 +37,10 @@ impl Failures {
         if tokens.len() >= VALID_TOKENS_MAX {
             tokens.clear();
         }
-        match is_valid {
-            true => tokens.insert(token.to_owned()),
-            false => tokens.remove(token),
+        if is_valid {
+            tokens.insert(token.to_owned())
+        } else {
+            tokens.remove(token)
         };
     }
 }
@@ -64,7 +65,7 @@ impl Internal {
         wait.map_or(Ok(()), |wait| Err(throttled(wait.as_secs() + 1)))
     }
 
-    /// Counts a failed attempt. Within the limit, it is also recorded.
+    /// Counts a failed attempt and records it in the audit log, unless the address has already reached its limit.
     pub(super) async fn count_failure(
         &self,
         parts: &StreamParts,

@@ -86,7 +86,8 @@ pub(super) fn check<B>(
     }
 }
 
-/// The port is ignored, because a tunnel may have another. An IP address cannot be rebound.
+/// Whether a `Host` header names this server. The port is ignored, because a tunnel may use another. IP addresses are accepted,
+/// because DNS rebinding needs a name.
 fn is_own_name(host: &str, config: &Config) -> bool {
     let Some(authority) = host
         .parse::<Authority>()
@@ -107,9 +108,10 @@ fn is_own_name(host: &str, config: &Config) -> bool {
 
 /// The response to a request that [`check`] has refused.
 pub(super) fn refusal(path: &str, reason: &'static str) -> Response {
-    match path.starts_with("/api/") {
-        true => api::problem(&Failure::new(FailureKind::Forbidden, reason)),
-        false => (StatusCode::FORBIDDEN, format!("Refused: {reason}.\n")).into_response(),
+    if path.starts_with("/api/") {
+        api::problem(&Failure::new(FailureKind::Forbidden, reason))
+    } else {
+        (StatusCode::FORBIDDEN, format!("Refused: {reason}.\n")).into_response()
     }
 }
 

@@ -92,7 +92,7 @@ fn parse(form: &[u8]) -> Form {
     form_urlencoded::parse(form).into_owned().collect()
 }
 
-/// Leaves a link unused, because chat programs and mail filters fetch links for previews.
+/// Shows the login page. This does not redeem a login link, because chat programs and mail filters fetch links for previews.
 async fn show(State(internal): State<Arc<Internal>>, uri: Uri) -> Response {
     login_page(LoginPage {
         link: parse(uri.query().unwrap_or_default().as_bytes()).remove("link"),
@@ -118,7 +118,7 @@ fn refusal(internal: &Internal, failure: &Failure, account: String) -> Response 
     })
 }
 
-/// Sets or deletes the cookie, and sends the browser on.
+/// Sets the session cookie and redirects to the console, or deletes it and redirects to the login page.
 fn redirect(
     internal: &Internal,
     ticket: Option<&Ticket>,
@@ -165,7 +165,8 @@ async fn begin_session(internal: &Internal, form: &Form, peer: Peer) -> Result<T
     let parts = internal.parts()?;
     let config = parts.config.borrow().clone();
     let field = |name: &str| form.get(name).map_or("", String::as_str);
-    // Anything else might be a password in the wrong field, and must not be recorded.
+    // Keep the account only if it is a local address. Anything else might be a password in the wrong field, which must not be
+    // logged.
     let account = BareJid::parse(field("account").trim()).ok();
     let account =
         account.filter(|jid| jid.localpart().is_some() && config.host(jid.domain()).is_some());
@@ -218,7 +219,7 @@ fn entry_of(caller: &Caller, operation: &str, arguments: Value) -> AuditEntry {
     entry
 }
 
-/// Returns the basis of the session, and the arguments for the audit log.
+/// Redeems a one-time login link. Returns the basis of the session, and the arguments for the audit log.
 fn use_link(
     internal: &Internal,
     parts: &StreamParts,

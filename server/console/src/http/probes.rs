@@ -14,11 +14,11 @@ pub(super) const PATHS: [&str; 3] = ["/metrics", "/healthz", "/readyz"];
 
 /// Serves `/metrics`, `/healthz` (the process answers) and `/readyz` (clients are served; 503 otherwise).
 pub(super) fn internal(metrics: Arc<Metrics>, lifecycle: Lifecycle) -> Router {
-    routes(Some(metrics), lifecycle, |now| *now == Readiness::Ready)
+    routes(Some(metrics), lifecycle, |state| *state == Readiness::Ready)
 }
 
-/// What balancers and probes are shown: `/healthz`, `/readyz`, and `/metrics` where that is wished. Ready means here that
-/// clients are let in: a database that is away takes no member away, for it would take all.
+/// The routes for load balancers: `/healthz`, `/readyz`, and `/metrics` if `metrics` is given. Here, a server is ready whenever
+/// it accepts clients. Otherwise a database outage would remove all cluster members from the load balancer at once.
 pub fn for_load_balancers(metrics: Option<Arc<Metrics>>, lifecycle: Lifecycle) -> Router {
     routes(metrics, lifecycle, Readiness::is_open)
 }
@@ -29,12 +29,13 @@ fn routes(
     is_ready: fn(&Readiness) -> bool,
 ) -> Router {
     let ready = move || async move {
-        let now = lifecycle.readiness().borrow().clone();
-        let status = match is_ready(&now) {
-            true => StatusCode::OK,
-            false => StatusCode::SERVICE_UNAVAILABLE,
+        let state = lifecycle.readiness().borrow().clone();
+        let status = if is_ready(&state) {
+            StatusCode::OK
+        } else {
+            StatusCode::SERVICE_UNAVAILABLE
         };
-        (status, state_line(&now))
+        (status, state_line(&state))
     };
     let router = Router::new()
         .route("/healthz", get(|| async { "ok\n" }))
@@ -42,8 +43,8 @@ fn routes(
     let Some(metrics) = metrics else {
         return router;
     };
-    let shown = move || async move { metrics_of(&metrics) };
-    router.route("/metrics", get(shown))
+    let serve_metrics = move || async move { metrics_of(&metrics) };
+    router.route("/metrics", get(serve_metrics))
 }
 
 fn metrics_of(metrics: &Metrics) -> impl IntoResponse + use<> {

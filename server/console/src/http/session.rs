@@ -29,7 +29,7 @@ use tokio::time::timeout;
 use super::{Internal, Peer, check_address, unauthenticated};
 
 const PURPOSE: &str = "eider console session";
-/// The ended sessions that a member remembers without the database.
+/// The maximum number of ended sessions that are remembered in memory.
 const ENDED_MAX: usize = 10_000;
 /// How long a request waits for the database while the server is degraded.
 const DEGRADED_TIMEOUT: Duration = Duration::from_millis(500);
@@ -37,7 +37,7 @@ const DEGRADED_TIMEOUT: Duration = Duration::from_millis(500);
 /// How a session began. All members must be able to read this and [`Ticket`], so new fields need a default.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) enum Basis {
-    /// With a link, which the token with this id may have created.
+    /// With a one-time link. `token` is the id of the API token that created the link, if one did.
     Link {
         grant: Grant,
         token: Option<String>,
@@ -49,7 +49,7 @@ pub(super) enum Basis {
     Account {
         account: BareJid,
         fingerprint: i64,
-        /// Tells the account from a later one of the same name, even if neither has a stored password.
+        /// The account's id, which distinguishes it from a later account of the same name, even if neither has a stored password.
         #[serde(default)]
         id: Option<i64>,
         /// The time of the login, in microseconds.
@@ -120,7 +120,8 @@ impl Sessions {
         )
     }
 
-    /// The ticket of a request. Two valid ones count as none, because a page on another port has then planted one.
+    /// Decrypts a request's session cookie. Two valid cookies count as none, because a page on another port must have planted
+    /// one.
     pub(super) fn ticket(&self, headers: &HeaderMap) -> Option<Ticket> {
         let lines = headers.get_all(header::COOKIE).iter();
         let cookies = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
@@ -172,9 +173,10 @@ impl Internal {
         };
         let is_degraded = matches!(*self.lifecycle.readiness().borrow(), Readiness::Degraded(_));
         let check = has_ended(&parts, ticket, peer);
-        let verdict = match is_degraded {
-            true => timeout(DEGRADED_TIMEOUT, check).await.ok().flatten(),
-            false => check.await,
+        let verdict = if is_degraded {
+            timeout(DEGRADED_TIMEOUT, check).await.ok().flatten()
+        } else {
+            check.await
         };
         let Some(grant) = grant.filter(|_| verdict != Some(true)) else {
             self.end_session(&parts, ticket).await;

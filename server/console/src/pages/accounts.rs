@@ -124,9 +124,10 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let (accounts, pages) = read(&visit).await?;
     let rows = accounts.iter().map(|one| {
         let name = one.account.as_str();
-        let first = match awaits_approval(one) {
-            true => visit.action("Reject", "user-remove", &[("account", name)]),
-            false => visit.action("Set password", "user-passwd", &[("account", name)]),
+        let first = if awaits_approval(one) {
+            visit.action("Reject", "user-remove", &[("account", name)])
+        } else {
+            visit.action("Set password", "user-passwd", &[("account", name)])
         };
         [
             text(name).link(visit.account_link(name)),
@@ -159,10 +160,10 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
     let arguments = json!({ "account": visit.require("account")? });
     let account = visit.ask::<UserFind>(arguments).await?;
     let name = account.account.as_str();
-    let own = [("account", name)];
+    let fixed = [("account", name)];
     let host = name.rsplit('@').next().unwrap_or_default();
     let list = url("/console/accounts", &[("host", host)]);
-    let archive = visit.link("archive-conversations", "/console/accounts/archive", &own);
+    let archive = visit.link("archive-conversations", "/console/accounts/archive", &fixed);
     let details = Details::new([
         ("State", state(&account)),
         ("Created", cell::time(&account.created)),
@@ -179,35 +180,35 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
         ),
         ("Talks to", text(&account.talks_to)),
     ]);
-    let about = Section::new("Account", details)
-        .action(visit.action("Set password", "user-passwd", &own))
-        .action(visit.action("Reset link", "invitation-reset", &own))
-        .action(visit.action("Change trust or policy", "user-set", &own))
+    let summary_section = Section::new("Account", details)
+        .action(visit.action("Set password", "user-passwd", &fixed))
+        .action(visit.action("Reset link", "invitation-reset", &fixed))
+        .action(visit.action("Change trust or policy", "user-set", &fixed))
         .action(toggle(&visit, &account))
         .action(visit.action("Retract messages", "room-retract", &[("sender", name)]))
-        .action(visit.action("Erase", "user-erase", &[own[0], ("back", &list)]))
-        .action(visit.action("Remove", "user-remove", &[own[0], ("back", &list)]));
+        .action(visit.action("Erase", "user-erase", &[fixed[0], ("back", &list)]))
+        .action(visit.action("Remove", "user-remove", &[fixed[0], ("back", &list)]));
     let tabs = TABS.iter().filter(|tab| visit.may(tab.2));
     let tabs: Vec<(&str, &str)> = tabs.map(|tab| (tab.0, tab.1)).collect();
     let selected = visit.query.get("tab").or(tabs.first().map(|tab| tab.0));
     let is_first = selected == tabs.first().map(|tab| tab.0);
-    let part = match selected {
+    let tab_section = match selected {
         Some("devices") => devices(&visit, name).await,
         Some("contacts") => contacts(&visit, name).await,
         Some("uploads") => files(&visit, name).await,
-        _ => online(&visit, name).await,
+        _ => sessions_section(&visit, name).await,
     };
     let mut page = Page::new(name, "")
         .action(archive.map(|href| Action::link("Read archive", href)))
         .action(sessions::trace_button(&visit, name))
         .action(visit.primary("Send message", "message-send", &[("to", name)]))
-        .section(is_first.then_some(about))
-        .section(part);
+        .section(is_first.then_some(summary_section))
+        .section(tab_section);
     page.tabs = visit.tabs("tab", &tabs);
     Ok(page)
 }
 
-async fn online(visit: &Visit, account: &str) -> Option<Section> {
+async fn sessions_section(visit: &Visit, account: &str) -> Option<Section> {
     let after = visit.query.get("after");
     let arguments = json!({ "account": account, "after": after, "limit": LIMIT });
     let found = visit.ask::<SessionList>(arguments).await;
@@ -223,16 +224,18 @@ async fn devices(visit: &Visit, account: &str) -> Option<Section> {
     let section = Section::of("Devices", found, |mut found| {
         let pages = visit.pages(&mut found, |one| one.id.clone());
         let rows = found.into_iter().map(|one| {
-            let (unnamed, button) = match one.device_password {
-                true => ("Device password", "Revoke"),
-                false => ("Unknown client", "Log out"),
+            let (unnamed, button) = if one.device_password {
+                ("Device password", "Revoke")
+            } else {
+                ("Unknown client", "Log out")
             };
             let name = one.software.unwrap_or_else(|| unnamed.to_owned());
             let fixed = [("account", account), ("revoke", one.id.as_str())];
             let revoke = visit.action(button, "client-revoke", &fixed);
-            let state = match one.connected {
-                true => cell::badge(Tone::Good, "Connected"),
-                false => cell::badge(Tone::Neutral, "Offline"),
+            let state = if one.connected {
+                cell::badge(Tone::Good, "Connected")
+            } else {
+                cell::badge(Tone::Neutral, "Offline")
             };
             [
                 text(&name).note(one.device.unwrap_or_default()),

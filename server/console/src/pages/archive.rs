@@ -33,9 +33,10 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
     let is_filtered = FILTERS
         .iter()
         .any(|(name, _)| visit.query.get(name).is_some());
-    let section = match is_filtered {
-        true => messages(&visit, account, reason).await?,
-        false => conversations(&visit, account, reason).await?,
+    let section = if is_filtered {
+        messages(&visit, account, reason).await?
+    } else {
+        conversations(&visit, account, reason).await?
     };
     Ok(page.section(section))
 }

@@ -1,4 +1,4 @@
-//! The audit log.
+//! The audit log page, and the overview's section with the latest entries.
 
 use eider_admin::operations::audit::{AuditInfo, AuditList};
 use eider_admin::protocol::Failure;

@@ -66,9 +66,10 @@ pub async fn components(visit: Visit) -> Result<Page, Failure> {
     let pages = visit.pages(&mut found, |one| one.component.clone());
     let rows = found.iter().map(|one| {
         let name = one.component.as_str();
-        let state = match one.connections.is_empty() {
-            true => cell::badge(Tone::Warn, "Not connected"),
-            false => cell::badge(Tone::Good, "Connected"),
+        let state = if one.connections.is_empty() {
+            cell::badge(Tone::Warn, "Not connected")
+        } else {
+            cell::badge(Tone::Good, "Connected")
         };
         let addresses = one.connections.iter().map(|one| one.address.as_str());
         let remove = visit.action("Remove", "component-remove", &[("name", name)]);

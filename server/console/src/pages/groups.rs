@@ -11,9 +11,10 @@ use crate::view::{Details, Page, Section, Table};
 use crate::visit::{LIMIT, Visit};
 
 fn source(group: &GroupInfo) -> Cell {
-    match group.from_directory {
-        true => text("Directory"),
-        false => text("Administrators"),
+    if group.from_directory {
+        text("Directory")
+    } else {
+        text("Administrators")
     }
 }
 

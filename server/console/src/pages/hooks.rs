@@ -1,4 +1,4 @@
-//! Hooks.
+//! The page that lists the hooks, with their state and their queued events.
 
 use eider_admin::operations::hooks::HookList;
 use eider_admin::protocol::Failure;
@@ -16,17 +16,19 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let mut hooks = visit.ask::<HookList>(arguments).await?;
     let pages = visit.pages(&mut hooks, |one| one.name.clone());
     let rows = hooks.into_iter().map(|one| {
-        let state = match one.failing {
-            true => cell::badge(Tone::Bad, "Failing").note(one.last_error.unwrap_or_default()),
-            false => cell::badge(Tone::Good, "Working"),
+        let state = if one.failing {
+            cell::badge(Tone::Bad, "Failing").note(one.last_error.unwrap_or_default())
+        } else {
+            cell::badge(Tone::Good, "Working")
         };
         let host = host.as_deref().unwrap_or_default();
         let fixed = [("name", one.name.as_str()), ("host", host)];
         let test = visit.action("Test", "hook-test", &fixed);
         let remove = visit.action("Remove", "hook-remove", &fixed);
-        let hosts = match one.hosts.is_empty() {
-            true => "All".to_owned(),
-            false => one.hosts.join("\n"),
+        let hosts = if one.hosts.is_empty() {
+            "All".to_owned()
+        } else {
+            one.hosts.join("\n")
         };
         [
             text(&one.name).note(one.target),

@@ -68,9 +68,10 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
     let (host, tab) = (visit.require("host")?, visit.query.get("tab"));
     let (check, no_usage) = (tab == Some("check"), tab != Some("usage"));
     let arguments = json!({ "host": host, "check": check, "no_usage": no_usage });
-    let found = match check {
-        true => visit.ask_slowly::<HostShow>(arguments).await?,
-        false => visit.ask::<HostShow>(arguments).await?,
+    let found = if check {
+        visit.ask_slowly::<HostShow>(arguments).await?
+    } else {
+        visit.ask::<HostShow>(arguments).await?
     };
     let part = if check {
         let items: Vec<Value> = found.findings.iter().map(|one| json!(one)).collect();

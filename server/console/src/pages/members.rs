@@ -56,8 +56,8 @@ async fn members(visit: &Visit) -> Result<Page, Failure> {
         let mut statuses = Vec::new();
         summary.clear();
         if let Ok(cluster) = &cluster {
-            let asked = cluster.members.iter().map(|one| status_of(visit, one));
-            statuses = join_all(Vec::from_iter(asked)).await;
+            let requests = cluster.members.iter().map(|one| status_of(visit, one));
+            statuses = join_all(Vec::from_iter(requests)).await;
             let tolerated = cluster.deaths_borne;
             summary = format!("Voters that can fail without stopping the cluster: {tolerated}.");
         }
@@ -79,11 +79,11 @@ async fn members(visit: &Visit) -> Result<Page, Failure> {
         ("Listeners", cell::code(status.listeners.join("\n"))),
         ("Log levels", cell::code(&status.log_levels)),
     ]);
-    let own = Section::new("This server", details)
+    let this_server = Section::new("This server", details)
         .action(visit.action("Change log level", "log-set", &[]))
         .action(visit.action("Reload configuration", "reload", &[]));
     let page = Page::new("Members", &summary).section(members);
-    Ok(page.section(own).live())
+    Ok(page.section(this_server).live())
 }
 
 async fn status_of(visit: &Visit, member: &ClusterMember) -> Option<Status> {
@@ -102,10 +102,12 @@ fn table(visit: &Visit, cluster: &ClusterStatus, statuses: Vec<Option<Status>>) 
     let rows = cluster.members.iter().zip(statuses).map(|(one, status)| {
         let id = one.member.as_str();
         let is_keeper = cluster.home.as_deref() == Some(id);
-        let known = |show: fn(&Status) -> Cell| status.as_ref().map_or_else(|| text(""), show);
-        let action = match one.up {
-            true => visit.action("Drain", "cluster-drain", &[("member", id)]),
-            false => visit.action("Remove", "cluster-remove", &[("member", id)]),
+        let status_cell =
+            |show: fn(&Status) -> Cell| status.as_ref().map_or_else(|| text(""), show);
+        let action = if one.up {
+            visit.action("Drain", "cluster-drain", &[("member", id)])
+        } else {
+            visit.action("Remove", "cluster-remove", &[("member", id)])
         };
         [
             cell::code(id).note(format!("{} {}", one.address, one.zone)),
@@ -113,9 +115,9 @@ fn table(visit: &Visit, cluster: &ClusterStatus, statuses: Vec<Option<Status>>) 
             text(format::label(&one.role)).note(if is_keeper { "keeper" } else { "" }),
             version(one),
             cell::number(one.slots),
-            known(|status| cell::number(status.sessions)),
-            known(|status| cell::size(status.resident_bytes)),
-            known(|status| cell::duration(status.uptime_seconds)),
+            status_cell(|status| cell::number(status.sessions)),
+            status_cell(|status| cell::size(status.resident_bytes)),
+            status_cell(|status| cell::duration(status.uptime_seconds)),
             cell::buttons(id, [action.filter(|_| one.role != "removed")]),
         ]
     });

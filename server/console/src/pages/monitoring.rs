@@ -67,22 +67,23 @@ pub fn alert_list(alerts: Vec<Alert>) -> Findings {
             Urgency::Warning => cell::badge(Tone::Warn, "Warning"),
         };
         let since = format::relative(cell::seconds_until(&alert.since).unwrap_or_default());
-        let place = alert.member.map(|id| format!(" on member {id}"));
-        let about = format!(
+        let on_member = alert.member.map(|id| format!(" on member {id}"));
+        let details = format!(
             "`{}` began {since}{}.",
             alert.name,
-            place.unwrap_or_default()
+            on_member.unwrap_or_default()
         );
-        Finding::new(badge, &alert.summary, &about, &alert.remedy)
+        Finding::new(badge, &alert.summary, &details, &alert.remedy)
     });
     Findings::new(findings, "No alert is active.")
 }
 
 pub fn limit_table(limits: Vec<LimitUse>) -> Table {
     let rows = limits.into_iter().map(|one| {
-        let amount: fn(f64) -> String = match one.limit.contains("bytes") {
-            true => format::size,
-            false => format::number,
+        let amount: fn(f64) -> String = if one.limit.contains("bytes") {
+            format::size
+        } else {
+            format::number
         };
         let (used, max) = (amount(one.used as f64), amount(one.max as f64));
         [

@@ -28,7 +28,7 @@ const TILES: [(&str, &str); 4] = [
 const CHARTS: [&str; 2] = ["stanzas", "traffic"];
 /// The fewest values that a chart spans.
 const VALUES_MIN: usize = 60;
-const LIMITS: usize = 4;
+const LIMITS_SHOWN: usize = 4;
 
 pub async fn show(visit: Visit) -> Result<Page, Failure> {
     if !visit.may("status") {
@@ -42,28 +42,32 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
         visit.ask::<LimitList>(json!({ "limit": 100 })),
     );
     let status = status?;
-    let is_calm = alerts.as_ref().is_ok_and(Vec::is_empty);
+    let has_no_alerts = alerts.as_ref().is_ok_and(Vec::is_empty);
     let summary = format!(
         "Eider {} has been running for {}.{}",
         status.version,
         format::duration(status.uptime_seconds as f64),
-        if is_calm { " No alert is active." } else { "" },
+        if has_no_alerts {
+            " No alert is active."
+        } else {
+            ""
+        },
     );
     let mut page = Page::new("Overview", &summary)
         .action(visit.primary("Invite", "invitation-create", &[]))
         .live();
-    if !is_calm {
+    if !has_no_alerts {
         page = page.section(Section::of("Alerts", alerts, monitoring::alert_list));
     }
     match history {
-        Ok(history) => page.sections.extend(drawn(&trimmed(history))),
+        Ok(history) => page.sections.extend(chart_sections(&trimmed(history))),
         failed => page = page.section(Section::of("Charts", failed, |_| text(""))),
     }
     let limits = Section::of("Closest to a limit", limits, |mut limits| {
         // Each member reports each limit. Only the fullest is shown.
         let mut seen = HashSet::new();
         limits.retain(|one| seen.insert(one.limit.clone()));
-        limits.truncate(LIMITS);
+        limits.truncate(LIMITS_SHOWN);
         monitoring::limit_table(limits)
     });
     let all = Action::link("All limits", "/console/alerts".to_owned());
@@ -92,7 +96,7 @@ fn trimmed(mut history: History) -> History {
     history
 }
 
-fn drawn(history: &History) -> Vec<Section> {
+fn chart_sections(history: &History) -> Vec<Section> {
     let find = |name: &str| history.charts.iter().find(|chart| chart.name == name);
     let tiles = TILES.iter().filter_map(|(name, title)| {
         let tile = Chart::tile(title, history, find(name)?);
@@ -106,7 +110,7 @@ fn drawn(history: &History) -> Vec<Section> {
 }
 
 async fn server(visit: &Visit, status: &Status) -> Option<Section> {
-    let more = Some(Action::link("Details", "/console/members".to_owned()));
+    let details_link = Some(Action::link("Details", "/console/members".to_owned()));
     if !visit.in_cluster() {
         let details = Details::new([
             ("State", members::state(status)),
@@ -114,7 +118,7 @@ async fn server(visit: &Visit, status: &Status) -> Option<Section> {
             ("Database", text(&status.engine)),
             ("Listeners", cell::code(status.listeners.join("\n"))),
         ]);
-        return Some(Section::new("Server", details).action(more));
+        return Some(Section::new("Server", details).action(details_link));
     }
     let cluster = visit.ask::<ClusterShow>(json!({ "seen_here": true })).await;
     let section = Section::of("Members", cluster, |cluster| {
@@ -129,7 +133,7 @@ async fn server(visit: &Visit, status: &Status) -> Option<Section> {
         });
         Table::new(&["Member", "Health", "Role", "Version"], rows, "")
     })?;
-    Some(section.action(more))
+    Some(section.action(details_link))
 }
 
 /// The overview for a caller who may not see the whole server.

@@ -19,9 +19,9 @@ fn reason(report: &ReportInfo) -> Cell {
 }
 
 fn close(visit: &Visit, report: &ReportInfo) -> Option<Action> {
-    let own = [("id", report.id.as_str()), ("host", report.host.as_str())];
+    let report_key = [("id", report.id.as_str()), ("host", report.host.as_str())];
     visit
-        .action("Close", "report-close", &own)
+        .action("Close", "report-close", &report_key)
         .filter(|_| report.closed.is_none())
 }
 
@@ -35,8 +35,8 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let mut found = visit.ask::<ReportList>(arguments).await?;
     let pages = visit.pages(&mut found, |one| one.cursor.clone());
     let rows = found.iter().map(|one| {
-        let own = [("id", one.id.as_str()), ("host", one.host.as_str())];
-        let view = Action::link("View", url("/console/reports/show", &own));
+        let report_key = [("id", one.id.as_str()), ("host", one.host.as_str())];
+        let view = Action::link("View", url("/console/reports/show", &report_key));
         [
             text(&one.reported).link(visit.account_link(&one.reported)),
             reason(one),
@@ -47,9 +47,10 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
         ]
     });
     let columns = ["Reported", "Reason", "Comment", "Reported by", "When", ""];
-    let empty = match all {
-        true => "Nobody has been reported.",
-        false => "There are no open reports.",
+    let empty = if all {
+        "Nobody has been reported."
+    } else {
+        "There are no open reports."
     };
     let table = Table::new(&columns, rows, empty).pages(pages);
     let summary = "Spam and abuse that your users reported when they blocked somebody, and reports from other servers.";
@@ -94,8 +95,8 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
     });
     let empty = "The report names no message that is still archived.";
     let messages = Table::new(&["Message", "From", "Sent"], rows, empty);
-    let own = [("id", report.id.as_str()), ("host", report.host.as_str())];
-    let forward = visit.action("Forward", "report-forward", &own);
+    let report_key = [("id", report.id.as_str()), ("host", report.host.as_str())];
+    let forward = visit.action("Forward", "report-forward", &report_key);
     Ok(Page::new("Abuse report", "")
         .action(forward.filter(|_| report.to_origin || report.to_third_party))
         .action(close(&visit, report))

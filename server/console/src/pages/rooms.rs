@@ -11,10 +11,11 @@ use crate::view::{Details, Page, Section, Table};
 use crate::visit::{LIMIT, Visit};
 use crate::{cell, format};
 
-fn listed(is_public: bool) -> Cell {
-    match is_public {
-        true => cell::badge(Tone::Good, "Public"),
-        false => cell::badge(Tone::Neutral, "Hidden"),
+fn visibility_badge(is_public: bool) -> Cell {
+    if is_public {
+        cell::badge(Tone::Good, "Public")
+    } else {
+        cell::badge(Tone::Neutral, "Hidden")
     }
 }
 
@@ -30,7 +31,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
         [
             text(room).link(Some(url("/console/rooms/show", &[("room", room)]))),
             text(&one.name),
-            listed(one.public),
+            visibility_badge(one.public),
             cell::yes_no(one.persistent),
             cell::time(&one.created),
             cell::buttons(room, [send]),
@@ -57,7 +58,7 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
     let room = ("room", info.room.as_str());
     let details = Details::new([
         ("Name", text(&info.name)),
-        ("Listing", listed(info.public)),
+        ("Listing", visibility_badge(info.public)),
         ("Persistent", cell::yes_no(info.persistent)),
         ("Created", cell::time(&info.created)),
     ]);

@@ -42,14 +42,15 @@ pub fn table(visit: &Visit, mut sessions: Vec<SessionInfo>, empty: &str) -> Tabl
         let security = format!("{}, {}", tls.unwrap_or("no TLS"), one.mechanism);
         let idle = format!("idle {}", format::duration(one.idle_seconds as f64));
         let queued = format!("{} queued", format::size(one.queue_bytes as f64));
-        let [sent, got] = [one.stanzas_in, one.stanzas_out].map(|n| format::number(n as f64));
+        let [incoming, outgoing] =
+            [one.stanzas_in, one.stanzas_out].map(|n| format::number(n as f64));
         let kick = visit.action("Kick", "session-kick", &[("jid", jid)]);
         [
             text(account).note(resource).link(visit.account_link(jid)),
             state,
             cell::optional(one.address.clone()).note(security.replace('_', ".")),
             cell::duration(one.age_seconds).note(idle),
-            text(format!("{sent} in, {got} out")).note(queued),
+            text(format!("{incoming} in, {outgoing} out")).note(queued),
             cell::buttons(jid, [trace_button(visit, account), kick]),
         ]
     });

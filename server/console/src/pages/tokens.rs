@@ -1,4 +1,4 @@
-//! API tokens.
+//! The page that lists the API tokens.
 
 use eider_admin::operations::tokens::TokenList;
 use eider_admin::protocol::Failure;
@@ -21,9 +21,10 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
             Some(..=0) => cell::badge(Tone::Bad, "Expired"),
             _ => cell::time(&one.expires),
         };
-        let hosts = match one.hosts.is_empty() {
-            true => "All".to_owned(),
-            false => one.hosts.join("\n"),
+        let hosts = if one.hosts.is_empty() {
+            "All".to_owned()
+        } else {
+            one.hosts.join("\n")
         };
         [
             text(&one.name),

@@ -1,4 +1,4 @@
-//! The traffic between the members of a cluster, and the hosts and names that cause it.
+//! The page about the traffic between cluster members, and the hosts, accounts, rooms and domains that cause it.
 
 use eider_admin::operations::cluster::{ClusterBusiest, ClusterTraffic};
 use eider_admin::operations::metrics::MetricHistory;
@@ -13,7 +13,7 @@ use crate::{cell, format};
 
 const SUMMARY: &str = "The stanzas that crossed between members in the last one to two minutes. A host with `keep_together` \
                        saves the share that stays within the host. That option can be chosen only when a host is added.";
-const QUIET: &str = "No stanza has crossed between members recently.";
+const EMPTY: &str = "No stanza has crossed between members recently.";
 
 pub async fn show(visit: &Visit) -> Result<Page, Failure> {
     let (history, hosts, names) = tokio::join!(
@@ -46,9 +46,10 @@ fn host_table(visit: &Visit, hosts: Vec<HostTraffic>) -> Table {
         let share = one.internal_per_second / one.per_second;
         [
             text(&one.host).link(visit.link("host-show", "/console/hosts/show", &query)),
-            match one.keep_together {
-                true => cell::badge(Tone::Good, "One member"),
-                false => cell::badge(Tone::Neutral, "Spread"),
+            if one.keep_together {
+                cell::badge(Tone::Good, "One member")
+            } else {
+                cell::badge(Tone::Neutral, "Spread")
             },
             rate(one.per_second),
             text(format!("{}/s", format::size(one.bytes_per_second))),
@@ -63,7 +64,7 @@ fn host_table(visit: &Visit, hosts: Vec<HostTraffic>) -> Table {
         "Bytes",
         "Within the host",
     ];
-    Table::new(&columns, rows, QUIET)
+    Table::new(&columns, rows, EMPTY)
 }
 
 fn name_table(visit: &Visit, names: Vec<Talker>) -> Table {
@@ -77,5 +78,5 @@ fn name_table(visit: &Visit, names: Vec<Talker>) -> Table {
             cell::buttons(name, [pin]),
         ]
     });
-    Table::new(&["Name", "Home", "Stanzas per second", ""], rows, QUIET)
+    Table::new(&["Name", "Home", "Stanzas per second", ""], rows, EMPTY)
 }
