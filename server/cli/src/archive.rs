@@ -62,10 +62,6 @@ pub struct Messages {
     after: Option<i64>,
 }
 
-/// Runs the subcommand.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, command: Archive) -> Result<(), Failure> {
     match command {
         Archive::Conversations { access, after } => conversations(global, access, after).await,

@@ -163,7 +163,7 @@ enum Command {
 
 impl Command {
     /// Whether the command needs the configuration of an existing server.
-    fn is_about_a_server(&self) -> bool {
+    fn needs_server_config(&self) -> bool {
         match self {
             Command::Serve | Command::Init(_) | Command::Dev(_) => false,
             Command::Idle | Command::Completions { .. } | Command::Man { .. } => false,
@@ -182,7 +182,7 @@ impl Command {
             Command::Backup(_) | Command::Restore(_) | Command::Storage(_) => true,
             Command::Export(_) => true,
             Command::Import(_) => true,
-            Command::Config(_) => self.is_about_a_server(),
+            Command::Config(_) => self.needs_server_config(),
             _ => false,
         }
     }
@@ -204,7 +204,7 @@ pub fn main(serve: fn(&Global) -> Result<(), Failure>, long_version: &'static st
     if let Err(failure) = crate::remote::check_options(&global, command.is_local()) {
         return crate::exit(&global, Err(failure));
     }
-    if command.is_about_a_server() && !global.remote.is_set() {
+    if command.needs_server_config() && !global.remote.is_set() {
         global.find_config_file();
     }
     let result = match command {

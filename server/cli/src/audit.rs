@@ -27,7 +27,7 @@ pub struct Audit {
 /// # Errors
 /// If the arguments are wrong, or the database fails.
 pub async fn run(global: &Global, Audit { host, after, limit }: Audit) -> Result<(), Failure> {
-    // One more shows whether the list is complete.
+    // Request one entry more than the limit, to find out whether the list continues.
     let request = AuditList {
         host,
         after,
@@ -63,11 +63,11 @@ fn row(entry: AuditInfo) -> Vec<String> {
         .chain(entry.detail.map(|detail| format!("({detail})")))
         .collect();
     // A caller chose these texts, which must not control the terminal or reorder the line.
-    let shown = |c: char| match c {
+    let escape = |c: char| match c {
         '"' | '\'' | '\\' => c.to_string(),
         _ => c.escape_debug().to_string(),
     };
-    let details = details.join(" ").chars().map(shown).collect();
+    let details = details.join(" ").chars().map(escape).collect();
     vec![
         entry.at,
         entry.caller,

@@ -28,9 +28,9 @@ use crate::request::ask_with;
 use crate::{Global, output};
 
 /// The file name that stands for standard output or input.
-pub(crate) const STREAM: &str = "-";
+pub(crate) const STDIO_PATH: &str = "-";
 /// The beginning of the names of temporary backups.
-const TEMPORARY: &str = "eider-backup.tmp-";
+const TEMPORARY_PREFIX: &str = "eider-backup.tmp-";
 /// A temporary backup of this age was left by a command that was killed.
 const TEMPORARY_MAX_AGE: Duration = Duration::from_secs(24 * 3_600);
 
@@ -51,13 +51,10 @@ pub struct Backup {
 }
 
 /// Writes the backup. The reported rows were read back from it.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, backup: Backup) -> Result<(), Failure> {
     let name = rotation::new_name();
     let target = match backup.keep {
-        None if backup.file == Path::new(STREAM) => return to_stdout(global, &backup).await,
+        None if backup.file == Path::new(STDIO_PATH) => return to_stdout(global, &backup).await,
         None => new_file(&backup.file)?,
         Some(_) if backup.file.is_dir() => new_file(&backup.file.join(&name))?,
         Some(_) => {
@@ -68,7 +65,7 @@ pub async fn run(global: &Global, backup: Backup) -> Result<(), Failure> {
             return Err(Failure::new(FailureKind::Usage, what));
         }
     };
-    // With --keep, the directory may be mounted only in this command's container, and not in the server's.
+    // With --keep, this process writes the file, because the directory may not be mounted in the server's container.
     let summary = if backup.uploads || backup.keep.is_some() {
         let file = BackupFile::new(&target)?;
         let open = File::create_new(file.path()).map_err(|e| cannot_write(&target, &e))?;
@@ -117,7 +114,7 @@ async fn to_stdout(global: &Global, backup: &Backup) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Has the database's backup written to a temporary file, and copies it to `to`, with the uploads if they were asked for.
+/// Backs up the database to a temporary file, and copies that file to `to`. With `--uploads`, adds the uploaded files.
 async fn write(global: &Global, backup: &Backup, mut to: File) -> Result<Summary, Failure> {
     let config = global.load_without_secrets()?;
     let uploads = backup.uploads.then(|| upload_folder(&config)).transpose()?;
@@ -126,8 +123,8 @@ async fn write(global: &Global, backup: &Backup, mut to: File) -> Result<Summary
         let what = format!("--temp-dir: {} is not a directory", directory.display());
         return Err(Failure::new(FailureKind::Usage, what));
     }
-    remove_leftovers(directory, |name| name.starts_with(TEMPORARY));
-    let temporary = new_file(&directory.join(format!("{TEMPORARY}{}", new_id())))?;
+    remove_leftovers(directory, |name| name.starts_with(TEMPORARY_PREFIX));
+    let temporary = new_file(&directory.join(format!("{TEMPORARY_PREFIX}{}", new_id())))?;
     let target = temporary.clone();
     let tables = write_database(global, target).await?;
     let opened = File::open(&temporary);
@@ -137,7 +134,7 @@ async fn write(global: &Global, backup: &Backup, mut to: File) -> Result<Summary
     }
     let copy = || {
         let mut database = opened?;
-        // The files are read after the database, so that every upload that it knows is among them.
+        // The files are read after the database, so that every upload listed in the database is included.
         match &uploads {
             Some(uploads) => archive::write(&mut database, uploads, BufWriter::new(to)).map(Some),
             None => io::copy(&mut database, &mut to).map(|_| None),
@@ -158,7 +155,7 @@ async fn write_database(global: &Global, target: PathBuf) -> Result<Tables, Fail
     parse_reply(written.await?)
 }
 
-/// Shows the progress of a backup, a restore or a copy, until it is dropped.
+/// Returns a callback that shows the progress of a backup, a restore or a copy. Dropping it clears the bar.
 pub fn progress_bar(global: &Global, work: &str) -> impl Fn(&str, u64) + Send + Sync + use<> {
     let bar = Mutex::new(ProgressBar::new(global, work, 1000));
     move |what: &str, done: u64| {
@@ -177,7 +174,8 @@ fn upload_folder(config: &Config) -> Result<Folder, Failure> {
     Ok(Folder::new(path))
 }
 
-/// An unmounted directory would give a backup without files, in favour of which `--keep` would delete good ones.
+/// Fails if the upload directory seems not to be mounted. The backup would have no files, and `--keep` would then delete complete
+/// backups to make room for it.
 fn check_mounted(uploads: &Folder, tables: &Tables) -> Result<(), Failure> {
     let has_rows = |table: &Table| table.table == "upload" && table.rows > 0;
     if uploads.has_marker() || !tables.tables.iter().any(has_rows) {
@@ -205,11 +203,8 @@ fn cannot_write(target: &Path, error: &io::Error) -> Failure {
     Failure::new(FailureKind::Failed, what)
 }
 
-/// Sees that no server uses the database.
-///
-/// # Errors
-/// Where one answers.
-pub async fn stopped(config: &Config, work: &str) -> Result<(), Failure> {
+/// Fails if a server is running with this configuration. `work` names the refused action in the error message.
+pub async fn require_stopped(config: &Config, work: &str) -> Result<(), Failure> {
     let request = Request::new(ServerStatus { member: None });
     match ControlClient::start(&config.control_socket(), &request).await {
         Ok(None) => Ok(()),
@@ -217,8 +212,8 @@ pub async fn stopped(config: &Config, work: &str) -> Result<(), Failure> {
     }
 }
 
-/// Says what to do about a target that is in use already.
-pub fn not_empty(error: eider_storage::Error, config: &Config) -> Failure {
+/// Converts a storage error. If the target database already has data, adds a hint on how to get an empty one.
+pub fn with_not_empty_hint(error: eider_storage::Error, config: &Config) -> Failure {
     let failure = Failure::from(error);
     if failure.kind != FailureKind::Exists {
         return failure;

@@ -26,16 +26,15 @@ pub enum Certificate {
     },
 }
 
-/// Runs the subcommand.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, command: Certificate) -> Result<(), Failure> {
     match command {
         Certificate::List { host, page } => {
             let (after, limit) = page.request();
             let all = ask(global, CertificateList { host, after, limit }).await?;
-            list(global, &page.cut(all, "names", |one| &one.name));
+            list(
+                global,
+                &page.cut(all, "names", |certificate| &certificate.name),
+            );
         }
         Certificate::Renew { host } => {
             let hosts: Count = ask(global, CertificateRenew { host }).await?;
@@ -53,28 +52,28 @@ fn list(global: &Global, all: &[CertificateInfo]) {
     let rows: Vec<_> = all.iter().map(row).collect();
     let heading = ["name", "source", "expires", "next renewal"];
     output::table(&heading, &rows, "no hosts");
-    for one in all {
-        if let (Some(problem), Some(next_try)) = (&one.problem, &one.next_try) {
+    for certificate in all {
+        if let (Some(problem), Some(next_try)) = (&certificate.problem, &certificate.next_try) {
             output::line(format_args!(
                 "{}: {problem} (next attempt at {next_try})",
-                one.name
+                certificate.name
             ));
         }
     }
 }
 
-fn row(one: &CertificateInfo) -> Vec<String> {
-    let from = match (one.from.as_deref(), &one.file) {
+fn row(certificate: &CertificateInfo) -> Vec<String> {
+    let from = match (certificate.from.as_deref(), &certificate.file) {
         (None, _) => "no certificate".to_owned(),
         (Some("ordered"), _) => "ACME CA".to_owned(),
         (Some("local"), _) => "local CA".to_owned(),
         (Some(from), file) => file.clone().unwrap_or_else(|| from.to_owned()),
     };
-    let ends = one.ends.clone().unwrap_or_default();
+    let expires = certificate.ends.clone().unwrap_or_default();
     vec![
-        one.name.clone(),
+        certificate.name.clone(),
         from,
-        ends,
-        one.renewed.clone().unwrap_or_default(),
+        expires,
+        certificate.renewed.clone().unwrap_or_default(),
     ]
 }

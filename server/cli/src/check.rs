@@ -16,7 +16,6 @@ use crate::member::OnMember;
 use crate::request::{ask, ask_untyped};
 use crate::{Global, output};
 
-/// Where DNS servers listen.
 const DNS_PORT: u16 = 53;
 
 /// Arguments of `eider check`.
@@ -43,18 +42,19 @@ impl Server for Global {
     }
 }
 
-/// An address with or without port.
+/// Parses an IP address with an optional port.
 fn dns_server(text: &str) -> Result<SocketAddr, String> {
-    let whole = text.parse();
-    let bare = || text.trim_matches(['[', ']']).parse::<IpAddr>();
-    let address = whole.or_else(|_| bare().map(|address| SocketAddr::new(address, DNS_PORT)));
+    let with_port = text.parse();
+    let without_port = || text.trim_matches(['[', ']']).parse::<IpAddr>();
+    let address =
+        with_port.or_else(|_| without_port().map(|address| SocketAddr::new(address, DNS_PORT)));
     address.map_err(|_| "not an IP address".to_owned())
 }
 
 /// Runs all checks and prints the findings, worst first.
 ///
 /// # Errors
-/// `Findings` where an error is among them.
+/// `FailureKind::Findings` if at least one finding is an error.
 pub async fn run(global: &Global, check: Check) -> Result<(), Failure> {
     if check.page {
         output::text(format_args!("{}", page::page()));

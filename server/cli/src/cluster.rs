@@ -18,9 +18,9 @@ use raft_store::ids::ClusterId;
 use raft_store::random::SystemRandom;
 use raft_store::transport::JoinSecret;
 
-use crate::backup::stopped;
+use crate::backup::require_stopped;
 use crate::member::OnMember;
-use crate::request::{ask, own_data_directory};
+use crate::request::{ask, lock_data_directory};
 use crate::{Global, output};
 
 /// Inspect, manage and recover a cluster
@@ -90,7 +90,6 @@ pub enum Cluster {
     },
 }
 
-/// Reads a cluster's UUID.
 fn cluster(text: &str) -> Result<ClusterId, String> {
     let digits = text.replace('-', "");
     let number = u128::from_str_radix(&digits, 16);
@@ -102,10 +101,6 @@ fn cluster(text: &str) -> Result<ClusterId, String> {
         .ok_or_else(|| wrong.to_owned())
 }
 
-/// Runs the subcommand.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, command: Cluster) -> Result<(), Failure> {
     match command {
         Cluster::Status => {
@@ -191,8 +186,8 @@ fn show_talkers(global: &Global, talkers: &[Talker]) {
     }
     let row = |one: &Talker| [home_row(&one.home), vec![format!("{:.1}", one.per_second)]].concat();
     let rows: Vec<_> = talkers.iter().map(row).collect();
-    let heads = ["name", "slot", "home", "stanzas per second"];
-    output::table(&heads, &rows, "no recent traffic between members");
+    let heading = ["name", "slot", "home", "stanzas per second"];
+    output::table(&heading, &rows, "no recent traffic between members");
 }
 
 fn show_traffic(global: &Global, hosts: &[HostTraffic]) {
@@ -214,17 +209,18 @@ fn show_traffic(global: &Global, hosts: &[HostTraffic]) {
         ]
     };
     let rows: Vec<_> = hosts.iter().map(row).collect();
-    let heads = [
+    let heading = [
         "host",
         "placement",
         "stanzas per second",
         "bytes per second",
         "within the host",
     ];
-    output::table(&heads, &rows, "no recent traffic between members");
+    output::table(&heading, &rows, "no recent traffic between members");
 }
 
-/// A server that waits for a lost cluster begins the new one itself.
+/// Creates a new cluster. If the server is running and waiting for its lost cluster, it does the work. Otherwise, this process
+/// does.
 async fn recover(global: &Global, replaces: Option<ClusterId>) -> Result<(), Failure> {
     require_cluster(&global.load_without_secrets()?)?;
     let request = ClusterRecover {
@@ -264,16 +260,15 @@ fn require_cluster(config: &Config) -> Result<(), Failure> {
         .hint("set cluster.join_secret_file to the same secret as on the other machines"))
 }
 
-/// Holds the data directory, so that no server starts on it meanwhile.
+/// Checks that the server is a stopped cluster member, and locks its data directory so that it cannot start.
 async fn lock_stopped_member(global: &Global) -> Result<(Config, DataDirectory), Failure> {
     let config = global.load()?;
     require_cluster(&config)?;
-    stopped(&config, "creating a new cluster").await?;
-    let directory = own_data_directory(&config.data_directory).await?;
+    require_stopped(&config, "creating a new cluster").await?;
+    let directory = lock_data_directory(&config.data_directory).await?;
     Ok((config, directory))
 }
 
-/// Says what is to be done next, here and on the other machines.
 fn print_next_steps(global: &Global, config: &Config, recovered: &Recovered) {
     if global.json {
         return output::json(recovered);
@@ -303,7 +298,8 @@ fn print_next_steps(global: &Global, config: &Config, recovered: &Recovered) {
     ));
 }
 
-/// The leader's next step concerns only the membership, so its "nothing to do" would mislead beside a gap.
+/// Prints the gaps (pairs of members that cannot reach each other) or, if there are none, the leader's next step. That step only
+/// concerns membership, so it could say "nothing to do" despite a gap.
 fn show_next(status: &ClusterStatus) {
     let gaps = status.gaps();
     for (one, other) in &gaps {

@@ -67,10 +67,6 @@ impl From<BalancingArg> for Balancing {
     }
 }
 
-/// Runs the subcommand.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, command: Component) -> Result<(), Failure> {
     let (found, done) = match command {
         Component::List { page } => {
@@ -129,14 +125,14 @@ fn list(components: &[ComponentInfo]) {
             0 => String::new(),
             _ => format!("{} s", one.oldest_seconds),
         };
-        let made = if one.configured {
+        let defined_by = if one.configured {
             "configuration"
         } else {
             "command"
         };
         vec![
             one.component.clone(),
-            made.to_owned(),
+            defined_by.to_owned(),
             one.waiting.to_string(),
             oldest,
             connected,

@@ -45,7 +45,7 @@ const UNIT: &str = include_str!("eider.service");
 /// Runs the subcommand.
 ///
 /// # Errors
-/// Every problem of the configuration.
+/// If the subcommand needs the configuration, and it is invalid.
 pub fn run(global: &Global, command: &Config) -> Result<(), Failure> {
     match command {
         Config::Example => output::text(format_args!("{}", render::example())),

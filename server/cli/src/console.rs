@@ -60,7 +60,7 @@ pub async fn run(global: &Global, Console { scopes, hosts, url }: Console) -> Re
     Ok(())
 }
 
-/// This machine as the user's `ssh` reached it, as far as the environment shows that.
+/// Guesses from the environment which `ssh` arguments the user needs to reach this machine.
 fn ssh_destination() -> String {
     let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
     let user = variable("SUDO_USER").or_else(|| variable("USER"));

@@ -49,7 +49,7 @@ const RESTART_DELAY_MAX: Duration = Duration::from_secs(10);
 /// Runs the subcommand.
 ///
 /// # Errors
-/// What is missing on this machine.
+/// If PostgreSQL or a member cannot be started, or the directory cannot be written.
 pub async fn run(_: &Global, command: Dev) -> Result<(), Failure> {
     let Dev::Cluster {
         directory,
@@ -66,10 +66,10 @@ pub async fn run(_: &Global, command: Dev) -> Result<(), Failure> {
         stop.cancel();
         Ok(())
     };
-    let ended = tokio::try_join!(supervise(&files, &directory, &stop), signalled);
-    // The members need it until they have ended.
+    let outcome = tokio::try_join!(supervise(&files, &directory, &stop), signalled);
+    // The database stops last, because the members need it to shut down.
     database.stop().await;
-    ended.map(drop).map_err(|e| failure(&directory, &e))
+    outcome.map(drop).map_err(|e| failure(&directory, &e))
 }
 
 fn failure(path: &Path, error: &io::Error) -> Failure {
@@ -94,8 +94,8 @@ fn print_instructions(directory: &Path, files: &[PathBuf], port: u16) {
         files.len(),
         directory.display()
     );
-    for (place, file) in files.iter().enumerate() {
-        let port = usize::from(port) + 100 * place;
+    for (index, file) in files.iter().enumerate() {
+        let port = usize::from(port) + 100 * index;
         let _ = writeln!(
             text,
             "  clients    127.0.0.1:{port}, configured in {}",
@@ -114,7 +114,7 @@ fn print_instructions(directory: &Path, files: &[PathBuf], port: u16) {
     output::line(text);
 }
 
-/// A configuration for each member, made once.
+/// Writes a configuration file for each member, and returns the paths. The join secret of an earlier run is reused.
 fn configure(
     directory: &Path,
     database: &Database,
@@ -126,8 +126,8 @@ fn configure(
         let text = JoinSecret::mint(&SystemRandom).text();
         fs::write(&secret, text).map_err(|e| failure(&secret, &e))?;
     }
-    let write = |place: u16| {
-        let file = directory.join(format!("member-{}.toml", place + 1));
+    let write = |index: u16| {
+        let file = directory.join(format!("member-{}.toml", index + 1));
         let text = format!(
             "data_directory = {data:?}\n\n[[hosts]]\nname = \"localhost\"\nregistration = true\n\n\
              [[listeners.c2s]]\naddress = \"127.0.0.1\"\nport = {clients}\n\n\
@@ -136,12 +136,12 @@ fn configure(
              [storage]\nengine = \"postgres\"\ndsn = {dsn:?}\n\n\
              [uploads]\ndirectory = {files:?}\n\n\
              [cluster]\njoin_secret_file = {secret:?}\naddress = \"127.0.0.1\"\nport = {port}\n",
-            data = directory.join(format!("member-{}", place + 1)),
-            clients = port + 100 * place,
-            web = port + 100 * place + WEB_PORT_OFFSET,
+            data = directory.join(format!("member-{}", index + 1)),
+            clients = port + 100 * index,
+            web = port + 100 * index + WEB_PORT_OFFSET,
             dsn = database.dsn(),
             files = directory.join("uploads"),
-            port = port + 100 * place + CLUSTER_PORT_OFFSET,
+            port = port + 100 * index + CLUSTER_PORT_OFFSET,
         );
         fs::write(&file, text).map_err(|e| failure(&file, &e))?;
         Ok(file)
@@ -149,7 +149,7 @@ fn configure(
     (0..members).map(write).collect()
 }
 
-/// Keeps every member running until all are to stop.
+/// Starts the members and restarts any that exit, until `stop` is cancelled.
 async fn supervise(
     files: &[PathBuf],
     directory: &Path,
@@ -160,8 +160,8 @@ async fn supervise(
         loop {
             let began = Instant::now();
             let mut member = start(file, directory)?;
-            let ended = tokio::select! {
-                ended = member.wait() => ended?,
+            let outcome = tokio::select! {
+                outcome = member.wait() => outcome?,
                 () = stop.cancelled() => return terminate(member).await,
             };
             if stop.is_cancelled() {
@@ -169,11 +169,11 @@ async fn supervise(
             }
             let log = file.with_extension("log");
             output::line(format_args!(
-                "the member of {} exited ({ended}) and will be restarted; see {}",
+                "the member of {} exited ({outcome}) and will be restarted; see {}",
                 file.display(),
                 log.display()
             ));
-            // One that cannot start is not tried all the time.
+            // Back off if the member keeps exiting soon after it starts.
             pause = if began.elapsed() > RESTART_DELAY_MAX {
                 RESTART_DELAY
             } else {
@@ -191,7 +191,7 @@ async fn supervise(
 async fn terminate(mut member: Child) -> io::Result<()> {
     let id = member.id().and_then(|id| Pid::from_raw(id.cast_signed()));
     if let Some(id) = id {
-        // It may have ended by the same Ctrl-C.
+        // The process may have exited already.
         let _ = kill_process(id, Signal::TERM);
     }
     let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, member.wait()).await;
@@ -209,29 +209,29 @@ fn start(file: &Path, directory: &Path) -> io::Result<Child> {
         .current_dir(directory)
         .stdout(log.try_clone()?)
         .stderr(log)
-        // Ctrl-C reaches this process alone, which tells them in order.
+        // A separate process group keeps Ctrl-C from reaching the member. The supervisor stops it instead.
         .process_group(0)
         .kill_on_drop(true)
         .spawn()
 }
 
-/// A PostgreSQL that only this machine's processes reach, by a socket in its directory.
+/// A PostgreSQL server that listens only on a Unix socket in its directory.
 struct Database {
     directory: PathBuf,
     programs: PathBuf,
-    /// As whom it runs: it refuses to be root.
+    /// The user and group ids to run PostgreSQL with. Set if this process is root, because PostgreSQL refuses to run as root.
     user: Option<(u32, u32)>,
 }
 
 impl Database {
-    async fn start(top: &Path) -> Result<Database, Failure> {
-        let directory = top.join("postgres");
+    async fn start(parent: &Path) -> Result<Database, Failure> {
+        let directory = parent.join("postgres");
         fs::create_dir_all(&directory).map_err(|e| failure(&directory, &e))?;
-        let user = rustix::process::geteuid().is_root().then(unprivileged);
+        let user = rustix::process::geteuid().is_root().then(unprivileged_ids);
         if let Some((user, group)) = user {
-            // It has to get there, and finds nothing else that is open to it.
+            // PostgreSQL's user must be able to traverse the parent directory. The other files in it stay private.
             let passable = fs::Permissions::from_mode(0o711);
-            fs::set_permissions(top, passable).map_err(|e| failure(top, &e))?;
+            fs::set_permissions(parent, passable).map_err(|e| failure(parent, &e))?;
             chown(&directory, Some(user), Some(group)).map_err(|e| failure(&directory, &e))?;
         }
         let programs = programs().ok_or_else(|| {
@@ -296,13 +296,13 @@ impl Database {
         if let Some((user, group)) = self.user {
             command.uid(user).gid(group);
         }
-        // It outlives the command, so that nothing of it may hold this one's output open.
+        // The output goes to a file, because the database server outlives `pg_ctl` and would keep an inherited pipe open.
         let output = self.directory.join("commands.log");
         let log = File::options().create(true).append(true).open(&output);
         let log = log.map_err(|e| failure(&output, &e))?;
         let copy = log.try_clone().map_err(|e| failure(&output, &e))?;
-        let ended = command.stdout(copy).stderr(log).status().await;
-        match ended.as_ref().map(ExitStatus::success) {
+        let outcome = command.stdout(copy).stderr(log).status().await;
+        match outcome.as_ref().map(ExitStatus::success) {
             Ok(true) => Ok(()),
             _ => Err(Failure::new(
                 FailureKind::Database,
@@ -323,7 +323,7 @@ impl Database {
     }
 }
 
-/// Where PostgreSQL's programs are: on the search path, or where Debian keeps them.
+/// Finds the directory of PostgreSQL's binaries, on `PATH` or in Debian's location.
 fn programs() -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let on_path = std::env::split_paths(&path).find(|folder| folder.join("initdb").exists());
@@ -336,12 +336,15 @@ fn programs() -> Option<PathBuf> {
     })
 }
 
-/// The user `postgres`, or nobody.
-fn unprivileged() -> (u32, u32) {
+/// The user and group ids of `postgres`, or of `nobody` if that user does not exist.
+fn unprivileged_ids() -> (u32, u32) {
     let users = fs::read_to_string("/etc/passwd").unwrap_or_default();
-    let of = |line: &str| {
+    let parse_ids = |line: &str| {
         let mut fields = line.strip_prefix("postgres:")?.split(':').skip(1);
         Some((fields.next()?.parse().ok()?, fields.next()?.parse().ok()?))
     };
-    users.lines().find_map(of).unwrap_or((65_534, 65_534))
+    users
+        .lines()
+        .find_map(parse_ids)
+        .unwrap_or((65_534, 65_534))
 }

@@ -42,7 +42,7 @@ pub enum Federation {
 /// Runs the subcommand.
 ///
 /// # Errors
-/// Why it was not done, or that a test found something.
+/// If the request fails, or a step of `eider federation test` fails.
 pub async fn run(global: &Global, command: Federation) -> Result<(), Failure> {
     match command {
         Federation::List { page } => {
@@ -89,8 +89,8 @@ fn list(global: &Global, pairs: &[PairInfo]) {
             (None, Some(failure)) => failure.clone(),
             (None, None) => "no stream".to_owned(),
         };
-        let theirs = pair.their_proof.as_ref();
-        let theirs = theirs.map_or("no stream".to_owned(), |how| {
+        let inbound = pair.their_proof.as_ref();
+        let inbound = inbound.map_or("no stream".to_owned(), |how| {
             format!("connected, verified by {how}")
         });
         let oldest = match pair.waiting {
@@ -98,7 +98,7 @@ fn list(global: &Global, pairs: &[PairInfo]) {
             _ => format!("{} s", pair.oldest_seconds),
         };
         let (to, from) = (pair.to.clone(), pair.from.clone());
-        vec![to, from, pair.waiting.to_string(), oldest, theirs, how]
+        vec![to, from, pair.waiting.to_string(), oldest, inbound, how]
     };
     let rows: Vec<_> = pairs.iter().map(row).collect();
     let head = [

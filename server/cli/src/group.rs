@@ -68,10 +68,6 @@ pub enum Group {
     },
 }
 
-/// Runs the subcommand.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, command: Group) -> Result<(), Failure> {
     match command {
         Group::List { host, after, limit } => {

@@ -43,13 +43,13 @@ pub struct Add {
     jid: Option<String>,
     /// The events, separated by commas: message, offline_message, room_message, presence, login, logout, account, report, alert,
     /// transfer
-    #[arg(long, value_delimiter = ',', value_parser = word::<HookEventKind>)]
+    #[arg(long, value_delimiter = ',', value_parser = parse_choice::<HookEventKind>)]
     events: Vec<HookEventKind>,
     /// The actions to allow or refuse, separated by commas: message, registration, room_join, transfer
-    #[arg(long, value_delimiter = ',', value_parser = word::<HookFilter>, requires = "on_failure")]
+    #[arg(long, value_delimiter = ',', value_parser = parse_choice::<HookFilter>, requires = "on_failure")]
     filters: Vec<HookFilter>,
     /// What happens if a filter does not answer: allow or refuse
-    #[arg(long, value_parser = word::<HookFallback>)]
+    #[arg(long, value_parser = parse_choice::<HookFallback>)]
     on_failure: Option<HookFallback>,
     /// Limit it to the events of this host
     #[arg(long)]
@@ -70,20 +70,16 @@ pub struct Named {
 }
 
 /// Parses a word as the configuration file does.
-fn word<T: DeserializeOwned>(text: &str) -> Result<T, serde_json::Error> {
+fn parse_choice<T: DeserializeOwned>(text: &str) -> Result<T, serde_json::Error> {
     serde_json::from_value(text.into())
 }
 
-/// Runs the subcommand.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, command: Hook) -> Result<(), Failure> {
     match command {
         Hook::List { host, page } => {
             let (after, limit) = page.request();
             let all = ask(global, HookList { host, after, limit }).await?;
-            let all = page.cut(all, "hooks", |one| &one.name);
+            let all = page.cut(all, "hooks", |hook| &hook.name);
             if global.json {
                 all.iter().for_each(output::json);
             } else {
@@ -138,22 +134,22 @@ async fn add(global: &Global, new: Add) -> Result<(), Failure> {
 }
 
 fn list(hooks: &[HookInfo]) {
-    let row = |one: &HookInfo| {
-        let events = one.events.iter().map(ToString::to_string);
-        let filters = one.filters.iter().map(|filter| format!("filter.{filter}"));
-        let error = one.last_error_at.as_ref().zip(one.last_error.as_ref());
+    let row = |hook: &HookInfo| {
+        let events = hook.events.iter().map(ToString::to_string);
+        let filters = hook.filters.iter().map(|filter| format!("filter.{filter}"));
+        let error = hook.last_error_at.as_ref().zip(hook.last_error.as_ref());
         vec![
-            one.name.clone(),
-            one.target.clone(),
-            if one.hosts.is_empty() {
+            hook.name.clone(),
+            hook.target.clone(),
+            if hook.hosts.is_empty() {
                 "all".to_owned()
             } else {
-                one.hosts.join(",")
+                hook.hosts.join(",")
             },
             events.chain(filters).collect::<Vec<_>>().join(","),
-            one.pending
+            hook.pending
                 .map_or("unknown".to_owned(), |pending| pending.to_string()),
-            if one.failing { "failing" } else { "ok" }.to_owned(),
+            if hook.failing { "failing" } else { "ok" }.to_owned(),
             error
                 .map(|(at, error)| format!("{at} {error}"))
                 .unwrap_or_default(),

@@ -76,10 +76,6 @@ fn by_key(options: Vec<(String, String)>) -> HostOptions {
         .collect()
 }
 
-/// Runs the subcommand.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, command: Host) -> Result<(), Failure> {
     let (changed, done) = match command {
         Host::List => {

@@ -74,7 +74,7 @@ impl Import {
 /// Runs the command.
 ///
 /// # Errors
-/// Why the import stopped, or `Findings` if it skipped something.
+/// If the import stops early. `FailureKind::Findings` if it finished but skipped records.
 pub async fn run(global: &Global, import: Import) -> Result<(), Failure> {
     // The old server or Eider may be serving users on this machine. If the system refuses, the import still works.
     let _ = rustix::process::nice(NICENESS);
@@ -95,7 +95,7 @@ pub async fn run(global: &Global, import: Import) -> Result<(), Failure> {
     report::finish(global, &staging, import.dry_run, &removals?)
 }
 
-/// A container may have no writable directory but its volume.
+/// Chooses a directory for temporary files. The last resort is the data directory, which may be a container's only writable one.
 fn temporary_directory(config: &Config) -> PathBuf {
     if let Some(named) = std::env::var_os("TMPDIR").filter(|named| !named.is_empty()) {
         return named.into();
@@ -105,7 +105,7 @@ fn temporary_directory(config: &Config) -> PathBuf {
     writable.unwrap_or(&config.data_directory).to_owned()
 }
 
-/// Reads all paths.
+/// Reads the old server's data from all paths into the staging area, a temporary store on disk.
 fn read(global: &Global, config: &Config, import: &Import) -> Result<Staging, Failure> {
     let sources: Result<Vec<_>, _> = import.path.iter().map(|path| recognise(path)).collect();
     let mut staging = Staging::new(import.host.as_deref())?;

@@ -19,7 +19,7 @@ use serde::Serialize;
 
 use self::answers::Answers;
 pub use self::answers::Init;
-use crate::backup::stopped;
+use crate::backup::require_stopped;
 use crate::locate::SYSTEM_FILE;
 use crate::{Global, output};
 
@@ -45,26 +45,23 @@ struct Outcome {
     web_client: Option<String>,
 }
 
-/// Runs the command. The configuration gets its name last, so that the command can be repeated after any failure.
-///
-/// # Errors
-/// Why it was not done.
+/// Runs the command. The configuration file is renamed into place last, so that the command can be repeated after any failure.
 pub async fn run(global: &Global, init: Init) -> Result<(), Failure> {
     let path = destination(global)?;
     let is_system = path == Path::new(SYSTEM_FILE);
-    let kept = settings::kept(&path, init.force)?;
+    let preserved = settings::preserved(&path, init.force)?;
     let variable = || std::env::var_os("EIDER_DATA_DIRECTORY").map(PathBuf::from);
-    let named = global.data_directory.clone().or_else(variable);
-    let named = named.as_deref().map(absolute).transpose()?;
+    let given_path = global.data_directory.clone().or_else(variable);
+    let given_path = given_path.as_deref().map(absolute).transpose()?;
     let answers = Answers::ask(&init)?;
-    let text = settings::render(&answers, kept, (named, is_system), &global.set)?;
+    let text = settings::render(&answers, preserved, (given_path, is_system), &global.set)?;
     let config = load::from_text(&path, &text).map_err(|e| {
         Failure::new(
             FailureKind::Configuration,
             format!("the new configuration would be invalid: {e}"),
         )
     })?;
-    stopped(&config, "setting it up again").await?;
+    require_stopped(&config, "setting it up again").await?;
     let owner = data_owner(&config.data_directory, is_system)?;
     let password = init.password.read(&answers.admin)?;
     let draft = path.with_extension("toml.new");
@@ -92,7 +89,7 @@ pub async fn run(global: &Global, init: Init) -> Result<(), Failure> {
 fn destination(global: &Global) -> Result<PathBuf, Failure> {
     let system = Path::new(SYSTEM_FILE);
     absolute(match &global.config {
-        Some(named) => named,
+        Some(given_path) => given_path,
         None if system.parent().is_some_and(Path::is_dir) => system,
         None => Path::new("eider.toml"),
     })
@@ -145,7 +142,7 @@ fn find_user(passwd: &str, name: &str) -> Option<Owner> {
     ids.next()?.zip(ids.next()?)
 }
 
-/// The server's user may read the file, but not change it.
+/// Writes the configuration file so that the server's user can read it, but not change it.
 fn write(path: &Path, text: &str, owner: Option<Owner>) -> io::Result<()> {
     let _ = std::fs::remove_file(path);
     let mut file = File::create_new(path)?;
@@ -164,7 +161,7 @@ fn add_account(
     password: &str,
     owner: Option<Owner>,
 ) -> Result<bool, Failure> {
-    // Unlike its path, this link works for a user who may not enter the binary's directory.
+    // Unlike the binary's real path, this link works for a user who may not enter the binary's directory.
     let mut command = Command::new("/proc/self/exe");
     command.arg("--config").arg(config);
     command.args(["--json", "user", "add", "--", account]);
@@ -191,8 +188,8 @@ fn add_account(
     if output.status.success() {
         return Ok(true);
     }
-    let said: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
-    match serde_json::from_value::<Failure>(said["failure"].clone()) {
+    let reply: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+    match serde_json::from_value::<Failure>(reply["failure"].clone()) {
         Ok(failure) if failure.kind == FailureKind::Exists => Ok(false),
         Ok(failure) => Err(failure),
         Err(_) => Err(failed(&output.status)),

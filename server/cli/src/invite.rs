@@ -37,7 +37,7 @@ struct New {
     #[arg(long, value_name = "ACCOUNT")]
     from: Option<String>,
     /// How long the link is valid, for example 2h or 30d; the default is `invitations.valid_hours`
-    #[arg(long, value_name = "DURATION", value_parser = crate::span)]
+    #[arg(long, value_name = "DURATION", value_parser = crate::parse_duration)]
     valid_for: Option<Duration>,
 }
 

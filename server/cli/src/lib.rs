@@ -108,18 +108,12 @@ impl Global {
         Sources::of_process(self.config.clone(), overrides)
     }
 
-    /// The configuration.
-    ///
-    /// # Errors
-    /// Every problem of it.
+    /// Loads the configuration, including its secrets.
     pub fn load(&self) -> Result<Config, Failure> {
         self.read(&self.sources())
     }
 
     /// The configuration without fetching externally stored secrets. A command that only talks to the server needs none.
-    ///
-    /// # Errors
-    /// Every problem of it.
     pub(crate) fn load_without_secrets(&self) -> Result<Config, Failure> {
         self.read(&Sources {
             secrets: Secrets::Local,
@@ -127,10 +121,7 @@ impl Global {
         })
     }
 
-    /// The configuration without reading any secret, so that it can be checked where the secrets are not.
-    ///
-    /// # Errors
-    /// Every problem of it.
+    /// Loads the configuration without reading any secret, so that it can be checked on a machine that lacks them.
     pub(crate) fn load_without_files(&self) -> Result<Config, Failure> {
         self.read(&Sources {
             secrets: Secrets::None,
@@ -152,7 +143,7 @@ impl Global {
         })
     }
 
-    /// How this program is called, with the options that find the same server again.
+    /// The start of a command line for hints: the binary's name, and the options that select the same server.
     pub fn program(&self) -> String {
         let mut text = std::env::args()
             .next()
@@ -199,21 +190,21 @@ fn key_value(text: &str) -> Result<(String, String), String> {
 ///
 /// # Errors
 /// A message for the user if the text is not a duration.
-pub fn span(text: &str) -> Result<std::time::Duration, String> {
-    let wrong = || format!("\"{text}\" is not a duration such as 30s, 10m, 2h or 7d");
-    let unit = text.chars().last().ok_or_else(wrong)?;
+pub fn parse_duration(text: &str) -> Result<std::time::Duration, String> {
+    let invalid = || format!("\"{text}\" is not a duration such as 30s, 10m, 2h or 7d");
+    let unit = text.chars().last().ok_or_else(invalid)?;
     let seconds: u64 = match unit {
         's' => 1,
         'm' => 60,
         'h' => 3_600,
         'd' => 86_400,
-        _ => return Err(wrong()),
+        _ => return Err(invalid()),
     };
-    let number: u64 = text[..text.len() - 1].parse().map_err(|_| wrong())?;
+    let number: u64 = text[..text.len() - 1].parse().map_err(|_| invalid())?;
     let seconds = number
         .checked_mul(seconds)
         .filter(|s| *s > 0)
-        .ok_or_else(wrong)?;
+        .ok_or_else(invalid)?;
     Ok(std::time::Duration::from_secs(seconds))
 }
 
@@ -222,16 +213,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_are_read() {
-        assert_eq!(span("10m").unwrap().as_secs(), 600);
-        assert_eq!(span("2h").unwrap().as_secs(), 7_200);
-        for wrong in ["", "m", "10", "-1s", "0s", "10ä", "99999999999999999999h"] {
-            assert!(span(wrong).is_err(), "{wrong}");
+    fn durations_are_parsed() {
+        assert_eq!(parse_duration("10m").unwrap().as_secs(), 600);
+        assert_eq!(parse_duration("2h").unwrap().as_secs(), 7_200);
+        for invalid in ["", "m", "10", "-1s", "0s", "10ä", "99999999999999999999h"] {
+            assert!(parse_duration(invalid).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn keys_and_values_are_parted() {
+    fn an_override_is_split_at_the_first_equals_sign() {
         let pair = key_value("storage.dsn=postgres://a?b=c").unwrap();
         assert_eq!(
             pair,

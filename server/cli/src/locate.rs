@@ -10,7 +10,7 @@ use crate::{Global, output};
 /// The configuration file of an installed server.
 pub(crate) const SYSTEM_FILE: &str = "/etc/eider/eider.toml";
 
-/// A configuration file that nobody named.
+/// A configuration file that was found in a default location.
 #[derive(Debug, PartialEq, Eq)]
 enum Found {
     /// There is no default data directory, so the file is used.
@@ -41,7 +41,7 @@ fn find(directory: &Path, system_file: &Path) -> Option<Found> {
     let file = if local.is_file() {
         local
     } else if system_file.try_exists().unwrap_or(true) {
-        // Also if its directory is closed to this user: reading it then fails with the reason.
+        // If this user cannot enter the directory, assume that the file exists. Reading it then reports the permission error.
         system_file.to_owned()
     } else {
         return None;
@@ -78,7 +78,8 @@ pub async fn require_database(config: &Config) -> Result<(), Failure> {
     Err(Failure::new(FailureKind::NotFound, what).hint(hint))
 }
 
-/// For commands that create a missing database: says so, with the settings that may have been meant to select another.
+/// Prints a note if the command is about to create a database. Also warns about ignored settings, which may have been meant to
+/// select an existing database.
 ///
 /// # Errors
 /// If it is unknown whether the database exists.

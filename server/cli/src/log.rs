@@ -9,7 +9,7 @@ use eider_config::Level;
 
 use crate::member::OnMember;
 use crate::request::ask;
-use crate::{Global, output, span};
+use crate::{Global, output, parse_duration};
 
 /// Arguments of `eider log`.
 #[derive(Debug, Clone, Args)]
@@ -19,7 +19,7 @@ pub struct Log {
     /// Change only this module, for example `eider::stream`
     module: Option<String>,
     /// Undo the change after this time, for example 30s, 10m or 2h; by default it lasts until the next restart
-    #[arg(long = "for", value_name = "TIME", value_parser = span)]
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_duration)]
     lasting: Option<Duration>,
     #[command(flatten)]
     member: OnMember,
@@ -51,7 +51,7 @@ impl From<LevelWord> for Level {
 /// Runs the subcommand.
 ///
 /// # Errors
-/// Where no server runs.
+/// If the server is not running.
 pub async fn run(global: &Global, log: Log) -> Result<(), Failure> {
     let member = log.member.id(global).await?;
     let levels: Levels = match log.level {

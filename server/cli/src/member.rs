@@ -16,7 +16,8 @@ pub struct OnMember {
 }
 
 impl OnMember {
-    /// The member's id. An older server would ignore it and run the command itself, so the server is queried first.
+    /// The id given with `--member`. Fails if the server does not support the option, because an older server would ignore it and
+    /// run the command on itself.
     pub(crate) async fn id(self, global: &Global) -> Result<Option<String>, Failure> {
         if self.member.is_some()
             && let Ok(status) = ask(global, ServerStatus { member: None }).await

@@ -11,7 +11,7 @@ use eider_base::metrics::charts::Unit;
 use eider_storage::Timestamp;
 
 use crate::request::ask;
-use crate::{Global, output, span};
+use crate::{Global, output, parse_duration};
 
 /// Show metrics and their history
 #[derive(Debug, Subcommand)]
@@ -26,7 +26,7 @@ pub enum Metric {
         /// The chart whose values to list, for example sessions
         chart: Option<String>,
         /// How far to go back, for example 15m, 24h or 30d
-        #[arg(long, value_name = "DURATION", value_parser = span, default_value = "1h")]
+        #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "1h")]
         last: Duration,
         /// Show only this member instead of all members combined
         #[arg(long)]
@@ -65,7 +65,7 @@ pub async fn run(global: &Global, command: Metric) -> Result<(), Failure> {
             }
             match history.charts.first() {
                 _ if global.json => output::json(&history),
-                Some(chart) if !is_summary => steps(&history, chart),
+                Some(chart) if !is_summary => print_steps(&history, chart),
                 _ => summary(&history),
             }
         }
@@ -75,7 +75,7 @@ pub async fn run(global: &Global, command: Metric) -> Result<(), Failure> {
 
 fn list(members: &[MemberValues]) {
     // A single server has no id to show.
-    let skipped = usize::from(members.iter().all(|one| one.member.is_none()));
+    let first_column = usize::from(members.iter().all(|one| one.member.is_none()));
     let mut rows = Vec::new();
     for one in members {
         for metric in &one.values {
@@ -89,11 +89,11 @@ fn list(members: &[MemberValues]) {
                 labels.collect::<Vec<_>>().join(" "),
                 metric.value.to_string(),
             ];
-            rows.push(row[skipped..].to_vec());
+            rows.push(row[first_column..].to_vec());
         }
     }
     output::table(
-        &["member", "metric", "labels", "value"][skipped..],
+        &["member", "metric", "labels", "value"][first_column..],
         &rows,
         "no values",
     );
@@ -121,8 +121,8 @@ fn summary(history: &History) {
     output::table(&heading, &rows, "no charts");
 }
 
-/// Lists the steps that have a value.
-fn steps(history: &History, chart: &ChartHistory) {
+/// Prints one row for each time step of the chart that has a value.
+fn print_steps(history: &History, chart: &ChartHistory) {
     let mut heading = vec!["time"];
     heading.extend(chart.series.iter().map(|series| series.key.as_str()));
     let mut rows = Vec::new();

@@ -45,12 +45,12 @@ pub(crate) fn is_unsafe(c: char) -> bool {
     c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// Escapes the unsafe characters other than `kept`. It uses the notation of JSON, so a line of JSON keeps its value.
-fn escaped(text: &str, kept: &[char]) -> String {
+/// Escapes the unsafe characters other than `allowed`. It uses the notation of JSON, so a line of JSON keeps its value.
+fn escaped(text: &str, allowed: &[char]) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
         match c {
-            _ if !is_unsafe(c) || kept.contains(&c) => out.push(c),
+            _ if !is_unsafe(c) || allowed.contains(&c) => out.push(c),
             '\n' => out.push_str("\\n"),
             _ => out.push_str(&format!("\\u{:04x}", u32::from(c))),
         }
@@ -103,10 +103,10 @@ pub(crate) fn remark(global: &Global, remark: impl Display) {
     }
 }
 
-/// Prints rows under a heading, columns aligned; nothing but a remark where there are none.
-pub fn table(heading: &[&str], rows: &[Vec<String>], none: &str) {
+/// Prints a table with aligned columns, or the text `if_empty` if there are no rows.
+pub fn table(heading: &[&str], rows: &[Vec<String>], if_empty: &str) {
     if rows.is_empty() {
-        return line(none);
+        return line(if_empty);
     }
     text(table_text(heading, rows));
 }
@@ -136,7 +136,7 @@ fn table_text(heading: &[&str], rows: &[Vec<String>]) -> String {
     text
 }
 
-/// Bytes for people: `12.3 MiB`.
+/// Formats a size, for example as `12.3 MiB`.
 pub fn bytes(bytes: u64) -> String {
     let units = ["B", "KiB", "MiB", "GiB", "TiB"];
     let mut value = bytes as f64;
@@ -152,7 +152,7 @@ pub fn bytes(bytes: u64) -> String {
     }
 }
 
-/// Seconds for people: `3d 4h`, `5m 10s`.
+/// Formats a duration, for example as `3d 4h` or `5m 10s`.
 pub fn seconds(seconds: u64) -> String {
     let (days, hours) = (seconds / 86_400, seconds / 3_600 % 24);
     let (minutes, rest) = (seconds / 60 % 60, seconds % 60);
@@ -164,10 +164,11 @@ pub fn seconds(seconds: u64) -> String {
     }
 }
 
-/// Time between two lines of progress where there is no terminal.
+/// The time between two progress lines if standard error is not a terminal.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Progress of long work: a line that changes on a terminal, now and then a line else; none with --json.
+/// Shows the progress of work of unknown size. On a terminal, one line is updated in place. Otherwise, a line is printed every
+/// few seconds. With `--json`, nothing is printed.
 pub struct Progress {
     silent: bool,
     terminal: bool,
@@ -176,7 +177,6 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Nothing shown yet.
     pub fn new(global: &Global) -> Self {
         let terminal = std::io::stderr().is_terminal();
         Self {
@@ -187,7 +187,7 @@ impl Progress {
         }
     }
 
-    /// Shows how far a step is.
+    /// Shows that the step `what` has processed `done` items.
     pub fn show(&mut self, what: &str, done: u64) {
         let last = self.last_update.unwrap_or(self.began);
         if self.silent || !self.terminal && last.elapsed() < PROGRESS_INTERVAL {
@@ -195,7 +195,7 @@ impl Progress {
         }
         self.last_update = Some(Instant::now());
         let mut out = std::io::stderr();
-        // Progress that cannot be shown is no reason to stop.
+        // A failure to print progress must not stop the work.
         let _ = if self.terminal {
             write!(out, "\r\x1b[K{what}: {done}")
         } else {
@@ -203,7 +203,7 @@ impl Progress {
         };
     }
 
-    /// Clears the changing line.
+    /// Clears the progress line from the terminal.
     pub fn end(&self) {
         if self.terminal && self.last_update.is_some() {
             let _ = write!(io::stderr(), "\r\x1b[K");
@@ -216,7 +216,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn figures_are_for_people() {
+    fn sizes_and_durations_are_formatted_with_units() {
         assert_eq!(bytes(12), "12 B");
         assert_eq!(bytes(12_900_000), "12.3 MiB");
         assert_eq!(seconds(59), "59s");

@@ -16,7 +16,7 @@ pub struct Page {
 }
 
 impl Page {
-    /// The values of `after` and `limit` for the request. One more entry shows whether the list is complete.
+    /// The `after` and `limit` to send. The limit is raised by one, to find out whether the list continues.
     pub(crate) fn request(&self) -> (Option<String>, Option<u32>) {
         let limit = self.limit.map(|limit| limit.saturating_add(1));
         (self.after.clone(), limit)
@@ -26,7 +26,7 @@ impl Page {
     pub(crate) fn cut<T>(&self, mut found: Vec<T>, noun: &str, key: impl Fn(&T) -> &str) -> Vec<T> {
         if let Some(limit) = self.limit.filter(|limit| found.len() > *limit as usize) {
             found.truncate(limit as usize);
-            // An older server sends no keys, and others come from users.
+            // The key is empty if the server is an older version. It is quoted, because it can contain a user's text.
             let last = found.last().map(key).filter(|key| !key.is_empty());
             let next = last.map(|key| format!(", or continue with --after {key:?}"));
             output::warn(format_args!(

@@ -24,7 +24,7 @@ impl PasswordSource {
     /// Gets the password.
     ///
     /// # Errors
-    /// Where none can be read, or two typed ones differ.
+    /// If the password cannot be read, is empty or too long, or is repeated incorrectly at the prompt.
     pub fn read(&self, account: &str) -> Result<Password, Failure> {
         let text = match &self.password_file {
             Some(path) if path == Path::new("-") => first_line(std::io::stdin())?,

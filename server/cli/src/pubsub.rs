@@ -55,10 +55,6 @@ pub enum Pubsub {
     },
 }
 
-/// Runs the subcommand.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, command: Pubsub) -> Result<(), Failure> {
     match command {
         Pubsub::List { host, after, limit } => {
@@ -108,8 +104,14 @@ fn list(global: &Global, nodes: &[NodeInfo]) {
     }
     let row = |node: &NodeInfo| {
         let (service, name) = (node.service.clone(), node.node.clone());
-        let (title, made) = (node.title.clone(), node.created.clone());
-        vec![service, name, title, made, node.subscriptions.to_string()]
+        let (title, created) = (node.title.clone(), node.created.clone());
+        vec![
+            service,
+            name,
+            title,
+            created,
+            node.subscriptions.to_string(),
+        ]
     };
     let rows: Vec<_> = nodes.iter().map(row).collect();
     let head = ["service", "node", "title", "created", "subscriptions"];

@@ -38,7 +38,7 @@ pub fn local_only() -> Failure {
 /// Refuses options that do not fit together. Clap cannot do that for options that may stand before or after the subcommand.
 ///
 /// # Errors
-/// `Usage`, with the option.
+/// `FailureKind::Usage`, with a message that names the offending option.
 pub fn check_options(global: &Global, is_local: bool) -> Result<(), Failure> {
     let remote = &global.remote;
     if !remote.is_set() {
@@ -82,9 +82,6 @@ impl Remote {
     }
 
     /// Runs the request with the same replies and result as the control socket.
-    ///
-    /// # Errors
-    /// Why it was not done.
     pub async fn ask(
         &self,
         request: &Request,
@@ -118,7 +115,8 @@ impl Remote {
     }
 }
 
-/// Collects pages up to the command's own limit, which can be above the API's. Also returns the silent members.
+/// Fetches pages until the command's limit is reached, which can exceed the API's page size. Returns the rows, and the cluster
+/// members that did not answer.
 async fn list(
     connection: &Connection,
     endpoint: &Endpoint,
@@ -134,25 +132,25 @@ async fn list(
         _ => None,
     };
     let domain_of = |row: &Value| by_host.map(|fields| position(fields, row).1);
-    let most = endpoint.input["properties"]["limit"]["maximum"].as_u64();
+    let page_max = endpoint.input["properties"]["limit"]["maximum"].as_u64();
     arguments.insert(
         "limit".to_owned(),
-        limit.clamp(1, most.unwrap_or(PAGE_MAX)).into(),
+        limit.clamp(1, page_max.unwrap_or(PAGE_MAX)).into(),
     );
     let (mut rows, mut silent, mut counts) = (Vec::new(), Vec::new(), HashMap::new());
     let mut page = connection.call(endpoint, &arguments).await?;
     loop {
         silent.append(&mut page.silent_members);
-        let mut full = None;
+        let mut limit_reached = None;
         for row in page.result.as_array().into_iter().flatten() {
             let count = counts.entry(domain_of(row)).or_insert(0_u64);
             *count += 1;
             if *count <= limit {
                 rows.push(row.clone());
             }
-            full = (*count >= limit).then(|| domain_of(row));
+            limit_reached = (*count >= limit).then(|| domain_of(row));
         }
-        page = match (page.next, full) {
+        page = match (page.next, limit_reached) {
             (None, _) | (_, Some(None)) => break,
             (Some(next), None) => connection.get(&next).await?,
             (Some(_), Some(Some(domain))) => {
@@ -167,7 +165,7 @@ async fn list(
     Ok((rows.into(), silent))
 }
 
-/// Passes on the events of a stream, and starts it again whenever its time is up.
+/// Passes the events of a streaming operation to `on_reply`. Reopens the stream whenever it reaches the API's time limit.
 async fn follow(
     connection: &Connection,
     endpoint: &Endpoint,

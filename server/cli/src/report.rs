@@ -53,10 +53,6 @@ pub struct Selected {
     host: Option<String>,
 }
 
-/// Runs the subcommand.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, command: Report) -> Result<(), Failure> {
     match command {
         Report::List {
@@ -104,7 +100,7 @@ pub async fn run(global: &Global, command: Report) -> Result<(), Failure> {
 }
 
 /// A user's text on one line, without characters that control the terminal.
-fn plain(text: &str) -> String {
+fn printable(text: &str) -> String {
     text.replace(char::is_control, " ")
 }
 
@@ -127,9 +123,9 @@ fn list(global: &Global, reports: &[ReportInfo]) {
             report.at.clone(),
             report.reporter.clone(),
             report.reported.clone(),
-            plain(&report.reason),
+            printable(&report.reason),
             report.messages.len().to_string(),
-            plain(&report.text),
+            printable(&report.text),
         ]
     };
     let rows: Vec<_> = reports.iter().map(row).collect();
@@ -159,15 +155,15 @@ fn show(global: &Global, details: &ReportDetails) {
         ("state", state(report)),
         ("forwarding", consent),
     ] {
-        output::line(format_args!("{name:<12}{}", plain(value)));
+        output::line(format_args!("{name:<12}{}", printable(value)));
     }
     let mut rows = Vec::new();
     for one in &details.messages {
         let body = one.body.as_deref().unwrap_or("(no text)");
         rows.push(vec![
             one.at.clone().unwrap_or_default(),
-            plain(&one.from),
-            plain(body),
+            printable(&one.from),
+            printable(body),
         ]);
     }
     output::line("");

@@ -29,9 +29,6 @@ use crate::{Global, output};
 const RUN_AS_SERVER_USER: &str = "run this command as the server's user: sudo -u eider …";
 
 /// Sends the request and returns the typed result.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn ask<O: Operation>(global: &Global, operation: O) -> Result<O::Output, Failure> {
     parse_reply(ask_untyped(global, Request::new(operation)).await?)
 }
@@ -61,10 +58,7 @@ pub(crate) fn ask_untyped(
     })
 }
 
-/// Sends the request, hands over every reply but the last, and gives the last.
-///
-/// # Errors
-/// Why it was not done.
+/// Sends the request and returns its result. `on_reply` gets the progress reports and events that precede the result.
 pub async fn ask_with(
     global: &Global,
     request: Request,
@@ -126,8 +120,8 @@ pub(crate) async fn ask_running(
     }
 }
 
-/// systemd hides a service's credentials from its `ExecReload` command, to which the configuration then looks incomplete. So a
-/// reload leaves the validation to the server.
+/// The path of the control socket. For a reload, an invalid configuration is left for the server to report: systemd hides a
+/// service's credentials from its `ExecReload` command, so a valid configuration can look incomplete here.
 fn find_socket(global: &Global, request: &Request) -> Result<PathBuf, Failure> {
     match global.load_without_secrets() {
         Ok(config) => Ok(config.control_socket()),
@@ -147,7 +141,7 @@ pub(crate) struct Offline {
 }
 
 impl Offline {
-    /// Opens the database for requests with these needs.
+    /// Locks the data directory and opens the database. `changes` is true if the requests will write to it.
     pub(crate) async fn open(
         global: &Global,
         needs: Needs,
@@ -161,7 +155,7 @@ impl Offline {
             Needs::NewOrExistingDatabase => announce_if_new(&config).await?,
             _ => require_database(&config).await?,
         }
-        let directory = own_data_directory(&config.data_directory).await?;
+        let directory = lock_data_directory(&config.data_directory).await?;
         if changes {
             cluster_recovery::alone(&config).await?;
         }
@@ -180,7 +174,7 @@ impl Offline {
         })
     }
 
-    /// Handles the request, hands over every reply but the last, and returns the last.
+    /// Handles the request and returns its result. `on_reply` gets the progress reports and events that precede the result.
     pub(crate) async fn ask(
         &self,
         request: Request,
@@ -188,7 +182,7 @@ impl Offline {
     ) -> Result<Value, Failure> {
         let commands = &self.commands;
         let (sender, mut replies) = mpsc::channel(64);
-        // Owns the sender: it goes with the work, which ends the reading below.
+        // The future owns the sender, so the channel closes when the request is done. That ends the loop below.
         let work = async move { commands.run(Caller::CONTROL_SOCKET, request, &sender).await };
         let read = async {
             let mut last = Err(Failure::new(
@@ -214,7 +208,7 @@ impl Offline {
     }
 }
 
-/// How often and how long a command waits for another one, or for a server that is stopping.
+/// While another command or a stopping server holds the data directory's lock, it is tried again at this interval.
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 const LOCK_ATTEMPTS: u32 = 50;
 
@@ -222,10 +216,10 @@ const LOCK_ATTEMPTS: u32 = 50;
 /// would prevent the server from starting.
 ///
 /// # Errors
-/// Where it is another user's, in use, or cannot be made.
-pub async fn own_data_directory(path: &Path) -> Result<DataDirectory, Failure> {
+/// If the directory belongs to another user, is in use, or cannot be created.
+pub async fn lock_data_directory(path: &Path) -> Result<DataDirectory, Failure> {
     let user = rustix::process::geteuid();
-    // A container's volume can belong to another user and be writable for all. It is then for whoever uses it first.
+    // A container's volume can belong to another user and be writable for all. The owner of the lock file then counts instead.
     let is_shared = |meta: &Metadata| meta.mode() & 0o022 != 0 && !user.is_root();
     let owner = match path.metadata() {
         Ok(meta) if meta.uid() != user.as_raw() && is_shared(&meta) => path.join("lock").metadata(),

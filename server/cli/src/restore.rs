@@ -13,9 +13,11 @@ use eider_config::{Config, UploadPlace};
 use eider_uploads::store::Folder;
 use eider_xmpp::payload::vcard::hex;
 
-use crate::backup::{STREAM, Summary, archive, not_empty, progress_bar, rotation, stopped};
+use crate::backup::{
+    STDIO_PATH, Summary, archive, progress_bar, require_stopped, rotation, with_not_empty_hint,
+};
 use crate::locate::announce_if_new;
-use crate::request::own_data_directory;
+use crate::request::lock_data_directory;
 use crate::{Global, output};
 
 /// The arguments of `eider restore`.
@@ -33,30 +35,27 @@ pub struct Restore {
 
 /// Fills the configured database, which must be empty, and compares it with the backup. An interrupted restore continues where
 /// it stopped.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, restore: Restore) -> Result<(), Failure> {
     let mut input = Input::open(&restore.file)?;
     let config = global.load()?;
-    stopped(&config, "restoring a backup").await?;
-    let _directory = own_data_directory(&config.data_directory).await?;
+    require_stopped(&config, "restoring a backup").await?;
+    let _directory = lock_data_directory(&config.data_directory).await?;
     let database = config.storage_config();
-    // Before unpacking, which writes the uploaded files.
+    // Check the database first, because unpacking already writes the uploaded files.
     let checked = patiently(eider_storage::check_restorable(&database)).await;
-    checked.map_err(|e| not_empty(e, &config))?;
+    checked.map_err(|e| with_not_empty_hint(e, &config))?;
     if let Some(file) = &restore.erased_accounts {
         erasure::list::adopt(file, &config.data_directory)
             .map_err(|e| Failure::usage(format!("--erased-accounts {}: {e}", file.display())))?;
     }
     let parent = restore.temp_dir.as_ref().unwrap_or(&config.data_directory);
-    let scratch = Scratch::new(parent, &config);
+    let scratch = ScratchDirectory::new(parent, &config);
     let (file, uploads) = tokio::task::block_in_place(|| input.unpack(&config, &scratch))?;
     announce_if_new(&config).await?;
     let show = progress_bar(global, "Restoring");
     let restored = patiently(eider_storage::restore(&file, &database, &show)).await;
     drop(show);
-    let tables = Tables::from(restored.map_err(|e| not_empty(e, &config))?);
+    let tables = Tables::from(restored.map_err(|e| with_not_empty_hint(e, &config))?);
     Summary { tables, uploads }.print(global, "restored and verified against the backup");
     keep_erasures(global, &config).await
 }
@@ -86,18 +85,18 @@ async fn keep_erasures(global: &Global, config: &Config) -> Result<(), Failure> 
 }
 
 /// A directory that is removed when this is dropped.
-struct Scratch(PathBuf);
+struct ScratchDirectory(PathBuf);
 
-impl Scratch {
+impl ScratchDirectory {
     /// The name depends on the target, so that restores can share `parent`, and a repeated restore finds its leftovers.
-    fn new(parent: &Path, config: &Config) -> Scratch {
+    fn new(parent: &Path, config: &Config) -> ScratchDirectory {
         let target = std::path::absolute(&config.data_directory).unwrap_or_default();
         let hash = digest::digest(&digest::SHA256, target.as_os_str().as_encoded_bytes());
-        Scratch(parent.join(format!("eider-restore-{}.tmp", hex(&hash.as_ref()[..8]))))
+        ScratchDirectory(parent.join(format!("eider-restore-{}.tmp", hex(&hash.as_ref()[..8]))))
     }
 }
 
-impl Drop for Scratch {
+impl Drop for ScratchDirectory {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
     }
@@ -113,7 +112,7 @@ struct Input {
 
 impl Input {
     fn open(path: &Path) -> Result<Input, Failure> {
-        if path == Path::new(STREAM) {
+        if path == Path::new(STDIO_PATH) {
             if io::stdin().is_terminal() {
                 let what = "standard input is a terminal, not a backup";
                 let hint = "redirect it: eider restore - < FILE";
@@ -148,11 +147,11 @@ impl Input {
         })
     }
 
-    /// Restores the uploaded files, if the backup has any. Returns the file of the database's backup, and their number.
+    /// Restores the uploaded files, if the backup has any. Returns the path of the database's backup, and the number of uploads.
     fn unpack(
         &mut self,
         config: &Config,
-        scratch: &Scratch,
+        scratch: &ScratchDirectory,
     ) -> Result<(PathBuf, Option<u64>), Failure> {
         let failed = |e: io::Error| {
             let what = format!("cannot restore the backup from {}: {e}", self.name);
@@ -197,14 +196,14 @@ fn spool(
     let in_directory = |e: io::Error| io::Error::other(format!("{}: {e}", directory.display()));
     std::fs::create_dir(directory).map_err(in_directory)?;
     let unnamed = directory.join("unnamed");
-    let mut database = Hashing {
+    let mut database = HashingWriter {
         file: File::create_new(&unnamed).map_err(in_directory)?,
         hash: digest::Context::new(&digest::SHA256),
     };
     let count = uploads.map(|uploads| archive::read(&mut from, uploads, &mut database));
     let count = count.transpose()?;
     match count {
-        // Whatever feeds a pipe fails if its last bytes are not read.
+        // Read to the end, or the process that writes to the pipe would fail.
         Some(_) => io::copy(&mut from, &mut io::sink())?,
         None => io::copy(&mut from, &mut database)?,
     };
@@ -213,12 +212,12 @@ fn spool(
     Ok((path, count))
 }
 
-struct Hashing {
+struct HashingWriter {
     file: File,
     hash: digest::Context,
 }
 
-impl Write for Hashing {
+impl Write for HashingWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let written = self.file.write(bytes)?;
         self.hash.update(&bytes[..written]);

@@ -100,10 +100,6 @@ pub struct Retract {
     reason: Option<String>,
 }
 
-/// Runs the subcommand.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
     match command {
         Room::List {
@@ -145,7 +141,7 @@ pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
                 ("none", none),
                 ("outcast", outcast),
             ];
-            let of = |(affiliation, jids): (&str, Vec<String>)| {
+            let pair_with_affiliation = |(affiliation, jids): (&str, Vec<String>)| {
                 let affiliation = affiliation.to_owned();
                 jids.into_iter().map(move |jid| (jid, affiliation.clone()))
             };
@@ -155,7 +151,7 @@ pub async fn run(global: &Global, command: Room) -> Result<(), Failure> {
                     .iter()
                     .map(|text| field(text))
                     .collect::<Result<_, _>>()?,
-                affiliations: all.into_iter().flat_map(of).collect(),
+                affiliations: all.into_iter().flat_map(pair_with_affiliation).collect(),
             };
             let info: RoomInfo = ask(global, request).await?;
             show(global, &info);
@@ -223,8 +219,8 @@ fn list(global: &Global, rooms: &[RoomInfo]) {
         (false, false) => "hidden, temporary",
     };
     let row = |room: &RoomInfo| {
-        let (address, name, made) = (room.room.clone(), room.name.clone(), room.created.clone());
-        vec![address, name, made, kind(room).to_owned()]
+        let (address, name, created) = (room.room.clone(), room.name.clone(), room.created.clone());
+        vec![address, name, created, kind(room).to_owned()]
     };
     let rows: Vec<_> = rooms.iter().map(row).collect();
     output::table(&["room", "name", "created", ""], &rows, "no rooms");

@@ -40,10 +40,6 @@ pub enum Roster {
     },
 }
 
-/// Runs the subcommand.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, command: Roster) -> Result<(), Failure> {
     let done = match command {
         Roster::List { account, page } => {
@@ -92,10 +88,10 @@ fn list(global: &Global, contacts: &[ContactInfo]) {
         return contacts.iter().for_each(output::json);
     }
     // Names and groups come from users.
-    let plain = |text: &str| text.replace(char::is_control, " ");
+    let printable = |text: &str| text.replace(char::is_control, " ");
     let row = |contact: &ContactInfo| {
-        let name = plain(contact.name.as_deref().unwrap_or_default());
-        let groups = plain(&contact.groups.join(", "));
+        let name = printable(contact.name.as_deref().unwrap_or_default());
+        let groups = printable(&contact.groups.join(", "));
         vec![
             contact.jid.clone(),
             name,

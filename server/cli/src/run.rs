@@ -26,9 +26,6 @@ fn pair(text: &str) -> Result<(String, String), &'static str> {
 }
 
 /// Runs the command, or lists all.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, run: Run) -> Result<(), Failure> {
     let Some(name) = run.name else {
         return list(global, run.host).await;

@@ -23,10 +23,6 @@ pub struct Message {
     nick: Option<String>,
 }
 
-/// Runs the subcommand.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, message: Message) -> Result<(), Failure> {
     let Message {
         to,

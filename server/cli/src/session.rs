@@ -29,10 +29,6 @@ pub enum Session {
     },
 }
 
-/// Runs the subcommand.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, command: Session) -> Result<(), Failure> {
     match command {
         Session::List {

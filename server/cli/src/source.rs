@@ -1,4 +1,4 @@
-//! `eider user test` and `eider user rebind`, the commands for a host's account source.
+//! `eider user test` and `eider user rebind`, the commands for a host's external account source, such as an LDAP directory.
 
 use eider_admin::operations::rebind::UserRebind;
 use eider_admin::operations::sources::{UserTest, UserTested};
@@ -23,7 +23,7 @@ pub async fn test(
     } else {
         None
     };
-    // Without a server, the request is not dispatched.
+    // The dispatcher normally normalises addresses, but it is not used when the server is stopped.
     let account = eider_admin::address::normal_form(&account);
     let test = UserTest { account, password };
     let tested: UserTested = match ask(global, test.clone()).await {
@@ -46,7 +46,7 @@ pub async fn test(
     }
 }
 
-/// Rebinds an account, or those of a host.
+/// Links an account, or all accounts of a host, to the entry that now has the same name in the account source.
 ///
 /// # Errors
 /// If the source fails, or does not have the account's name.

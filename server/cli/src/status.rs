@@ -10,7 +10,7 @@ use crate::{Global, output};
 /// Shows the status.
 ///
 /// # Errors
-/// Where no server runs.
+/// If the server is not running.
 pub async fn run(global: &Global, member: OnMember) -> Result<(), Failure> {
     let member = member.id(global).await?;
     let status: Status = ask(global, ServerStatus { member }).await?;
@@ -55,11 +55,11 @@ pub async fn run(global: &Global, member: OnMember) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Has the server read its configuration and certificates again.
+/// Makes the server reload its configuration and certificates.
 ///
 /// # Errors
-/// Where no server runs or the configuration has problems; the old one stays then. `Findings` where something else was
-/// found wrong, as a certificate.
+/// If the server is not running, or the configuration is invalid, in which case the server keeps the old one.
+/// `FailureKind::Findings` if there are other problems, for example with a certificate.
 pub async fn reload(global: &Global, member: OnMember) -> Result<(), Failure> {
     let member = member.id(global).await?;
     let given = global.config.as_deref().filter(|_| member.is_none());
@@ -74,7 +74,7 @@ pub async fn reload(global: &Global, member: OnMember) -> Result<(), Failure> {
     }
     if global.json {
         output::json(&reloaded);
-        return found(&reloaded);
+        return fail_on_findings(&reloaded);
     }
     match reloaded.applied.as_slice() {
         [] => output::line("certificates reloaded; no options were applied"),
@@ -89,11 +89,11 @@ pub async fn reload(global: &Global, member: OnMember) -> Result<(), Failure> {
     for finding in &reloaded.findings {
         output::line(format_args!("problem: {finding}"));
     }
-    found(&reloaded)
+    fail_on_findings(&reloaded)
 }
 
-/// What was found wrong is a failure of the command, though the server goes on.
-fn found(reloaded: &Reloaded) -> Result<(), Failure> {
+/// Makes the command fail if the reload found problems. The server keeps running regardless.
+fn fail_on_findings(reloaded: &Reloaded) -> Result<(), Failure> {
     match reloaded.findings.len() {
         0 => Ok(()),
         count => Err(Failure::new(

@@ -8,9 +8,9 @@ use eider_base::lifecycle::patiently;
 use eider_config::{Engine, Sources};
 
 use crate::Global;
-use crate::backup::{Summary, not_empty, progress_bar, stopped};
+use crate::backup::{Summary, progress_bar, require_stopped, with_not_empty_hint};
 use crate::locate::{announce_if_new, require_database};
-use crate::request::own_data_directory;
+use crate::request::lock_data_directory;
 
 /// Move the data to another database
 #[derive(Debug, Subcommand)]
@@ -26,14 +26,10 @@ pub enum Storage {
     },
 }
 
-/// Runs the subcommand.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, command: Storage) -> Result<(), Failure> {
     let Storage::Copy { to } = command;
     let from = global.load()?;
-    // The file alone: the environment and the command line say what the source is.
+    // Read only the file, because the environment and the command line configure the source database.
     let target = Sources {
         file: Some(to.clone()),
         ..Sources::default()
@@ -54,22 +50,22 @@ pub async fn run(global: &Global, command: Storage) -> Result<(), Failure> {
         return Err(Failure::new(FailureKind::Usage, what)
             .hint("set a different storage.engine, storage.dsn or data_directory in that file"));
     }
-    stopped(&from, "copying the database").await?;
-    stopped(&target, "copying the database").await?;
+    require_stopped(&from, "copying the database").await?;
+    require_stopped(&target, "copying the database").await?;
     require_database(&from).await?;
     announce_if_new(&target).await?;
-    let _target = own_data_directory(&target.data_directory).await?;
+    let _target = lock_data_directory(&target.data_directory).await?;
     // Both engines may be configured for the same directory.
     let _source = if from.data_directory == target.data_directory {
         None
     } else {
-        Some(own_data_directory(&from.data_directory).await?)
+        Some(lock_data_directory(&from.data_directory).await?)
     };
     let show = progress_bar(global, "Copying");
     let (source, copy) = (from.storage_config(), target.storage_config());
     let copied = patiently(eider_storage::copy(&source, &copy, &show)).await;
     drop(show);
-    let tables = Tables::from(copied.map_err(|e| not_empty(e, &target))?);
+    let tables = Tables::from(copied.map_err(|e| with_not_empty_hint(e, &target))?);
     Summary::from(tables).print(global, "copied and verified");
     Ok(())
 }

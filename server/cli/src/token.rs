@@ -28,7 +28,7 @@ pub enum Token {
         #[arg(long = "host", value_name = "HOST")]
         hosts: Vec<String>,
         /// How long it is valid, for example 12h or 90d; the default is one year
-        #[arg(long, value_name = "DURATION", value_parser = crate::span)]
+        #[arg(long, value_name = "DURATION", value_parser = crate::parse_duration)]
         valid_for: Option<Duration>,
     },
     /// List the tokens, without their secrets

@@ -10,10 +10,10 @@ use tokio_util::sync::CancellationToken;
 use crate::request::ask_with;
 use crate::{Global, output};
 
-/// Follows the account.
+/// Prints the account's stanzas until the command is interrupted.
 ///
 /// # Errors
-/// Where no server runs or there is no such account.
+/// If the server is not running, or there is no such account.
 pub async fn run(global: &Global, account: String) -> Result<(), Failure> {
     if !global.json {
         output::note(format_args!("tracing {account}; press Ctrl-C to stop"));

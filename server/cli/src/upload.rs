@@ -32,10 +32,6 @@ pub enum Upload {
     },
 }
 
-/// Runs the subcommand.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, command: Upload) -> Result<(), Failure> {
     match command {
         Upload::List {

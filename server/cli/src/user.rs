@@ -45,7 +45,7 @@ pub enum User {
         /// The account, for example anna@example.org
         account: String,
         /// How long the link is valid, for example 30m or 3d; the default is `invitations.reset_valid_hours`
-        #[arg(long, value_name = "DURATION", value_parser = crate::span)]
+        #[arg(long, value_name = "DURATION", value_parser = crate::parse_duration)]
         valid_for: Option<Duration>,
     },
     /// Remove an account with its roster, archive and files, and the rooms and pubsub nodes that only it could use
@@ -130,10 +130,6 @@ pub enum User {
     },
 }
 
-/// Runs the subcommand.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
     match command {
         User::Add { account, password } => {
@@ -149,11 +145,11 @@ pub async fn run(global: &Global, command: User) -> Result<(), Failure> {
                 account: account.clone(),
                 password,
             };
-            let ended: Count = ask(global, request).await?;
-            report(global, &ended, || {
+            let closed: Count = ask(global, request).await?;
+            report(global, &closed, || {
                 format!(
                     "{account} has a new password; sessions closed: {}",
-                    ended.count
+                    closed.count
                 )
             })
         }
@@ -241,7 +237,8 @@ async fn remove(global: &Global, accounts: Accounts, retract: bool) -> Result<()
     accounts.each(global, done, change).await
 }
 
-/// Silences an account and retracts its messages. It still exists afterwards, so an interrupted clean-up finds it again.
+/// Disables an account and retracts its messages in rooms. This precedes the removal, so that an interrupted command can be
+/// repeated.
 async fn retract_in_rooms(global: &Global, account: &str) -> Result<(), Failure> {
     let disable = UserEnable {
         account: account.to_owned(),
@@ -255,7 +252,7 @@ async fn retract_in_rooms(global: &Global, account: &str) -> Result<(), Failure>
         reason: Some("spam".to_owned()),
     };
     let done = match ask(global, request(None)).await {
-        // The administrator of one host reaches only that host's rooms.
+        // An administrator of a single host may only change that host's rooms, so try again with just those.
         Err(failure) if failure.kind == FailureKind::Forbidden => {
             ask(global, request(account.rsplit('@').next())).await?
         }

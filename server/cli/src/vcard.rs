@@ -24,15 +24,11 @@ pub enum Vcard {
     },
 }
 
-/// Runs the subcommand.
-///
-/// # Errors
-/// Why it was not done.
 pub async fn run(global: &Global, command: Vcard) -> Result<(), Failure> {
     match command {
         Vcard::Show { account } => {
             let vcard = ask(global, VcardShow { account }).await?;
-            output::result(global, &vcard, with_references(&vcard.xml));
+            output::result(global, &vcard, escape_controls(&vcard.xml));
         }
         Vcard::Set { account, xml } => {
             let xml = input::text(xml)?;
@@ -44,7 +40,7 @@ pub async fn run(global: &Global, command: Vcard) -> Result<(), Failure> {
 }
 
 /// Escapes control characters in the notation of XML, so that `eider vcard set` reads the same vCard.
-fn with_references(xml: &str) -> String {
+fn escape_controls(xml: &str) -> String {
     let mut out = String::with_capacity(xml.len());
     for c in xml.replace("\r\n", "\n").chars() {
         if output::is_unsafe(c) && !matches!(c, '\n' | '\t') {

@@ -28,8 +28,8 @@ pub fn list(directory: &Path) -> io::Result<Vec<String>> {
     Ok(names)
 }
 
-/// Deletes old backups until `keep` are left, and what interrupted backups have left. The backup `newest` always stays, even if
-/// the clock was set back. Files with other names are not touched.
+/// Deletes all but the newest `keep` backups, and the partial files of interrupted backups. The backup `newest` always stays,
+/// even if the clock was set back. Files with other names are not touched.
 pub fn prune(directory: &Path, newest: &str, keep: usize) -> io::Result<()> {
     let is_other = |name: &str| name != newest && PrimitiveDateTime::parse(name, NAME).is_ok();
     let others = list(directory)?.into_iter().filter(|name| is_other(name));

@@ -20,7 +20,7 @@ const MECHANISMS: [(Hash, Mechanism, &str); 3] = [
 /// Skips the domains that are not served, and prints warnings about the others.
 ///
 /// # Errors
-/// If a host with users would lose a mechanism.
+/// If a host that has users would have to stop offering a SASL mechanism.
 pub async fn check(job: Job<'_>, staging: &mut Staging) -> Result<(), Failure> {
     for (domain, is_room) in staging.domains()? {
         let host = match host_of(job, &domain, is_room).await? {
@@ -110,7 +110,7 @@ fn check_limits(job: Job<'_>, staging: &Staging, domain: &str, host: &Host) -> R
 
 async fn check_mechanisms(job: Job<'_>, staging: &Staging, host: &Host) -> Result<(), Failure> {
     let name = &host.name;
-    let now = match job
+    let current = match job
         .target
         .ask(MechanismList {
             host: Some(name.clone()),
@@ -122,7 +122,7 @@ async fn check_mechanisms(job: Job<'_>, staging: &Staging, host: &Host) -> Resul
         Err(failure) if failure.kind == FailureKind::NotFound => None,
         Err(failure) => return Err(failure),
     };
-    let has_users = now.as_ref().is_some_and(|now| now.has_users);
+    let has_users = current.as_ref().is_some_and(|current| current.has_users);
     if has_users && job.import.dry_run {
         let what = format!(
             "{name} has accounts already; a dry run also counts unchanged records as \"to import\""
@@ -142,9 +142,9 @@ async fn check_mechanisms(job: Job<'_>, staging: &Staging, host: &Host) -> Resul
         let lacking = staging.accounts_without(name, hash)?;
         can_log_in |= lacking == 0;
         if lacking > 0
-            && now
+            && current
                 .as_ref()
-                .is_none_or(|now| now.offered.iter().any(|offered| offered == mechanism))
+                .is_none_or(|current| current.offered.iter().any(|offered| offered == mechanism))
         {
             withdrawn.push(mechanism);
             accounts = lacking.max(accounts);

@@ -66,7 +66,7 @@ pub fn print(job: Job<'_>, staging: &mut Staging, reading: Duration) -> Result<(
     Ok(())
 }
 
-/// Measured, because it depends on the processor and on `login.iterations`.
+/// Measures how long deriving the keys of one password takes, which depends on the processor and on `login.iterations`.
 fn seconds_per_password(job: Job<'_>) -> f64 {
     let mut account = Account {
         password: Some("example".to_owned()),

@@ -1,4 +1,4 @@
-//! Lists what a pass removes because the old server no longer has it, and predicts that in a dry run.
+//! Reports the records that a repeated import removes because the old server no longer has them. A dry run predicts them.
 
 use std::collections::BTreeMap;
 
@@ -17,11 +17,11 @@ use crate::{Global, output};
 /// Without `--json`, at most this many removals are listed for each kind.
 const LINES_MAX: usize = 20;
 
-/// The values of earlier imports that this pass lacks.
+/// The records that an earlier import stored, and that are missing from the data of this import.
 #[derive(Default)]
 pub struct Removals {
     pub removed: u64,
-    /// Those that stay, because the pass may not have all of their kind.
+    /// The number of missing records that are not removed, because this import's data may be incomplete for their kind.
     pub kept: u64,
     lines: BTreeMap<Kind, Vec<String>>,
 }
@@ -68,7 +68,7 @@ impl Removals {
     }
 }
 
-/// The kinds of which nothing may be removed from this owner.
+/// The kinds of records that must not be removed from this account or room, because the data may be incomplete for them.
 pub fn kinds_to_keep(job: Job<'_>, staging: &Staging, owner: &Owner) -> Result<Vec<Kind>, Failure> {
     let mut keep = staging.unread_kinds(owner)?;
     if !job.import.complete {
@@ -101,7 +101,7 @@ pub async fn predict(job: Job<'_>, staging: &Staging) -> Result<Removals, Failur
     Ok(removals)
 }
 
-/// The removable values of an owner that none of its staged records has.
+/// The values that an earlier import stored for this account or room, and that are missing from its staged records.
 async fn absent(
     job: Job<'_>,
     staging: &Staging,

@@ -1,4 +1,5 @@
-//! Sends the staged records by account and room. The server knows what it has, so any request can be repeated.
+//! Sends the staged records to the server, grouped by owner (an account or a room). The server skips records that it already has,
+//! so any request can be repeated.
 
 use std::cell::{Cell, RefCell};
 use std::fs::File;
@@ -27,17 +28,17 @@ use crate::progress_bar::ProgressBar;
 
 pub const OWNERS_PER_PAGE: u32 = 500;
 
-/// Together they outlast the failover of a cluster member or of the database.
+/// Enough attempts to outlast the failover of a cluster member or of the database.
 const ATTEMPTS: u32 = 20;
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// With the server stopped, this many owners are imported at once, so that the database writes while messages are converted.
 const OWNERS_AT_ONCE: usize = 4;
 
-/// In the progress bar, a batch of one account counts like this many records.
+/// In the progress bar, each account or room counts as this many records, in addition to its own.
 const OWNER_WEIGHT: u64 = 100;
 
-/// Sends everything.
+/// Sends all staged records, and returns what the server removed as a result.
 pub async fn all(job: Job<'_>, staging: &mut Staging) -> Result<Removals, Failure> {
     let total = staging.records()? + staging.owner_count()? * OWNER_WEIGHT;
     let mut page = staging.owners(None, OWNERS_PER_PAGE)?;
@@ -54,8 +55,8 @@ pub async fn all(job: Job<'_>, staging: &mut Staging) -> Result<Removals, Failur
         Target::Stopped(_) | Target::New => OWNERS_AT_ONCE,
     };
     while !page.is_empty() {
-        for peers in page.chunk_by(Staged::has_rank_of) {
-            stream::iter(peers)
+        for same_rank in page.chunk_by(Staged::has_rank_of) {
+            stream::iter(same_rank)
                 .map(Ok)
                 .try_for_each_concurrent(at_once, |staged| sender.owner(staged))
                 .await?;
@@ -80,8 +81,9 @@ pub fn derive_keys(
     )
 }
 
-/// Whether a failure is one of those that a failover causes. Until then, requests for the homes of a dead member fail.
-fn may_pass<O: Operation>(kind: FailureKind) -> bool {
+/// Whether a failover can cause this failure, so that a retry may succeed. Requests for the accounts and rooms of a dead cluster
+/// member fail until another member takes them over.
+fn is_transient<O: Operation>(kind: FailureKind) -> bool {
     match kind {
         FailureKind::Database | FailureKind::OutcomeUnknown => true,
         FailureKind::Failed => matches!(O::DECLARATION.placement, Placement::Home),
@@ -96,6 +98,7 @@ pub fn address(owner: &Owner) -> String {
 struct Sender<'a> {
     job: Job<'a>,
     staging: RefCell<&'a mut Staging>,
+    /// Identifies this run of the import by its start time.
     pass: i64,
     bar: RefCell<ProgressBar>,
     done: Cell<u64>,
@@ -121,7 +124,7 @@ impl Sender<'_> {
         let mut attempts = 1;
         loop {
             match self.job.target.ask(operation.clone()).await {
-                Err(failure) if attempts < ATTEMPTS && may_pass::<O>(failure.kind) => {}
+                Err(failure) if attempts < ATTEMPTS && is_transient::<O>(failure.kind) => {}
                 result => return result,
             }
             attempts += 1;
@@ -185,11 +188,11 @@ impl Sender<'_> {
         origins: &[Origin],
         outcome: &ImportOutcome,
     ) -> Result<(), Failure> {
-        let otherwise = outcome
+        let default_fate = outcome
             .refused
             .as_deref()
             .map_or(Fate::Unchanged, Fate::Skipped);
-        let mut fates = vec![otherwise; origins.len()];
+        let mut fates = vec![default_fate; origins.len()];
         let stored = outcome.stored.iter().map(|index| (*index, Fate::Imported));
         let skipped = outcome
             .skipped
@@ -218,7 +221,7 @@ impl Sender<'_> {
         Ok(())
     }
 
-    /// Each of these takes a request of its own.
+    /// Sends the uploaded files and shared groups, with one request for each.
     async fn files_and_groups(&self, staged: &Staged) -> Result<(), Failure> {
         let owner = &staged.owner;
         let mut cursor = Cursor::new(staged, Kind::Upload..=Kind::Group);
@@ -247,7 +250,7 @@ impl Sender<'_> {
             Err(failure) if failure.kind == FailureKind::NotFound => {}
             result => return result,
         }
-        // The server cannot open the file, for example because of systemd's sandbox. It can read its data directory.
+        // The server cannot open the file, for example because of systemd's sandbox, so put a copy into its data directory.
         let mut original = match File::open(&request.upload.file) {
             Ok(file) => file,
             Err(error) => {

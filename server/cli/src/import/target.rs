@@ -11,12 +11,12 @@ use eider_config::{Config, Host};
 use serde_json::Value;
 
 use crate::Global;
-use crate::backup::stopped;
+use crate::backup::require_stopped;
 use crate::request::{Offline, ask_running};
 
-/// It is chosen once, so that an import never takes the database from a server that is restarting.
+/// Where the import's requests go. It is chosen once, so that an import never locks the database while the server restarts.
 pub enum Target {
-    /// With its control socket.
+    /// A running server, with the path of its control socket.
     Running(PathBuf),
     Stopped(Offline),
     /// There is no database yet, and a dry run does not create one.
@@ -25,7 +25,7 @@ pub enum Target {
 
 impl Target {
     pub async fn open(global: &Global, config: &Config, dry_run: bool) -> Result<Target, Failure> {
-        if stopped(config, "importing").await.is_err() {
+        if require_stopped(config, "importing").await.is_err() {
             return Ok(Target::Running(config.control_socket()));
         }
         let needs = if dry_run {
@@ -63,7 +63,7 @@ impl Target {
         }
     }
 
-    /// A host that is served. Of one that is stored in the database, only the options that an import needs are set.
+    /// Looks up a served host. If the host is defined in the database, the result has only the options that an import needs.
     pub async fn host(&self, config: &Config, name: &str) -> Result<Option<Host>, Failure> {
         if let Some(host) = config.host(name) {
             return Ok(Some(host.clone()));

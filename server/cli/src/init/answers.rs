@@ -48,7 +48,7 @@ enum Certificates {
 /// The operator's choices, validated and normalised.
 pub(super) struct Answers {
     pub domain: String,
-    /// `None` if it is the domain.
+    /// The server's DNS name, if it differs from `domain`.
     pub public_name: Option<String>,
     /// The administrator's JID.
     pub admin: String,

@@ -14,8 +14,8 @@ const DEFAULT_DATA: &str = "eider-data";
 /// The data directory of the systemd unit.
 const SYSTEM_DATA: &str = "/var/lib/eider";
 /// The settings that say where a server's data is.
-const LOCATE_DATA: [&str; 4] = [DATA_DIRECTORY, "storage", "uploads", "cluster"];
-const HEAD: &str = "\
+const DATA_LOCATION_KEYS: [&str; 4] = [DATA_DIRECTORY, "storage", "uploads", "cluster"];
+const FILE_HEADER: &str = "\
 # Eider's configuration. `eider config example` shows all options.
 # After a change, run `eider reload`. It says if a restart is needed.
 
@@ -23,7 +23,7 @@ const HEAD: &str = "\
 
 /// The settings of an existing file that the new one keeps. Fails unless the file is missing, sets at most the data directory, or
 /// may be replaced by `force`.
-pub(super) fn kept(path: &Path, force: bool) -> Result<Table, Failure> {
+pub(super) fn preserved(path: &Path, force: bool) -> Result<Table, Failure> {
     let name = path.display();
     let existing = match std::fs::read(path) {
         Ok(bytes) => eider_base::text::decode(bytes)
@@ -46,7 +46,7 @@ pub(super) fn kept(path: &Path, force: bool) -> Result<Table, Failure> {
         let default = super::absolute(Path::new(DEFAULT_DATA))?;
         table.entry(DATA_DIRECTORY).or_insert(path_value(&default));
     }
-    table.retain(|key, _| LOCATE_DATA.contains(&key));
+    table.retain(|key, _| DATA_LOCATION_KEYS.contains(&key));
     Ok(table)
 }
 
@@ -57,7 +57,7 @@ fn path_value(path: &Path) -> Value {
 /// The file's text. `overrides` are the arguments of `--set`.
 pub(super) fn render(
     answers: &Answers,
-    kept: Table,
+    preserved: Table,
     (data_directory, is_system): (Option<PathBuf>, bool),
     overrides: &[(String, String)],
 ) -> Result<String, Failure> {
@@ -69,11 +69,11 @@ pub(super) fn render(
         admins = [admin]
         contact.abuse = [contact]
     };
-    // It is always written, because the default depends on the working directory.
+    // The data directory is always written, because its default depends on the working directory.
     let default = if is_system { SYSTEM_DATA } else { DEFAULT_DATA };
     set(&mut table, DATA_DIRECTORY, default.into());
     set(&mut table, "alerts.recipients", vec![admin].into());
-    table.extend(kept);
+    table.extend(preserved);
     if let Some(directory) = data_directory {
         set(&mut table, DATA_DIRECTORY, path_value(&directory));
     }
@@ -106,7 +106,7 @@ pub(super) fn render(
             return Err(Failure::new(FailureKind::Usage, what).hint(hint));
         }
     }
-    Ok(format!("{HEAD}{table}"))
+    Ok(format!("{FILE_HEADER}{table}"))
 }
 
 /// Sets a dotted key. `None` if a part of it is not a section.

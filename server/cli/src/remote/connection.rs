@@ -17,7 +17,7 @@ use serde_json::json;
 
 use super::Remote;
 
-/// How long the server may be silent.
+/// How long to wait for a response, or for its next part.
 const TIMEOUT: Duration = Duration::from_secs(300);
 /// The largest response, or line of a stream.
 const RESPONSE_BYTES: usize = 64 * 1024 * 1024;
@@ -37,21 +37,21 @@ impl Connection {
             .trim_end_matches('/')
             .trim_end_matches(PREFIX)
             .to_owned();
-        let is_plain = is_plain(&base).await?;
+        let is_plain_http = is_plain_http(&base).await?;
         let Some(token_file) = &remote.token_file else {
             return Err(Failure::usage("--server needs --token-file")
                 .hint("on the server, run: eider token add"));
         };
         let trusted = match &remote.ca_file {
             Some(file) => https::authorities(file).map_err(|error| unreadable(file, error))?,
-            None if is_plain => rustls::RootCertStore::empty(),
+            None if is_plain_http => rustls::RootCertStore::empty(),
             None => {
                 let mut trusted = https::public_authorities();
                 trusted.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
                 trusted
             }
         };
-        let client = Https::new(trusted, TIMEOUT, is_plain);
+        let client = Https::new(trusted, TIMEOUT, is_plain_http);
         Ok(Self {
             client: client.map_err(|error| Failure::new(FailureKind::Failed, error.to_string()))?,
             base,
@@ -65,10 +65,10 @@ impl Connection {
         endpoint: &Endpoint,
         arguments: &Arguments,
     ) -> Result<Success, Failure> {
-        self.stream(endpoint, arguments).await?.whole().await
+        self.stream(endpoint, arguments).await?.read_json().await
     }
 
-    /// Fetches the `next` of a page.
+    /// Fetches the next page of a list. `path` is the `next` field of the previous page.
     pub async fn get(&self, path: &str) -> Result<Success, Failure> {
         // Anything else could change the URL's host, and send the token there.
         if !path.starts_with(PREFIX) {
@@ -76,7 +76,7 @@ impl Connection {
         }
         self.send(Method::GET, path, String::new())
             .await?
-            .whole()
+            .read_json()
             .await
     }
 
@@ -107,10 +107,12 @@ impl Connection {
         let request = request
             .map_err(|error| Failure::usage(format!("cannot build the request: {error}")))?;
         let response = tokio::time::timeout(TIMEOUT, self.client.start(request)).await;
-        let response = response.map_err(|_| cut_off())?.map_err(|what| {
-            let hint = "check the URL; if the certificate is from a private CA, add --ca-file";
-            Failure::new(FailureKind::NotRunning, what).hint(hint)
-        })?;
+        let response = response
+            .map_err(|_| incomplete_response())?
+            .map_err(|what| {
+                let hint = "check the URL; if the certificate is from a private CA, add --ca-file";
+                Failure::new(FailureKind::NotRunning, what).hint(hint)
+            })?;
         let status = response.status();
         let reader = Reader {
             body: response.into_body(),
@@ -119,7 +121,7 @@ impl Connection {
         if status.is_success() {
             return Ok(reader);
         }
-        match reader.whole::<Problem>().await {
+        match reader.read_json::<Problem>().await {
             Ok(problem) => Err(problem.into()),
             Err(_) => Err(unexpected(&format!("its status is {status}"))),
         }
@@ -127,7 +129,7 @@ impl Connection {
 }
 
 /// Whether the URL is for plain HTTP, which is allowed only if the token stays on this machine.
-async fn is_plain(base: &str) -> Result<bool, Failure> {
+async fn is_plain_http(base: &str) -> Result<bool, Failure> {
     let invalid = || Failure::usage("--server needs a URL such as https://xmpp.example.org:5280");
     let uri: Uri = base.parse().map_err(|_| invalid())?;
     let host = uri
@@ -173,7 +175,7 @@ fn unexpected(cause: &str) -> Failure {
         .hint("check the URL, and that this binary has the same version as the server")
 }
 
-fn cut_off() -> Failure {
+fn incomplete_response() -> Failure {
     Failure::new(
         FailureKind::OutcomeUnknown,
         "the server stopped responding before the end of its reply",
@@ -195,12 +197,12 @@ impl Reader {
                 return parse(&line);
             }
             if !self.fill().await? {
-                return Err(cut_off());
+                return Err(incomplete_response());
             }
         }
     }
 
-    async fn whole<T: DeserializeOwned>(mut self) -> Result<T, Failure> {
+    async fn read_json<T: DeserializeOwned>(mut self) -> Result<T, Failure> {
         while self.fill().await? {}
         parse(&self.unread)
     }
@@ -217,7 +219,7 @@ impl Reader {
                 Ok(true)
             }
             Ok(None) => Ok(false),
-            Ok(Some(Err(_))) | Err(_) => Err(cut_off()),
+            Ok(Some(Err(_))) | Err(_) => Err(incomplete_response()),
         }
     }
 }
@@ -232,9 +234,9 @@ mod tests {
 
     #[tokio::test]
     async fn plain_http_is_only_for_loopback() {
-        assert_eq!(is_plain("https://example.org").await, Ok(false));
+        assert_eq!(is_plain_http("https://example.org").await, Ok(false));
         for base in ["http://127.0.0.1:5280", "http://[::1]:5280"] {
-            assert_eq!(is_plain(base).await, Ok(true), "{base}");
+            assert_eq!(is_plain_http(base).await, Ok(true), "{base}");
         }
         for base in [
             "http://example.org",
@@ -244,7 +246,7 @@ mod tests {
             "127.0.0.1:5280",
             "ftp://127.0.0.1",
         ] {
-            assert!(is_plain(base).await.is_err(), "{base}");
+            assert!(is_plain_http(base).await.is_err(), "{base}");
         }
     }
 }

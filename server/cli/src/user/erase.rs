@@ -23,7 +23,7 @@ pub async fn run(global: &Global, erase: Erase) -> Result<(), Failure> {
         room_messages: erase.room_messages.then_some(scope),
     };
     let erased = match ask(global, request(RoomScope::All)).await {
-        // The administrator of one host reaches only that host's rooms.
+        // An administrator of a single host may only change that host's rooms, so try again with just those.
         Err(failure) if erase.room_messages && failure.kind == FailureKind::Forbidden => {
             ask(global, request(RoomScope::Host)).await?
         }

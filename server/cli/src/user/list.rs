@@ -9,7 +9,7 @@ use eider_admin::protocol::{AccountInfo, Failure, FailureKind};
 use eider_xmpp::datetime;
 
 use crate::request::ask;
-use crate::{Global, output, span};
+use crate::{Global, output, parse_duration};
 
 #[derive(Debug, Args)]
 pub struct List {
@@ -54,9 +54,9 @@ pub struct List {
     limit: u32,
 }
 
-/// Converts an age or a date to the form that operations take.
+/// Converts an age such as `2h`, or a date, to the XEP-0082 timestamp that the server expects.
 fn time(text: &str) -> Result<String, String> {
-    if let Ok(age) = span(text) {
+    if let Ok(age) = parse_duration(text) {
         let then = eider_base::clock::timestamp().minus_seconds(age.as_secs());
         return Ok(date(then.max(eider_storage::Timestamp(0))));
     }
@@ -80,7 +80,7 @@ pub async fn run(global: &Global, list: List) -> Result<(), Failure> {
         source: list.source,
         disabled_by: list.disabled_by,
         after: list.after,
-        // One more shows whether the list is complete.
+        // Request one account more than the limit, to find out whether the list continues.
         limit: list.limit.saturating_add(1),
     };
     let is_filtered = request.has_status_filter();
@@ -90,7 +90,7 @@ pub async fn run(global: &Global, list: List) -> Result<(), Failure> {
         let what = "the running server is too old for these filters";
         return Err(Failure::new(FailureKind::Failed, what).hint("restart it with this version"));
     }
-    let accounts = limited(accounts, list.limit);
+    let accounts = truncate_per_host(accounts, list.limit);
     if list.names {
         for one in &accounts {
             output::line(&one.account);
@@ -106,7 +106,7 @@ pub async fn run(global: &Global, list: List) -> Result<(), Failure> {
 }
 
 /// Keeps the first `limit` accounts of each host, and warns about each host that has more.
-fn limited(mut accounts: Vec<AccountInfo>, limit: u32) -> Vec<AccountInfo> {
+fn truncate_per_host(mut accounts: Vec<AccountInfo>, limit: u32) -> Vec<AccountInfo> {
     let mut counts = HashMap::<String, u32>::new();
     accounts.retain(|info| {
         let host = info.account.rsplit('@').next().unwrap_or_default();
@@ -138,7 +138,7 @@ fn table(global: &Global, accounts: &[AccountInfo], is_filtered: bool) {
             state.to_owned(),
         ]
     };
-    let none = if is_filtered {
+    let if_empty = if is_filtered {
         "no account matches".to_owned()
     } else {
         format!(
@@ -147,5 +147,9 @@ fn table(global: &Global, accounts: &[AccountInfo], is_filtered: bool) {
         )
     };
     let heading = ["account", "created", "last seen", "source", "trust", ""];
-    output::table(&heading, &Vec::from_iter(accounts.iter().map(row)), &none);
+    output::table(
+        &heading,
+        &Vec::from_iter(accounts.iter().map(row)),
+        &if_empty,
+    );
 }

@@ -19,7 +19,7 @@ pub struct Accounts {
     accounts: Vec<String>,
 }
 
-/// Reads all names before the first change, so that input of another kind changes nothing.
+/// Reads the account addresses from standard input. All are validated first, so that wrong input changes nothing.
 fn read_names() -> Result<Vec<String>, Failure> {
     let mut text = String::new();
     let mut input = std::io::stdin().take(INPUT_BYTES_MAX + 1);
@@ -42,17 +42,17 @@ fn read_names() -> Result<Vec<String>, Failure> {
 }
 
 impl Accounts {
-    /// Changes each account, and prints that it `done`. Among several, one that does not exist is skipped and reported at the
-    /// end. Any other failure stops the command.
+    /// Applies `change` to each account. `done` formats the success message from the number of closed sessions. If there are
+    /// several accounts, missing ones are skipped and reported at the end. Any other failure stops the command.
     pub async fn each(
         self,
         global: &Global,
         done: impl Fn(u64) -> String,
         change: impl AsyncFn(String) -> Result<Count, Failure>,
     ) -> Result<(), Failure> {
-        let is_input = self.accounts == ["-"];
-        let is_one = !is_input && self.accounts.len() == 1;
-        let accounts = if is_input {
+        let is_stdin = self.accounts == ["-"];
+        let is_single = !is_stdin && self.accounts.len() == 1;
+        let accounts = if is_stdin {
             read_names()?
         } else {
             self.accounts
@@ -63,9 +63,9 @@ impl Accounts {
                 Ok(closed) if !global.json => {
                     output::line(format_args!("{account} {}", done(closed.count)));
                 }
-                Ok(closed) if is_one => output::json(&closed),
+                Ok(closed) if is_single => output::json(&closed),
                 Ok(closed) => output::json(&json!({ "account": account, "count": closed.count })),
-                Err(failure) if !is_one && failure.kind == FailureKind::NotFound => {
+                Err(failure) if !is_single && failure.kind == FailureKind::NotFound => {
                     output::warn(format_args!("{}", failure.what));
                     missing += 1;
                 }

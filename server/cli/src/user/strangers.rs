@@ -1,4 +1,5 @@
-//! `eider user strangers`: lists the accounts that have used the spam limit that a host's new accounts share.
+//! `eider user strangers`: lists the new accounts that have written to strangers, that is, to people who are not their contacts.
+//! The new accounts of a host share one spam limit for that.
 
 use eider_admin::operations::strangers::UserStrangers;
 use eider_admin::protocol::Failure;
