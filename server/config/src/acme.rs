@@ -60,7 +60,7 @@ choice! {
 }
 
 impl Acme {
-    /// Whether records can be put into the DNS.
+    /// Whether a way to create DNS records for the `dns-01` challenge is configured.
     pub fn has_dns(&self) -> bool {
         self.dns.is_some() || !self.dns_command.is_empty()
     }
@@ -83,7 +83,7 @@ impl Config {
     }
 }
 
-/// What is wrong with the section: key, value, and why.
+/// Validates the section. Each problem is a key, its value, and a message.
 pub(crate) fn faults(config: &Config) -> Vec<(&'static str, String, &'static str)> {
     let acme = &config.acme;
     let mut found = Vec::new();
@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_proof_needs_has_to_be_there() {
+    fn each_challenge_type_requires_its_settings() {
         let mut config = Config::default();
         let keys = |config: &Config| {
             let faults = faults(config).into_iter();

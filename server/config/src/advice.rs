@@ -6,7 +6,7 @@ use figment::value::Value;
 use crate::layers::{distance, join};
 use crate::schema::{Field, Shape};
 
-/// What people call sections in other programs.
+/// Section names that other programs use, each with Eider's name for it.
 const OTHER_NAMES: &[(&str, &str)] = &[
     ("log", "logging"),
     ("logs", "logging"),
@@ -18,16 +18,16 @@ const OTHER_NAMES: &[(&str, &str)] = &[
     ("ports", "listeners"),
 ];
 
-/// How a layer is written, for advice that fits it.
+/// The syntax of a configuration source. Hints use the same syntax as the source of the mistake.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Writing {
+pub(crate) enum Syntax {
     Toml,
     Environment,
     CommandLine,
 }
 
-impl Writing {
-    /// A key with its value, outside of a file.
+impl Syntax {
+    /// Formats a key and its value as an environment variable or a `--set` argument.
     fn assignment(self, key: &str, value: &str) -> String {
         match self {
             Self::Environment => {
@@ -38,10 +38,10 @@ impl Writing {
         }
     }
 
-    /// What to write for a section outside of a file, where there are no headers.
+    /// Explains how to set a section in the environment or on the command line, which have no section headers.
     pub fn section(self, key: &str, value: &Value, shape: &Shape) -> Option<String> {
-        let (list, place) = key.rsplit_once('.').unwrap_or((key, ""));
-        let is_entry = place.parse::<usize>().is_ok();
+        let (list, index) = key.rsplit_once('.').unwrap_or((key, ""));
+        let is_entry = index.parse::<usize>().is_ok();
         let entry = |key: &str, fields: &[Field]| {
             let first = fields.first().map_or("", |field| field.name);
             let value = match value.as_str() {
@@ -70,19 +70,19 @@ impl Writing {
         }
     }
 
-    /// What is meant by a key that is not among the fields, or where it belongs.
+    /// A hint for an unknown key: the key that was probably meant, or the section that it belongs in.
     pub fn hint(self, name: &str, fields: &[Field], root: &[Field]) -> String {
         let meant = OTHER_NAMES.iter().find(|(other, _)| *other == name);
         let meant = meant.and_then(|(_, own)| fields.iter().find(|field| field.name == *own));
         if let Some(field) = meant {
             return format!("; did you mean \"{}\"?", field.name);
         }
-        let near = fields
+        let closest = fields
             .iter()
             .map(|field| (distance(field.name, name), field.name));
-        match near.min() {
-            Some((distance, near)) if distance <= 2.max(near.len() / 3) => {
-                return format!("; did you mean \"{near}\"?");
+        match closest.min() {
+            Some((distance, closest)) if distance <= 2.max(closest.len() / 3) => {
+                return format!("; did you mean \"{closest}\"?");
             }
             _ => {}
         }
@@ -94,7 +94,8 @@ impl Writing {
     }
 }
 
-/// Whether a value that does not fit its shape may be a secret. A domain in place of a host's section is none.
+/// Whether a value of the wrong type must be hidden in the error, because it may be a secret. A bare domain given in place of a
+/// `[[hosts]]` section is safe to show.
 pub(crate) fn must_be_hidden(key: &str, value: &Value, shape: &Shape) -> bool {
     let is_host = key.trim_end_matches(|c: char| c == '.' || c.is_ascii_digit()) == "hosts";
     let is_domain = value

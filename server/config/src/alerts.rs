@@ -1,4 +1,4 @@
-//! The `[alerts]` section: who is told about alerts, and changes to the thresholds and durations of their conditions.
+//! The `[alerts]` section: the recipients of alerts, and overrides for their thresholds and durations.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::Config;
 use crate::schema::section;
 use crate::validate::Findings;
 
-/// Each recipient gets a message of its own.
+/// The number of recipients is limited, because each gets a separate message.
 const RECIPIENTS_MAX: usize = 20;
 
 section! {

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
 
-use crate::listeners::{meet, socket_addresses};
+use crate::listeners::{addresses_conflict, socket_addresses};
 use crate::schema::section;
 use crate::validate::{Findings, address_fault};
 use crate::{Config, Secret, spelling};
@@ -54,7 +54,7 @@ section! {
 }
 
 impl Calls {
-    /// Whether clients are told of a STUN or TURN server.
+    /// Whether a STUN or TURN server is advertised to clients.
     pub fn is_on(&self) -> bool {
         self.enabled || self.external_server.is_some()
     }
@@ -156,7 +156,7 @@ pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
             .all()
             .into_iter()
             .filter_map(|(_, other)| other.socket_addresses());
-        if calls.enabled && others.any(|other| meet(&own, &other)) {
+        if calls.enabled && others.any(|other| addresses_conflict(&own, &other)) {
             found.add(
                 key,
                 port,

@@ -69,7 +69,7 @@ choice! {
 }
 
 impl Cluster {
-    /// Whether this server is one of several.
+    /// Whether this server is a cluster member.
     pub fn is_on(&self) -> bool {
         self.join_secret.is_some()
     }
@@ -79,9 +79,9 @@ impl Cluster {
         self.listen_address.as_ref()?.parse().ok()
     }
 
-    /// The address to bind for other members, if it is not the wildcard `::`. `own` is the address by which they reach this one.
+    /// The address on which to listen for other members, or `None` for all addresses. `own` is this member's advertised address.
     pub fn bind_ip(&self, own: Option<IpAddr>) -> Option<IpAddr> {
-        // Members on one machine have a loopback address each, and the same port.
+        // Members that share a machine use the same port, so each must bind only its own loopback address.
         self.listen_ip().or(own.filter(IpAddr::is_loopback))
     }
 
@@ -128,8 +128,8 @@ pub(crate) fn client_port(address: &str) -> Result<u16, &'static str> {
 }
 
 impl crate::Listeners {
-    /// Whether clients begin TLS with STARTTLS at a member's `client_address`. Members have the same listeners; a port that
-    /// none of them has is taken to be forwarded to a STARTTLS listener.
+    /// Whether clients use STARTTLS at a member's `client_address`. This assumes that all members have the same listeners, and
+    /// that a port without a listener is forwarded to a STARTTLS listener.
     pub fn expect_starttls(&self, client_address: &str) -> bool {
         let port = client_port(client_address).ok();
         let direct = self
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn the_members_port_is_narrowed_only_on_request() {
+    fn the_cluster_port_binds_all_addresses_by_default() {
         let ip = |text: &str| text.parse::<IpAddr>().ok();
         let mut cluster = Cluster::default();
         assert_eq!(cluster.bind_ip(ip("192.0.2.1")), None);

@@ -9,7 +9,7 @@ use crate::Config;
 
 /// Keys that are not compared: each machine's sizing, files, sockets and discovery; secrets, which all serialise alike; and
 /// components, because those added by command reach members at different times.
-const OWN: &[&str] = &[
+const PER_MEMBER_KEYS: &[&str] = &[
     "data_directory",
     "worker_threads",
     "listeners.http",
@@ -30,42 +30,44 @@ const OWN: &[&str] = &[
     "logging",
 ];
 /// The keys of each listener that are not compared.
-const OF_LISTENERS: &[&str] = &["address", "port"];
+const PER_MEMBER_LISTENER_KEYS: &[&str] = &["address", "port"];
 
 impl Config {
     /// A digest of each section, the same on all members that are configured alike.
     pub fn digests(&self) -> BTreeMap<String, String> {
-        // Stored hosts are the same for all members, but reach each in its own time.
-        let (of_file, _) = self.clone().with_stored_hosts(&[]);
-        let mut tree = serde_json::to_value(of_file).unwrap_or_default();
-        for key in OWN {
-            take_out(&mut tree, key);
+        // Leave out the hosts that are stored in the database, because members load them at different times.
+        let (file_config, _) = self.clone().with_stored_hosts(&[]);
+        let mut tree = serde_json::to_value(file_config).unwrap_or_default();
+        for key in PER_MEMBER_KEYS {
+            remove_key(&mut tree, key);
         }
         for kind in ["c2s", "web", "s2s", "component"] {
             let listeners = tree.pointer_mut(&format!("/listeners/{kind}"));
             let listeners = listeners.and_then(Value::as_array_mut);
             for listener in listeners.into_iter().flatten() {
-                OF_LISTENERS.iter().for_each(|key| take_out(listener, key));
+                PER_MEMBER_LISTENER_KEYS
+                    .iter()
+                    .for_each(|key| remove_key(listener, key));
             }
         }
         let Value::Object(sections) = tree else {
             return BTreeMap::new();
         };
-        let short = |section: Value| {
-            let whole = digest(&SHA256, section.to_string().as_bytes());
+        let short_digest = |section: Value| {
+            let hash = digest(&SHA256, section.to_string().as_bytes());
             // Enough to tell two configurations apart.
-            let beginning = whole.as_ref().first_chunk().expect("32 bytes");
+            let beginning = hash.as_ref().first_chunk().expect("32 bytes");
             format!("{:016x}", u64::from_be_bytes(*beginning))
         };
         let digests = sections.into_iter();
         digests
-            .map(|(name, section)| (name, short(section)))
+            .map(|(name, section)| (name, short_digest(section)))
             .collect()
     }
 }
 
-/// Takes a key out; `a.b` is `b` of the section `a`.
-fn take_out(tree: &mut Value, key: &str) {
+/// Removes a key from the tree. `a.b` means the key `b` of the section `a`.
+fn remove_key(tree: &mut Value, key: &str) {
     let (section, name) = match key.split_once('.') {
         Some((section, name)) => (tree.get_mut(section), name),
         None => (Some(tree), key),
@@ -83,7 +85,7 @@ mod tests {
     use crate::{Level, Secret};
 
     #[test]
-    fn machines_may_differ_in_what_is_their_own() {
+    fn per_member_keys_do_not_affect_digests() {
         let one = Config::default();
         let mut other = one.clone();
         other.data_directory = PathBuf::from("/srv/eider");
@@ -103,14 +105,18 @@ mod tests {
     }
 
     #[test]
-    fn keys_of_a_machine_exist() {
+    fn per_member_keys_exist() {
         let config = serde_json::to_value(Config::default()).unwrap();
         let listener = &config["listeners"]["c2s"][0];
         let has = |tree: &Value, key: &str| {
             tree.pointer(&format!("/{}", key.replace('.', "/")))
                 .is_some()
         };
-        assert!(OWN.iter().all(|key| has(&config, key)));
-        assert!(OF_LISTENERS.iter().all(|key| has(listener, key)));
+        assert!(PER_MEMBER_KEYS.iter().all(|key| has(&config, key)));
+        assert!(
+            PER_MEMBER_LISTENER_KEYS
+                .iter()
+                .all(|key| has(listener, key))
+        );
     }
 }

@@ -12,7 +12,7 @@ use crate::schema::{choice, section};
 use crate::spelling::domain_fault;
 use crate::{Config, Host, Secret, is_within};
 
-/// Connections of one component that have a share each.
+/// The largest allowed value of `instances`.
 const INSTANCES_MAX: u32 = 64;
 
 section! {
@@ -56,7 +56,7 @@ section! {
 }
 
 section! {
-    /// What a component may do for accounts of its hosts. It is told when it connects.
+    /// What a component may do on behalf of the accounts of its hosts. The server announces this when the component connects.
     pub struct Privileges {
         /// The component's access to rosters.
         pub roster: Permission = Permission::None,
@@ -73,7 +73,7 @@ section! {
 }
 
 section! {
-    /// Requests that a component makes in the names of accounts.
+    /// A kind of IQ request that a component may send on behalf of accounts.
     pub struct RequestPrivilege {
         /// The namespace of the request's payload, for example `http://jabber.org/protocol/pubsub`.
         pub namespace: String = String::new(),
@@ -83,8 +83,7 @@ section! {
 }
 
 section! {
-    /// Requests that a component answers in the place of this server: those to its hosts, and to the bare JIDs of their
-    /// accounts.
+    /// A kind of IQ request to a host or an account's bare JID that a component answers instead of this server.
     pub struct Delegation {
         /// The namespace of the request's payload.
         pub namespace: String = String::new(),
@@ -108,7 +107,7 @@ choice! {
 }
 
 impl Permission {
-    /// Whether this is allowed.
+    /// Whether this permits writing (if `set` is true) or reading (if it is false).
     pub fn allows(self, set: bool) -> bool {
         match self {
             Permission::None => false,
@@ -138,7 +137,7 @@ choice! {
 }
 
 impl ExternalComponent {
-    /// How many connections serve at once; 0: any number.
+    /// The number of connections that share the component's traffic. 0 means any number.
     pub fn instances(&self) -> u32 {
         let is_shared = self.balancing.is_some() || self.connect.len() > 1;
         self.instances.unwrap_or(u32::from(!is_shared))
@@ -149,7 +148,7 @@ impl ExternalComponent {
         self.balancing.unwrap_or(Balancing::Local)
     }
 
-    /// All domains that it speaks for.
+    /// All domains of the component.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         std::iter::once(&self.name)
             .chain(&self.further_names)
@@ -158,7 +157,7 @@ impl ExternalComponent {
 }
 
 impl Config {
-    /// The external component that speaks for a domain.
+    /// The external component that serves a domain.
     pub fn component(&self, domain: &str) -> Option<&ExternalComponent> {
         let mut all = self.components.iter();
         all.find(|component| component.names().any(|name| name == domain))
@@ -174,7 +173,7 @@ impl Config {
         }
     }
 
-    /// The domains of external components that a host shows as its own.
+    /// The domains of the external components that a host lists in service discovery.
     pub fn components_of<'a>(&'a self, host: &'a str) -> impl Iterator<Item = &'a str> {
         self.components.iter().flat_map(move |component| {
             let names = component.names();
@@ -192,8 +191,8 @@ impl Config {
             Some(hosts) => hosts.iter().any(|one| one == host),
             None => {
                 let hosts = self.hosts.iter().map(|host| host.name.as_str());
-                let above = hosts.filter(|host| is_within(name, host));
-                above.max_by_key(|host| host.len()) == Some(host)
+                let parents = hosts.filter(|host| is_within(name, host));
+                parents.max_by_key(|host| host.len()) == Some(host)
             }
         }
     }
@@ -203,9 +202,9 @@ impl Config {
 pub(crate) fn faults(config: &Config) -> Vec<Fault> {
     let mut faults = Vec::new();
     let classes = config.traffic.all_classes();
-    for (at, component) in config.components.iter().enumerate() {
+    for (index, component) in config.components.iter().enumerate() {
         let mut fault = |key: &str, value: Value, what: String| {
-            faults.push((format!("components.{at}.{key}"), value, what));
+            faults.push((format!("components.{index}.{key}"), value, what));
         };
         for name in component.names() {
             let key = if name == component.name {
@@ -213,7 +212,7 @@ pub(crate) fn faults(config: &Config) -> Vec<Fault> {
             } else {
                 "further_names"
             };
-            if let Some(what) = name_fault(config, at, name) {
+            if let Some(what) = name_fault(config, index, name) {
                 fault(key, name.into(), what);
             }
         }
@@ -273,7 +272,7 @@ fn is_local_account(config: &Config, text: &str) -> bool {
 }
 
 /// Why the component at this index cannot use a name.
-pub fn name_fault(config: &Config, at: usize, name: &str) -> Option<String> {
+pub fn name_fault(config: &Config, index: usize, name: &str) -> Option<String> {
     if prepare_domain(name).is_err() {
         return Some(domain_fault(name));
     }
@@ -286,7 +285,7 @@ pub fn name_fault(config: &Config, at: usize, name: &str) -> Option<String> {
                     features_off";
         return Some(what.to_owned());
     }
-    let others = config.components.iter().take(at);
+    let others = config.components.iter().take(index);
     let is_taken = others
         .flat_map(ExternalComponent::names)
         .any(|other| other == name);
@@ -316,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn names_what_is_wrong() {
+    fn errors_name_the_invalid_keys() {
         let wrong = "[[components]]\nname = 'irc.a.example'\n\
                      [[components]]\nname = 'a.example'\nsecret = 's'\nclass = 'fast'\nupload_account = 'x@c.example'\n\
                      [[components]]\nname = 'conference.a.example'\nsecret = 's'\nfurther_names = ['irc.a.example', 'a b']\n\
@@ -337,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_shows_what_is_below_it() {
+    fn a_host_lists_the_components_on_its_subdomains() {
         let text = "[[components]]\nname = 'IRC.a.example'\nsecret = 's'\nfurther_names = ['sms.b.a.example']\n\
                     [[components]]\nname = 'far.example'\nsecret = 's'\n\
                     [[components]]\nname = 'near.example'\nsecret = 's'\nhosts = ['b.a.example']";

@@ -12,8 +12,8 @@ use crate::schema::{choice, section};
 use crate::spelling::domain_fault;
 use crate::{Config, TlsMode, TlsVersion, ban_list};
 
-/// What is wrong with the name of a list.
-pub(crate) const BAN_LIST: &str =
+/// The error message for an invalid ban list address.
+pub(crate) const INVALID_BAN_LIST: &str =
     "must be a pubsub service and a node, for example pubsub.example.org/muc_bans_sha256";
 
 section! {
@@ -75,7 +75,7 @@ section! {
 }
 
 section! {
-    /// The server of one domain, and of those below it that are not named themselves.
+    /// The fixed address of a remote domain's server. It also applies to subdomains that have no entry of their own.
     pub struct FederationDomain {
         /// The remote domain.
         pub name: String = String::new(),
@@ -89,7 +89,7 @@ section! {
 }
 
 impl FederationDomain {
-    /// The port, named or not.
+    /// The configured port, or the default for the TLS mode.
     pub fn port(&self) -> u16 {
         self.port.unwrap_or(match self.tls {
             TlsMode::Starttls => 5269,
@@ -150,33 +150,33 @@ choice! {
 }
 
 impl Federation {
-    /// The option of that name, as an address.
+    /// `name_server` as a socket address, if it is set and valid.
     pub fn name_server(&self) -> Option<SocketAddr> {
         self.name_server.as_ref()?.parse().ok()
     }
 
-    /// The backoff after this many failures. `chance` is a random fraction between 0 and 1.
-    pub fn pause(&self, failures: u32, chance: f64) -> Duration {
+    /// The retry delay after this many failures. `jitter` is a random fraction between 0 and 1.
+    pub fn pause(&self, failures: u32, jitter: f64) -> Duration {
         let seconds = (self.pause_seconds).saturating_mul(1 << failures.min(16).saturating_sub(1));
         let longest = f64::from(seconds.min(self.pause_max_seconds));
-        Duration::from_secs_f64(longest * (0.5 + chance / 2.0))
+        Duration::from_secs_f64(longest * (0.5 + jitter / 2.0))
     }
 
     /// The settings for a domain, or else for its nearest configured parent.
     pub fn domain(&self, domain: &str) -> Option<&FederationDomain> {
-        let above = |one: &&FederationDomain| is_within(domain, &one.name);
-        let all = self.domains.iter().filter(above);
+        let is_parent = |one: &&FederationDomain| is_within(domain, &one.name);
+        let all = self.domains.iter().filter(is_parent);
         all.max_by_key(|one| one.name.len())
     }
 }
 
-/// Whether a domain is another one, or below it. Both are prepared.
+/// Whether `domain` is `other` or one of its subdomains. Both must be normalised.
 pub fn is_within(domain: &str, other: &str) -> bool {
     let before = domain.strip_suffix(other);
     before.is_some_and(|before| before.is_empty() || before.ends_with('.'))
 }
 
-/// What is wrong with a key: its name, its value, and why.
+/// A validation problem: the key, its value, and a message.
 pub(crate) type Fault = (String, serde_json::Value, String);
 
 /// Validates the section beyond the types of its options.
@@ -186,7 +186,7 @@ pub(crate) fn faults(config: &Config) -> Vec<Fault> {
     let mut fault = |key: &str, value: u64, what: String| {
         faults.push((format!("federation.{key}"), value.into(), what));
     };
-    for (key, value, most) in [
+    for (key, value, max) in [
         ("attempt_seconds", federation.attempt_seconds, 600),
         ("message_seconds", federation.message_seconds, 7 * 86_400),
         ("pause_seconds", federation.pause_seconds, 3_600),
@@ -201,8 +201,8 @@ pub(crate) fn faults(config: &Config) -> Vec<Fault> {
             1_000_000,
         ),
     ] {
-        if !(1..=most).contains(&value) {
-            fault(key, value.into(), format!("must be between 1 and {most}"));
+        if !(1..=max).contains(&value) {
+            fault(key, value.into(), format!("must be between 1 and {max}"));
         }
     }
     if federation.pause_seconds > federation.pause_max_seconds {
@@ -282,14 +282,19 @@ fn rule_faults(config: &Config, faults: &mut Vec<Fault>) {
         }
         for list in &rule.ban_lists {
             if ban_list(list).is_none() {
-                fault("ban_lists", list.as_str().into(), BAN_LIST.to_owned());
+                fault(
+                    "ban_lists",
+                    list.as_str().into(),
+                    INVALID_BAN_LIST.to_owned(),
+                );
             }
         }
-        let asks = rule.proof.is_some() || rule.min_version.is_some() || rule.class.is_some();
-        for (key, selects) in [("accounts", &rule.accounts), ("ban_lists", &rule.ban_lists)] {
-            if asks && !selects.is_empty() {
+        let sets_stream_options =
+            rule.proof.is_some() || rule.min_version.is_some() || rule.class.is_some();
+        for (key, selector) in [("accounts", &rule.accounts), ("ban_lists", &rule.ban_lists)] {
+            if sets_stream_options && !selector.is_empty() {
                 let what = "cannot be combined with authentication, min_version or class, which apply to streams: use two rules";
-                fault(key, selects.clone().into(), what.to_owned());
+                fault(key, selector.clone().into(), what.to_owned());
             }
         }
         let known = |name: &String| classes.iter().any(|class| class.name == *name);
@@ -317,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn names_what_is_wrong() {
+    fn errors_name_the_invalid_keys() {
         assert!(problems("").is_empty());
         let wrong = "[federation]\nattempt_seconds = 0\nqueue_bytes = 1\n\
                      [[federation.domains]]\nname = 'a b'\naddress = '192.0.2.7:5269'\nport = 0\n\
@@ -345,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn the_nearest_name_counts() {
+    fn the_closest_parent_domain_applies() {
         let text = "[[federation.domains]]\nname = 'Example.org'\naddress = '192.0.2.7'\n\
                     [[federation.domains]]\nname = 'chat.example.org'\ntls = 'direct'";
         let config = from_text(Path::new("eider.toml"), text).expect("valid");

@@ -46,7 +46,7 @@ section! {
 }
 
 impl FileProxy {
-    /// These settings, with those that need a restart as `running` has them.
+    /// Returns these settings, with the options that need a restart taken from `running`.
     pub(crate) fn followed_by(self, running: &FileProxy) -> FileProxy {
         FileProxy {
             enabled: running.enabled,
@@ -88,7 +88,7 @@ pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
         found.add("file_proxy.address", &proxy.address, what);
     }
     let listeners = config.listeners.all();
-    if proxy.enabled && listeners.iter().any(|(_, other)| own.meets(other)) {
+    if proxy.enabled && listeners.iter().any(|(_, other)| own.conflicts_with(other)) {
         let what = "is already used by another listener: choose another port";
         found.add("file_proxy.port", proxy.port, what);
     }

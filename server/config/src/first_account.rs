@@ -16,7 +16,7 @@ section! {
     }
 }
 
-/// What is wrong with the section: key, value, and why.
+/// Validates the section. A problem is a key, its value, and a message.
 pub(crate) fn faults(config: &Config) -> Option<(&'static str, String, &'static str)> {
     let first = &config.first_account;
     let address = first.address.clone().unwrap_or_default();
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_on_a_host_and_has_a_password() {
+    fn the_account_needs_a_configured_host_and_a_password() {
         let mut config = Config::default();
         assert_eq!(faults(&config), None);
         for (address, is_right) in [

@@ -105,7 +105,7 @@ choice! {
     }
 }
 
-/// Why a text cannot be the name of a hook or of a custom command, if it cannot.
+/// Returns an error message if the text is not a valid name for a hook or a custom command.
 pub(crate) fn name_fault(name: &str) -> Option<&'static str> {
     let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
     let is_valid =

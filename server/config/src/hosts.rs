@@ -92,7 +92,7 @@ section! {
 }
 
 impl Host {
-    /// A host of this name with every default.
+    /// A host with this name and default settings.
     pub fn named(name: &str) -> Self {
         Self {
             name: name.to_owned(),
@@ -110,14 +110,14 @@ impl Host {
         format!("{}.{}", self.pubsub.label, self.name)
     }
 
-    /// The domains of its services that people elsewhere reach too.
+    /// The domains of the host's enabled group chat and pubsub services, which remote users can also reach.
     pub fn service_domains(&self) -> impl Iterator<Item = String> {
         let rooms = self.has(Feature::Rooms).then(|| self.rooms_domain());
         let pubsub = self.has(Feature::Pubsub).then(|| self.pubsub_domain());
         rooms.into_iter().chain(pubsub)
     }
 
-    /// Whether anything may be archived, whoever wants it.
+    /// Whether the host allows archiving at all. Accounts and rooms can have their own preferences.
     pub fn archives(&self) -> bool {
         self.has(Feature::Archive) && self.archive_force != ArchiveForce::Off
     }
@@ -129,7 +129,7 @@ impl Host {
 }
 
 section! {
-    /// Group chats of a host (XEP-0045), and what no owner of one can exceed.
+    /// A host's group chat service (XEP-0045), with the limits that room owners cannot exceed.
     pub struct RoomService {
         /// The subdomain of the service, as in `conference.example.org`. Rooms belong to their address, so after a change the
         /// existing rooms are no longer reachable.
@@ -198,7 +198,7 @@ choice! {
     }
 }
 
-/// Where a ban list is: the address of its service, and its pubsub node.
+/// Parses the address of a ban list, `SERVICE/NODE`, into the pubsub service and the node.
 pub fn ban_list(text: &str) -> Option<(BareJid, &str)> {
     let (service, node) = text.split_once('/')?;
     let service = BareJid::parse(service).ok()?;
@@ -206,7 +206,7 @@ pub fn ban_list(text: &str) -> Option<(BareJid, &str)> {
 }
 
 section! {
-    /// Publish-subscribe at a domain of its own (XEP-0060), and what no owner of a node can exceed.
+    /// A host's publish-subscribe service (XEP-0060), with the limits that node owners cannot exceed.
     pub struct PubsubService {
         /// The subdomain of the service, as in `pubsub.example.org`. Nodes belong to that address, so after a change the
         /// existing nodes are no longer reachable.
@@ -225,7 +225,7 @@ section! {
 }
 
 section! {
-    /// Contact addresses of a host (XEP-0157), each an address with its scheme.
+    /// The contact addresses of a host (XEP-0157), as URIs.
     pub struct Contact {
         /// Addresses for abuse reports.
         pub abuse: Vec<String> = Vec::new(),

@@ -177,7 +177,7 @@ impl Config {
         all.collect()
     }
 
-    /// The same for entries of lists, which depend on other keys of the same entry.
+    /// The settings of hosts and web listeners that have no effect.
     fn ignored_in_lists(&self) -> Vec<Ignored> {
         let mut found = Vec::new();
         for (i, host) in self.hosts.iter().enumerate() {

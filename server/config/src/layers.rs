@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use eider_base::text;
 use figment::value::{Dict, Tag, Value};
 
-use crate::advice::{Writing, holds_secret, must_be_hidden};
+use crate::advice::{Syntax, holds_secret, must_be_hidden};
 use crate::aliases::{current_key, fields};
 use crate::load::{Problem, shown};
 use crate::schema::{Field, Shape};
@@ -18,29 +18,28 @@ use crate::{syntax, values};
 /// Reads the file of a secret: [`read_text`] or [`leave_unread`].
 pub(crate) type ReadSecret = fn(&Path) -> Result<String, String>;
 
-/// One layer: values and what is wrong with them.
+/// One source of configuration, with its values and the problems found in them.
 pub struct Layer {
-    /// What it is called in messages.
+    /// The name of the source in error messages.
     pub name: String,
     /// The checked values. A renamed option is stored under its serialised (old) name, so that layers merge correctly.
     pub values: Dict,
-    /// Everything wrong with it.
     pub problems: Vec<Problem>,
     /// The keys of secrets that it sets both directly and with `_file`.
     pub overridden_secrets: Vec<String>,
-    writing: Writing,
+    source_syntax: Syntax,
     read: ReadSecret,
-    /// The text of the file, to find lines in; empty for other layers.
+    /// The text of the file, for finding line numbers. It is empty for other layers.
     text: String,
-    /// What relative paths are relative to.
+    /// The directory from which relative paths start.
     base: Option<PathBuf>,
 }
 
 impl Layer {
-    fn new(name: &str, writing: Writing, read: ReadSecret) -> Self {
+    fn new(name: &str, source_syntax: Syntax, read: ReadSecret) -> Self {
         Self {
             name: name.to_owned(),
-            writing,
+            source_syntax,
             read,
             values: Dict::new(),
             problems: Vec::new(),
@@ -125,13 +124,16 @@ impl Layer {
     }
 
     fn check_single(&mut self, key: &str, value: Value, shape: &Shape) -> Value {
-        match values::meant(key, value.clone(), shape) {
+        match values::coerce(key, value.clone(), shape) {
             Ok(Value::String(tag, path)) if *shape == Shape::Path => {
                 Value::String(tag, self.path(&path).to_string_lossy().into_owned())
             }
             Ok(value) => value,
             Err(what) => {
-                let what = self.writing.section(key, &value, shape).unwrap_or(what);
+                let what = self
+                    .source_syntax
+                    .section(key, &value, shape)
+                    .unwrap_or(what);
                 let written = if must_be_hidden(key, &value, shape) {
                     HIDDEN.to_owned()
                 } else {
@@ -144,7 +146,7 @@ impl Layer {
     }
 
     /// Replaces references to external secrets with their values.
-    pub fn ask_for_secrets(&mut self) {
+    pub fn resolve_external_secrets(&mut self) {
         let mut failed = Vec::new();
         for (key, text) in written_secrets("", &mut self.values, &fields()) {
             let Some(reference) = text.strip_prefix(eider_aws::secrets::REFERENCE) else {
@@ -197,8 +199,8 @@ impl Layer {
     }
 
     fn unknown(&mut self, key: &str, name: &str, value: &Value, fields: &[Field]) {
-        let hint = self.writing.hint(name, fields, &self::fields());
-        // A text may be a secret whose key is mistyped.
+        let hint = self.source_syntax.hint(name, fields, &self::fields());
+        // Strings are never shown, because one may be a secret under a mistyped key.
         let is_plain = matches!(value, Value::Num(..) | Value::Bool(..));
         let written = if is_plain && !fields.iter().any(|f| holds_secret(&f.shape)) {
             shown(key, value)
@@ -219,7 +221,7 @@ fn set_twice(field: &Field) -> String {
 
 /// The layer of a TOML file.
 pub(crate) fn file(path: &Path, text: &str, read: ReadSecret) -> Layer {
-    let mut layer = Layer::new(&path.display().to_string(), Writing::Toml, read);
+    let mut layer = Layer::new(&path.display().to_string(), Syntax::Toml, read);
     layer.text = text.to_owned();
     layer.base = path
         .parent()
@@ -243,8 +245,8 @@ pub(crate) fn file(path: &Path, text: &str, read: ReadSecret) -> Layer {
     layer
 }
 
-/// The layer of the environment. A variable counts where `__` parts section and key, or where it names
-/// a key of the root; others that begin with `EIDER_` (as Kubernetes sets for services) do not.
+/// The layer of the environment. It uses the `EIDER_` variables that have `__` between section and key, or that name a top-level
+/// key. Others are ignored, because Kubernetes also sets `EIDER_` variables for services.
 pub(crate) fn environment(variables: &[(String, String)], read: ReadSecret) -> Layer {
     let fields = fields();
     let pairs = variables.iter().filter_map(|(name, value)| {
@@ -252,19 +254,19 @@ pub(crate) fn environment(variables: &[(String, String)], read: ReadSecret) -> L
             .strip_prefix("EIDER_")?
             .to_ascii_lowercase()
             .replace("__", ".");
-        let counts = key.contains('.') || fields.iter().any(|f| f.name == key);
-        counts.then(|| (key, value.clone()))
+        let is_option = key.contains('.') || fields.iter().any(|f| f.name == key);
+        is_option.then(|| (key, value.clone()))
     });
-    from_pairs("environment", Writing::Environment, pairs, read)
+    from_pairs("environment", Syntax::Environment, pairs, read)
 }
 
 /// The layer of `--set KEY=VALUE`.
 pub(crate) fn commandline(overrides: &[(String, String)], read: ReadSecret) -> Layer {
     let pairs = overrides.iter().cloned();
-    from_pairs("command line", Writing::CommandLine, pairs, read)
+    from_pairs("command line", Syntax::CommandLine, pairs, read)
 }
 
-/// The layer of a directory of credentials: files named as the keys of secrets.
+/// The layer of systemd's credentials directory, in which each file is named after the key of a secret.
 pub(crate) fn credentials(directory: &Path, read: ReadSecret) -> Layer {
     let fields = fields();
     let mut pairs = Vec::new();
@@ -278,7 +280,7 @@ pub(crate) fn credentials(directory: &Path, read: ReadSecret) -> Layer {
         }
     }
     let name = format!("credentials in {}", directory.display());
-    let mut layer = from_pairs(&name, Writing::Toml, pairs.into_iter(), read);
+    let mut layer = from_pairs(&name, Syntax::Toml, pairs.into_iter(), read);
     for (key, what) in faults {
         layer.problem(&key, "", what);
     }
@@ -294,18 +296,18 @@ pub(crate) fn read_text(path: &Path) -> Result<String, String> {
     text::decode(bytes).map_err(|e| format!("cannot be read: {e}"))
 }
 
-/// Stands in for [`read_text`]. It returns an unresolved reference, whose value no check looks at.
+/// Replaces [`read_text`] if secrets must not be read. Returns an unresolved secret reference, which validation skips.
 pub(crate) fn leave_unread(_: &Path) -> Result<String, String> {
     Ok(format!("{}unread", eider_aws::secrets::REFERENCE))
 }
 
-/// The layer of a stored host, whose keys are those of `fields`. It reads no file.
+/// The layer with the options of a host that is stored in the database. `fields` has the allowed keys. No file is read.
 pub(crate) fn host_options(
     pairs: impl Iterator<Item = (String, String)>,
     fields: &[Field],
 ) -> Layer {
     fill(
-        Layer::new("", Writing::CommandLine, leave_unread),
+        Layer::new("", Syntax::CommandLine, leave_unread),
         pairs,
         fields,
     )
@@ -313,11 +315,11 @@ pub(crate) fn host_options(
 
 fn from_pairs(
     name: &str,
-    writing: Writing,
+    source_syntax: Syntax,
     pairs: impl Iterator<Item = (String, String)>,
     read: ReadSecret,
 ) -> Layer {
-    fill(Layer::new(name, writing, read), pairs, &fields())
+    fill(Layer::new(name, source_syntax, read), pairs, &fields())
 }
 
 fn fill(
@@ -331,7 +333,7 @@ fn fill(
             Some(Shape::Secret | Shape::Path | Shape::Choice(_) | Shape::Text) => {
                 Value::String(Tag::Default, unquote(&text))
             }
-            // Some files with variables keep the quotes around a value.
+            // Parse a string again, because some environment files keep the quotes around a value.
             _ => match value_of(&text) {
                 Value::String(_, inner) => value_of(&inner),
                 value => value,
@@ -350,7 +352,7 @@ fn fill(
     layer
 }
 
-/// The shape of a key from the root; a secret's `_file` is a path.
+/// The type of the option with this dotted key. The `_file` variant of a secret is a path.
 fn shape_of(key: &str, fields: &[Field]) -> Option<Shape> {
     let (first, rest) = match key.split_once('.') {
         Some((first, rest)) => (first, Some(rest)),
@@ -380,7 +382,7 @@ pub fn host_secret_keys() -> Vec<String> {
     }
 }
 
-/// The keys of all secrets that stand in sections (not in lists of them).
+/// The keys of all secrets in the schema, except those in lists of sections such as `[[hosts]]`.
 fn secrets(prefix: &str, fields: &[Field]) -> Vec<String> {
     let mut keys = Vec::new();
     for field in fields {
@@ -394,7 +396,7 @@ fn secrets(prefix: &str, fields: &[Field]) -> Vec<String> {
     keys
 }
 
-/// The secrets that a layer holds, in lists of sections too, each with its key.
+/// The key and value of each secret that is set in `values`, including those in lists of sections.
 fn written_secrets<'v>(
     prefix: &str,
     values: &'v mut Dict,
@@ -484,7 +486,7 @@ fn unquote(text: &str) -> String {
     within('"').or(within('\'')).unwrap_or(text).to_owned()
 }
 
-/// The line of a key in a TOML text; where the key itself is not written, of the section around it.
+/// The number of the line that sets a dotted key in a TOML text.
 fn line_of(text: &str, key: &str) -> Option<usize> {
     use toml::de::{DeTable, DeValue};
     let root = DeTable::parse(text).ok()?;

@@ -111,7 +111,7 @@ pub use traffic::{COMPONENTS, OverRate, SERVERS, Traffic, TrafficAssignment, Tra
 pub use uploads::{Addressing, Bucket, UploadPlace, Uploads};
 pub use web::Web;
 
-/// Where parts read the configuration that is valid now: `borrow().clone()` gives the [`Arc`].
+/// A handle to the current configuration, which changes on reload. `borrow().clone()` returns the [`Arc`].
 pub type ConfigWatch = tokio::sync::watch::Receiver<Arc<Config>>;
 
 section! {
@@ -205,7 +205,8 @@ section! {
     derived {
         /// The keys of secrets that one source sets both directly and with `_file`. The file's value is used.
         pub overridden_secrets: Vec<String>,
-        /// The domains whose names share one slot, each with its host. It includes hosts that are not served.
+        /// Maps each domain of a host with `keep_together` to that host (see `together.rs`). It includes hosts that are not
+        /// served.
         pub kept_together: BTreeMap<String, String>,
     }
 }

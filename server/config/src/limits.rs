@@ -108,8 +108,9 @@ impl Limits {
         (self.session_inbox_stanzas as usize).max(256)
     }
 
-    /// The maximum stanzas that are stored but not counted by the session's mirror: those in progress, as many again that are not
-    /// reported yet, and a margin for reports in transit. After this many, a session is also past its client's resends.
+    /// An upper bound on the stanzas of a session that are stored, but not yet counted by its mirror (its standby copy on another
+    /// cluster member). It covers those in progress, as many that are not reported yet, and a margin for reports in transit. It
+    /// therefore also bounds the stored stanzas that a client resends after a failover.
     pub fn uncounted(&self) -> usize {
         4 * self.under_way()
     }

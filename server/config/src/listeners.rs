@@ -74,7 +74,7 @@ macro_rules! listener {
         }
 
         impl $name {
-            /// What it has in common with listeners of other kinds.
+            /// The settings that all kinds of listeners have.
             pub fn accepting(&self) -> Accepting {
                 Accepting {
                     address: self.address.clone(),
@@ -88,13 +88,14 @@ macro_rules! listener {
                 }
             }
 
-            /// This listener, which is open where it is, with the rest as `now` says.
-            pub(crate) fn following(&self, now: &Self) -> Self {
+            /// The settings of this open listener after a reload. The address, port and TLS mode stay, and the rest come from
+            /// `new`.
+            pub(crate) fn reloaded(&self, new: &Self) -> Self {
                 Self {
                     address: self.address.clone(),
                     port: self.port,
                     tls: self.tls,
-                    ..now.clone()
+                    ..new.clone()
                 }
             }
         }
@@ -110,8 +111,8 @@ listener! {
 }
 
 listener! {
-    /// One listener for browsers and other programs that speak HTTP: WebSocket, BOSH, host-meta. With TLS it takes XMPP
-    /// clients with direct TLS too, so that one port serves all.
+    /// One HTTP listener, for WebSocket, BOSH and host-meta. With TLS, it also accepts XMPP clients that use direct TLS, so that
+    /// one port is enough.
     pub struct WebListener on "*" 5443, 2_000 a second {
         /// Whether the listener uses TLS.
         pub tls: WebTls = WebTls::Direct,
@@ -142,8 +143,7 @@ listener! {
     }
 }
 
-/// What listeners of all kinds have in common: where they listen, and how much they accept. The fields are
-/// the options of the same names.
+/// The address and connection limits that all kinds of listeners have. The fields are the options of the same names.
 #[derive(Debug, Clone, PartialEq)]
 #[expect(missing_docs, reason = "each is documented where it is configured")]
 pub struct Accepting {
@@ -183,7 +183,7 @@ impl std::fmt::Display for Listener {
 }
 
 impl Listeners {
-    /// All that serve clients, other servers or components, each with its place.
+    /// All client, web, s2s and component listeners, each with its identifier.
     pub fn all(&self) -> Vec<(Listener, Accepting)> {
         let c2s = (0..self.c2s.len()).map(Listener::C2s);
         let web = (0..self.web.len()).map(Listener::Web);
@@ -212,7 +212,7 @@ impl Listeners {
         }
     }
 
-    /// Whether this is a default listener, which yields to anything else that uses its port.
+    /// Whether this is a default web, s2s or component listener. It is skipped if something else uses its port.
     pub fn is_unnamed(&self, listener: Listener) -> bool {
         match listener {
             Listener::C2s(_) => false,
@@ -222,7 +222,7 @@ impl Listeners {
         }
     }
 
-    /// Whether a listener is for IPv6 alone: `::` means IPv4 too, unless another has the port for that.
+    /// Whether a listener must accept only IPv6. `::` normally includes IPv4, unless another listener has the port on IPv4.
     pub fn is_ipv6_alone(&self, listener: Listener) -> bool {
         let all = self.all();
         let own = all.iter().find(|(place, _)| *place == listener);
@@ -245,13 +245,13 @@ impl Accepting {
     }
 
     /// Whether two listeners cannot both be opened.
-    pub(crate) fn meets(&self, other: &Self) -> bool {
+    pub(crate) fn conflicts_with(&self, other: &Self) -> bool {
         let (own, others) = (self.socket_addresses(), other.socket_addresses());
-        meet(&own.unwrap_or_default(), &others.unwrap_or_default())
+        addresses_conflict(&own.unwrap_or_default(), &others.unwrap_or_default())
     }
 
-    /// The addresses to bind: for "*" first the dual-stack one, then what to fall back to on a
-    /// machine without IPv6. `None` where the text is no address.
+    /// The addresses to try to bind, in order. For "*", these are the dual-stack wildcard and an IPv4 fallback for machines
+    /// without IPv6. Returns `None` if `address` is invalid.
     pub fn socket_addresses(&self) -> Option<Vec<SocketAddr>> {
         socket_addresses(&self.address, self.port)
     }
@@ -348,12 +348,12 @@ impl HttpListener {
 }
 
 /// Whether two lists of addresses cannot both be listened on.
-pub(crate) fn meet(own: &[SocketAddr], others: &[SocketAddr]) -> bool {
-    let takes = |all: &SocketAddr, one: &SocketAddr| all == one || all.ip().is_unspecified();
+pub(crate) fn addresses_conflict(own: &[SocketAddr], others: &[SocketAddr]) -> bool {
+    let covers = |all: &SocketAddr, one: &SocketAddr| all == one || all.ip().is_unspecified();
     own.iter().filter(|one| one.port() != 0).any(|one| {
-        let meets = |other: &SocketAddr| takes(one, other) || takes(other, one);
+        let conflicts_with = |other: &SocketAddr| covers(one, other) || covers(other, one);
         others.iter().any(|other| {
-            one.port() == other.port() && one.is_ipv4() == other.is_ipv4() && meets(other)
+            one.port() == other.port() && one.is_ipv4() == other.is_ipv4() && conflicts_with(other)
         })
     })
 }

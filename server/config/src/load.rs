@@ -14,16 +14,16 @@ use crate::layers::{
 };
 use crate::{Config, validate};
 
-/// What is wrong with one key.
+/// A problem with one option.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
-    /// Where it stands: `eider.toml:12`, `environment`, `command line`.
+    /// Where the option was set: `eider.toml:12`, `environment` or `command line`.
     pub place: String,
-    /// The key from the root, as `storage.login_connections`.
+    /// The full dotted key, for example `storage.login_connections`.
     pub key: String,
-    /// The value as written; empty where there is none or it must not be seen.
+    /// The value as written. It is empty if there is none, or if it must not be shown.
     pub value: String,
-    /// What is wrong, and what would be right.
+    /// The message, which says what is wrong and how to fix it.
     pub what: String,
 }
 
@@ -55,9 +55,7 @@ pub enum Error {
     /// The file cannot be read.
     #[error("{}: {source}", path.display())]
     Read {
-        /// The file.
         path: PathBuf,
-        /// What the system said.
         source: std::io::Error,
     },
     /// Keys or values are wrong.
@@ -75,7 +73,7 @@ fn lines(problems: &[Problem]) -> String {
 pub struct Sources {
     /// The TOML file.
     pub file: Option<PathBuf>,
-    /// Variables, those that begin with `EIDER_` count: `EIDER_STORAGE__DSN` is `storage.dsn`.
+    /// Environment variables. Only those that begin with `EIDER_` are used: `EIDER_STORAGE__DSN` sets `storage.dsn`.
     pub environment: Vec<(String, String)>,
     /// Directory of credentials (systemd): a file `storage.dsn` there is the value of that key.
     pub credentials: Option<PathBuf>,
@@ -88,12 +86,12 @@ pub struct Sources {
 /// Which secrets are read along with the configuration. The others keep their references.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Secrets {
-    /// Including those that are stored externally (`aws-secret:`).
+    /// All secrets, including those that are stored externally (`aws-secret:`).
     #[default]
     All,
     /// Only those in files and credentials.
     Local,
-    /// Not even those, so that a configuration can be checked on another machine.
+    /// No secrets, so that a configuration can be checked on another machine.
     None,
 }
 
@@ -122,10 +120,10 @@ impl Sources {
         self.file.is_some() || layers.iter().any(locates)
     }
 
-    /// Reads all layers again and makes the configuration of them.
+    /// Reads all layers, merges them, and validates the result.
     ///
     /// # Errors
-    /// [`Error::Read`] where the file cannot be read, else every problem found.
+    /// [`Error::Read`] if the file cannot be read. Otherwise, all problems that were found.
     pub fn load(&self) -> Result<Config, Error> {
         let read: ReadSecret = match self.secrets {
             Secrets::None => leave_unread,
@@ -173,7 +171,7 @@ impl Sources {
         layers.push(environment(&self.environment, read));
         layers.push(commandline(&self.overrides, read));
         if self.secrets == Secrets::All {
-            layers.iter_mut().for_each(Layer::ask_for_secrets);
+            layers.iter_mut().for_each(Layer::resolve_external_secrets);
         }
         Ok(layers)
     }
@@ -212,7 +210,7 @@ fn merge(
             .collect();
         Error::Problems(problems)
     })?;
-    config.spell();
+    config.normalise();
     let overridden = layers.iter().flat_map(|layer| &layer.overridden_secrets);
     config.overridden_secrets = overridden.cloned().collect();
     if let Some(directory) = credentials {
@@ -227,7 +225,7 @@ fn merge(
     }
 }
 
-/// A checked layer as figment takes it.
+/// Adapts a checked layer for figment, the library that merges the layers.
 struct Values<'a>(&'a Layer);
 
 impl Provider for Values<'_> {
@@ -263,14 +261,14 @@ fn type_problem(error: &figment::Error, figment: &Figment, layers: &[Layer]) -> 
     }
 }
 
-/// Where a key was set last.
+/// The location of a key in the last layer that sets it.
 fn place(layers: &[Layer], key: &str) -> String {
     let set = layers.iter().rev().find(|l| l.sets(key));
     set.map(|l| l.place(key)).unwrap_or_default()
 }
 
-/// A value as written, hidden where it may hold a secret. Sections are not shown: anything may stand in them, below
-/// whatever key.
+/// Formats a value for an error message, and hides it if it may be a secret. Sections are never shown, because any of their keys
+/// could hold a secret.
 pub(crate) fn shown(key: &str, value: &Value) -> String {
     let is_section = |value: &Value| matches!(value, Value::Dict(..) | Value::Array(..));
     let text = match value {

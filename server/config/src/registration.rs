@@ -30,7 +30,7 @@ section! {
 }
 
 impl Registration {
-    /// How many accounts may be made from one address in an hour; `None` for any number.
+    /// The maximum registrations per hour from one IP address. `None` means no limit.
     pub fn from_address(&self) -> Option<u32> {
         limit(
             self.per_address_per_hour,
@@ -38,12 +38,12 @@ impl Registration {
         )
     }
 
-    /// How many accounts may be made in an hour; `None` for any number.
+    /// The maximum registrations per hour from all addresses together. `None` means no limit.
     pub fn from_all(&self) -> Option<u32> {
         limit(self.per_hour, self.accounts_per_hour)
     }
 }
 
-fn limit(by_older_name: Option<u32>, by_name: u32) -> Option<u32> {
-    by_older_name.or((by_name != 0).then_some(by_name))
+fn limit(deprecated: Option<u32>, current: u32) -> Option<u32> {
+    deprecated.or((current != 0).then_some(current))
 }

@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// Serialised keys that are read only at startup, when files, sockets and connections are opened.
-const AT_START: &[&str] = &[
+const RESTART_KEYS: &[&str] = &[
     "data_directory",
     "worker_threads",
     "listeners",
@@ -40,7 +40,7 @@ const AT_START: &[&str] = &[
 ];
 
 /// The options of an open listener that a reload applies.
-const OF_OPEN_LISTENERS: &[&str] = &[
+const RELOADABLE_LISTENER_KEYS: &[&str] = &[
     "proxy_networks",
     "http_proxy_networks",
     "http_proxy_header",
@@ -60,22 +60,22 @@ impl Config {
                 c2s: open_listeners(
                     (&running.listeners.c2s, &self.listeners.c2s),
                     C2sListener::accepting,
-                    C2sListener::following,
+                    C2sListener::reloaded,
                 ),
                 web: open_listeners(
                     (&running.listeners.web, &self.listeners.web),
                     WebListener::accepting,
-                    WebListener::following,
+                    WebListener::reloaded,
                 ),
                 s2s: open_listeners(
                     (&running.listeners.s2s, &self.listeners.s2s),
                     S2sListener::accepting,
-                    S2sListener::following,
+                    S2sListener::reloaded,
                 ),
                 component: open_listeners(
                     (&running.listeners.component, &self.listeners.component),
                     ComponentListener::accepting,
-                    ComponentListener::following,
+                    ComponentListener::reloaded,
                 ),
                 plain: self.listeners.plain.clone(),
                 http: running.listeners.http.clone(),
@@ -121,16 +121,16 @@ impl Config {
     }
 }
 
-/// The listeners that are open, in their order, with the limits they shall have now.
+/// Applies the reloaded limits in `new` to the listeners that are `open`. No listener is added, removed or reordered.
 fn open_listeners<L>(
-    (open, now): (&[L], &[L]),
+    (open, new): (&[L], &[L]),
     accepting: fn(&L) -> Accepting,
-    following: fn(&L, &L) -> L,
+    reloaded: fn(&L, &L) -> L,
 ) -> Vec<L> {
-    let names = listener_names(now.iter().map(accepting));
+    let names = listener_names(new.iter().map(accepting));
     let follow = |(name, open): (String, &L)| {
         let same = names.iter().position(|other| *other == name);
-        following(open, same.map_or(open, |at| &now[at]))
+        reloaded(open, same.map_or(open, |at| &new[at]))
     };
     listener_names(open.iter().map(accepting))
         .into_iter()
@@ -159,14 +159,14 @@ fn listener_names(listeners: impl Iterator<Item = Accepting>) -> Vec<String> {
 /// The options that a reload changes, by their serialised keys. Use [`key_list`](crate::key_list) to show them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Changes {
-    /// Keys whose new value is valid at once.
+    /// Keys whose new value takes effect at once.
     pub applied: Vec<String>,
-    /// Keys whose new value waits for a restart.
+    /// Keys whose new value takes effect after a restart.
     pub restart: Vec<String>,
 }
 
 impl Changes {
-    /// Compares two configurations, key by key; lists count as one key, except that of listeners.
+    /// Compares two configurations key by key. A list counts as one key, but listeners are compared individually.
     pub fn between(old: &Config, new: &Config) -> Self {
         let mut keys = BTreeSet::new();
         compare("", &tree(old), &tree(new), &mut keys);
@@ -213,7 +213,7 @@ fn secrets(config: &Config) -> [(&'static str, &Option<Secret>); 9] {
     ]
 }
 
-/// A configuration as a tree, its listeners by what tells them apart.
+/// Converts a configuration to a JSON tree in which listeners are keyed by address and port, so that their order is irrelevant.
 fn tree(config: &Config) -> Value {
     let mut tree = serde_json::to_value(config).unwrap_or_default();
     let listeners = &config.listeners;
@@ -236,24 +236,28 @@ fn tree(config: &Config) -> Value {
 
 /// Whether a change of this serialised key takes effect only after a restart.
 pub(crate) fn needs_restart(key: &str) -> bool {
-    let of_open = |key: &str| OF_OPEN_LISTENERS.contains(&key);
-    // It opens and closes while the server runs.
+    let is_reloadable = |key: &str| RELOADABLE_LISTENER_KEYS.contains(&key);
+    // The plain HTTP listener is opened and closed while the server runs.
     if key.starts_with("listeners.plain.") {
         return false;
     }
-    let of_listener = [
+    let listener_prefixes = [
         "listeners.c2s.",
         "listeners.web.",
         "listeners.s2s.",
         "listeners.component.",
     ];
-    if let Some(key) = of_listener.iter().find_map(|kind| key.strip_prefix(kind))
-        && key.rsplit_once('.').is_some_and(|(_, last)| of_open(last))
+    if let Some(key) = listener_prefixes
+        .iter()
+        .find_map(|kind| key.strip_prefix(kind))
+        && key
+            .rsplit_once('.')
+            .is_some_and(|(_, last)| is_reloadable(last))
     {
         return false;
     }
-    AT_START.iter().any(|at_start| {
-        key.strip_prefix(at_start)
+    RESTART_KEYS.iter().any(|restart_key| {
+        key.strip_prefix(restart_key)
             .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
     })
 }
@@ -288,7 +292,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tells_what_waits() {
+    fn changes_are_split_into_applied_and_restart() {
         let old = Config::default();
         assert!(Changes::between(&old, &old).is_empty());
         let mut new = old.clone();
@@ -305,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn a_listener_follows_its_limits_alone() {
+    fn a_reload_changes_only_the_limits_of_a_listener() {
         let old = Config::default();
         let mut new = old.clone();
         new.listeners.c2s.reverse();
@@ -325,7 +329,7 @@ mod tests {
         assert!(Changes::between(&old, &followed).restart.is_empty());
     }
 
-    /// Every key whose value is a number, a switch or a text, with another value.
+    /// For each number, boolean or string option, adds to `changed` a configuration in which only that option differs.
     fn changed_keys(tree: &Value, pointer: &str, changed: &mut Vec<Config>) {
         let Value::Object(section) = tree.pointer(pointer).unwrap() else {
             return;
@@ -352,18 +356,18 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_stays_whole_as_it_was() {
+    fn options_that_need_a_restart_keep_their_old_values() {
         let old = Config::default();
         let mut changed = Vec::new();
         changed_keys(&serde_json::to_value(&old).unwrap(), "", &mut changed);
         let (mut applied, mut waiting) = (0, 0);
         for new in changed {
-            let told = Changes::between(&old, &new);
+            let reported = Changes::between(&old, &new);
             let done = Changes::between(&old, &new.followed_by(&old));
-            assert_eq!(done.applied, told.applied);
-            assert!(done.restart.is_empty(), "{:?}", told.restart);
-            applied += told.applied.len();
-            waiting += told.restart.len();
+            assert_eq!(done.applied, reported.applied);
+            assert!(done.restart.is_empty(), "{:?}", reported.restart);
+            applied += reported.applied.len();
+            waiting += reported.restart.len();
         }
         assert!(applied > 60 && waiting > 15, "{applied}, {waiting}");
     }
@@ -381,12 +385,12 @@ mod tests {
     #[test]
     fn keys_read_at_the_start_exist() {
         let tree = serde_json::to_value(Config::default()).unwrap();
-        for key in AT_START {
+        for key in RESTART_KEYS {
             let found = key.split('.').try_fold(&tree, |tree, name| tree.get(name));
             assert!(found.is_some(), "{key} is no key");
         }
         let listener = serde_json::to_value(WebListener::default()).unwrap();
-        for key in OF_OPEN_LISTENERS {
+        for key in RELOADABLE_LISTENER_KEYS {
             assert!(listener.get(key).is_some(), "{key} is no key");
         }
     }

@@ -222,10 +222,10 @@ mod tests {
         check("", &fields(), &example());
     }
 
-    /// The code that may obey options: none of the tests, nothing that treats all options alike.
+    /// Collects the source code that may use options. Leaves out tests, and code that only validates or lists options.
     fn code(folder: &Path, text: &mut String) {
         const SKIPPED: &[&str] = &["tests", "validate", "import", "storage", "xmpp", "turn"];
-        const NOT_OBEYING: &[&str] = &[
+        const SKIPPED_FILES: &[&str] = &[
             "tests.rs",
             "validate.rs",
             "spelling.rs",
@@ -239,14 +239,14 @@ mod tests {
             let name = path.file_name().unwrap().to_str().unwrap();
             if path.is_dir() && !SKIPPED.contains(&name) {
                 code(&path, text);
-            } else if name.ends_with(".rs") && !NOT_OBEYING.contains(&name) {
+            } else if name.ends_with(".rs") && !SKIPPED_FILES.contains(&name) {
                 let file = std::fs::read_to_string(&path).unwrap();
                 text.push_str(file.split("#[cfg(test)]\nmod tests {").next().unwrap());
             }
         }
     }
 
-    /// Whether a field of this name is read anywhere; one that shares its name with another may hide behind it.
+    /// Whether the code reads a field of this name. Fields of different structs with the same name are not distinguished.
     fn is_read(name: &str, code: &str) -> bool {
         let ends =
             |rest: &str| !rest.starts_with(|c: char| c.is_alphanumeric() || c == '_' || c == '(');

@@ -4,20 +4,19 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-/// What a configuration value may look like.
+/// The type of an option.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Shape {
     /// True or false.
     Switch,
-    /// A whole number up to this one.
+    /// A whole number with this maximum.
     Number(u64),
-    /// A text.
     Text,
     /// An address or a network.
     Network,
-    /// A path; relative ones in a file are taken from that file's folder.
+    /// A path. In a file, a relative path starts from that file's directory.
     Path,
-    /// A value that must not be seen; also given by `<key>_file` and by credential.
+    /// A string that is never shown. It can also come from `<key>_file` or a systemd credential.
     Secret,
     /// One of these words, each with its meaning.
     Choice(Vec<(&'static str, String)>),
@@ -32,7 +31,7 @@ pub enum Shape {
 }
 
 impl Shape {
-    /// The expectation in a few words, for messages and the option reference.
+    /// A short description of the type, for messages and the option reference.
     pub fn words(&self) -> String {
         match self {
             Self::Switch => "true | false".to_owned(),
@@ -65,9 +64,9 @@ pub struct Field {
     pub old_name: Option<&'static str>,
     /// The documentation of the field, lines joined by newlines.
     pub doc: String,
-    /// What the value may look like.
+    /// The type of the value.
     pub shape: Shape,
-    /// The default; `None` where the key is unset by default.
+    /// The default, or `None` if the key is unset by default.
     pub default: Option<toml::Value>,
 }
 
@@ -140,7 +139,7 @@ impl<T: Describe> Describe for BTreeMap<String, T> {
     }
 }
 
-/// Joins the pieces of a documentation comment: one leading space of each line goes.
+/// Joins the lines of a doc comment, and removes the leading space of each.
 pub fn join_doc(lines: &[&str]) -> String {
     let lines: Vec<_> = lines
         .iter()
@@ -149,8 +148,8 @@ pub fn join_doc(lines: &[&str]) -> String {
     lines.join("\n")
 }
 
-/// Declares a section of the configuration: a struct whose every field has documentation and a
-/// default, refusing unknown keys, describing itself. Fields under `derived` are not options: the loader fills them in.
+/// Declares a section of the configuration: a struct with documentation and a default for each field. It rejects unknown keys and
+/// implements [`Describe`]. Fields under `derived` are not options: the loader fills them in.
 macro_rules! section {
     (
         $(#[doc = $doc:expr])*

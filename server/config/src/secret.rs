@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::schema::{Describe, Shape};
 
-/// What stands for a secret wherever one would be printed.
+/// The placeholder that is printed instead of a secret.
 pub const HIDDEN: &str = "(secret)";
 
 /// A secret text. Printing, logging and serialising it shows [`HIDDEN`].
@@ -15,7 +15,6 @@ pub const HIDDEN: &str = "(secret)";
 pub struct Secret(String);
 
 impl Secret {
-    /// Wraps a text.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
@@ -25,12 +24,11 @@ impl Secret {
         self.0.starts_with(REFERENCE)
     }
 
-    /// Whether there is nothing in it.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The text itself, for the one who needs it.
+    /// The secret in clear text.
     pub fn reveal(&self) -> &str {
         &self.0
     }

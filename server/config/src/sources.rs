@@ -20,8 +20,8 @@ use crate::schema::{choice, section};
 use crate::validate::Findings;
 use crate::{Config, Host, Secret};
 
-/// The checks of a subsection: an option, whether it is wrong, and what it must be.
-type Mistakes = Vec<(&'static str, bool, &'static str)>;
+/// The checks of a subsection. Each has an option's name, whether the option is invalid, and the error message.
+type Checks = Vec<(&'static str, bool, &'static str)>;
 
 section! {
     /// Where a host's accounts come from.
@@ -89,7 +89,7 @@ choice! {
 }
 
 impl Host {
-    /// Whether the host's source decides about this user name, instead of a password on this server.
+    /// Whether this user is authenticated by the host's account source, rather than by a password on this server.
     pub fn is_from_source(&self, localpart: &str) -> bool {
         let source = &self.source;
         source.kind.is_some() && !source.local_accounts.iter().any(|name| name == localpart)

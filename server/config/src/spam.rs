@@ -24,7 +24,7 @@ section! {
 }
 
 impl Spam {
-    /// Whether an account that became new at `since` still is.
+    /// Whether an account that got the trust level "new" at `since` still counts as new.
     pub fn is_new(&self, since: Timestamp, now: Timestamp) -> bool {
         self.new_account_days > 0
             && since > now.minus_seconds(u64::from(self.new_account_days) * 86_400)

@@ -6,7 +6,7 @@ use eider_xmpp::jid::{BareJid, Jid, prepare_domain, prepare_localpart};
 use crate::{Config, Host};
 
 impl Host {
-    pub(crate) fn spell(&mut self) {
+    pub(crate) fn normalise(&mut self) {
         domain(&mut self.name);
         self.anonymous_domains.iter_mut().for_each(domain);
         self.admins.iter_mut().for_each(account);
@@ -21,8 +21,8 @@ impl Host {
 
 impl Config {
     /// Normalises every domain, JID and localpart. Invalid ones are left for validation to report.
-    pub(crate) fn spell(&mut self) {
-        self.hosts.iter_mut().for_each(Host::spell);
+    pub(crate) fn normalise(&mut self) {
+        self.hosts.iter_mut().for_each(Host::normalise);
         self.alerts.recipients.iter_mut().for_each(account);
         self.public_name.iter_mut().for_each(domain);
         self.tls.default_host.iter_mut().for_each(domain);
@@ -89,10 +89,10 @@ pub(crate) fn domain_fault(name: &str) -> String {
         .find(|part| part.contains('.'))
         .unwrap_or(bare);
     let is_domain = bare != name && prepare_domain(bare).is_ok();
-    let stranger = name
+    let forbidden = name
         .chars()
         .find(|c| !c.is_alphanumeric() && !matches!(c, '-' | '.'));
-    match stranger {
+    match forbidden {
         _ if name.is_empty() => "is missing: set a domain, for example example.org".to_owned(),
         _ if is_domain => format!("must be only the domain: {bare}"),
         Some(c) => format!("must be a domain, for example example.org: {c:?} is not allowed"),
@@ -102,11 +102,11 @@ pub(crate) fn domain_fault(name: &str) -> String {
 
 /// Why a text is not an account's bare JID.
 pub(crate) fn account_fault(jid: &str) -> String {
-    const STRANGERS: &[char] = &['"', '&', '\'', ':', '<', '>', ' '];
+    const FORBIDDEN: &[char] = &['"', '&', '\'', ':', '<', '>', ' '];
     let (local, rest) = jid.split_once('@').unwrap_or((jid, ""));
     match (
         rest.split_once('/'),
-        local.chars().find(|c| STRANGERS.contains(c)),
+        local.chars().find(|c| FORBIDDEN.contains(c)),
     ) {
         (_, Some(c)) => {
             format!(

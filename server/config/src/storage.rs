@@ -46,7 +46,7 @@ impl Storage {
         Duration::from_millis(self.deadline_ms.into())
     }
 
-    /// The machines that PostgreSQL is on, as `dsn` names them.
+    /// The host names of the PostgreSQL servers in `dsn`.
     pub fn hosts(&self) -> Vec<String> {
         let dsn = self.dsn.as_ref().map(Secret::reveal).unwrap_or_default();
         let each = eider_storage::split_dsn(dsn).unwrap_or_default();
@@ -55,8 +55,8 @@ impl Storage {
 }
 
 fn host(dsn: &str) -> Option<String> {
-    let behind = dsn.split_once("://")?.1;
-    let authority = behind.split(['/', '?']).next()?;
+    let rest = dsn.split_once("://")?.1;
+    let authority = rest.split(['/', '?']).next()?;
     let host = authority.rsplit('@').next()?;
     let host = match host.strip_prefix('[') {
         Some(literal) => literal.split(']').next()?,
@@ -66,7 +66,7 @@ fn host(dsn: &str) -> Option<String> {
 }
 
 impl Config {
-    /// The storage settings for a run of a cluster member.
+    /// The storage settings for a cluster member. `run` identifies this start of the member.
     pub fn storage_config_of(&self, run: Run) -> eider_storage::Config {
         match self.storage_config() {
             eider_storage::Config::Postgres(config) => {

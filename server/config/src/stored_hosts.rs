@@ -37,7 +37,7 @@ fn storable_fields() -> Vec<Field> {
     let Some(Shape::Tables(mut fields)) = hosts.map(|field| field.shape) else {
         return Vec::new();
     };
-    // A source names programs and addresses.
+    // An account source could run programs and connect to any address, so only the file may configure one.
     fields.retain(|field| !matches!(field.name, "name" | "source"));
     restrict(&mut fields);
     fields
@@ -93,7 +93,7 @@ impl Host {
         }
         let values = figment::value::Value::from(layer.values);
         let mut host: Self = values.deserialize().map_err(|error| error.to_string())?;
-        // Rights are checked by key, so a whole section or an old name must not stand in for one.
+        // Permissions are checked per key, so an option must not be set through its whole section or its old name.
         let known = host.options();
         if let Some(key) = options.keys().find(|key| !known.contains_key(*key)) {
             return Err(format!(
@@ -104,7 +104,7 @@ impl Host {
             return Err(format!("{key} must not contain control characters"));
         }
         (host.name, host.is_stored) = (name.to_owned(), true);
-        host.spell();
+        host.normalise();
         Ok(host)
     }
 

@@ -20,11 +20,11 @@ section! {
 }
 
 impl StreamManagement {
-    /// How long a session waits: the configured time, or what the client asked for (`max`) within its limits.
-    pub fn resume(&self, wished_seconds: Option<u32>) -> Duration {
-        let seconds = match wished_seconds {
+    /// How long a disconnected session can be resumed: the default, or the client's requested `max` within the configured limits.
+    pub fn resume(&self, requested_seconds: Option<u32>) -> Duration {
+        let seconds = match requested_seconds {
             None | Some(0) => self.resume_seconds,
-            Some(wished) => wished.max(60),
+            Some(requested) => requested.max(60),
         };
         Duration::from_secs(seconds.min(self.resume_max_seconds.max(60)).into())
     }

@@ -2,7 +2,7 @@
 
 use crate::schema::{Field, Shape};
 
-/// What other programs and word processors take for quotation marks.
+/// Typographic and other quotation marks that TOML does not accept.
 const QUOTES: &[char] = &['“', '”', '„', '‟', '‘', '’', '«', '»', '`'];
 
 /// Advice for a line that the parser rejected with `error`. Values and unknown keys are not quoted, because they may be secrets
@@ -12,7 +12,7 @@ pub(crate) fn fault(line: &str, error: &str, fields: &[Field]) -> String {
     let (name, rest) = key(line);
     let last = name.rsplit('.').next().unwrap_or(name);
     let shape = shape_of(last, fields).or_else(|| shape_of(last.strip_suffix("_file")?, fields));
-    let told = match shape {
+    let prefix = match shape {
         Some(_) => format!("{name}: "),
         None => String::new(),
     };
@@ -21,12 +21,12 @@ pub(crate) fn fault(line: &str, error: &str, fields: &[Field]) -> String {
         .and_then(|value| value.chars().next())
         .filter(|first| QUOTES.contains(first))
     {
-        return format!("{told}{quote} is not a valid quotation mark: write \"");
+        return format!("{prefix}{quote} is not a valid quotation mark: write \"");
     }
     if let Some(space) = stray_space(line) {
         let code = u32::from(space);
         return format!(
-            "{told}this line contains a special space character (U+{code:04X}): retype its spaces"
+            "{prefix}this line contains a special space character (U+{code:04X}): retype its spaces"
         );
     }
     if error.contains("duplicate key") {
@@ -48,11 +48,11 @@ pub(crate) fn fault(line: &str, error: &str, fields: &[Field]) -> String {
     }
     if error.contains("array") || value.is_some_and(|value| value.starts_with('[')) {
         return format!(
-            "{told}a quote, a comma or the ] is missing: write a list as [\"one\", \"two\"]"
+            "{prefix}a quote, a comma or the ] is missing: write a list as [\"one\", \"two\"]"
         );
     }
     match value {
-        Some(value) => format!("{told}{}", value_fault(value, shape.as_ref())),
+        Some(value) => format!("{prefix}{}", value_fault(value, shape.as_ref())),
         None if shape.is_some() && !rest.is_empty() => {
             format!("write = between key and value: {name} = …")
         }
@@ -63,7 +63,7 @@ pub(crate) fn fault(line: &str, error: &str, fields: &[Field]) -> String {
     }
 }
 
-/// The key that a line begins with, where it stands without quotes, and what is behind it.
+/// Splits a line into its leading key and the rest. A quoted key is returned as an empty string.
 fn key(line: &str) -> (&str, &str) {
     if let Some(quote) = line
         .chars()
@@ -73,11 +73,11 @@ fn key(line: &str) -> (&str, &str) {
         let end = line[1..].find(quote).map_or(line.len(), |end| end + 2);
         return ("", &line[end..]);
     }
-    let is_of_key = |c: char| c.is_ascii_alphanumeric() || "_-.".contains(c);
-    line.split_at(line.find(|c| !is_of_key(c)).unwrap_or(line.len()))
+    let is_key_char = |c: char| c.is_ascii_alphanumeric() || "_-.".contains(c);
+    line.split_at(line.find(|c| !is_key_char(c)).unwrap_or(line.len()))
 }
 
-/// What is wrong with a value that is no TOML.
+/// Advice for a value that is not valid TOML.
 fn value_fault(value: &str, shape: Option<&Shape>) -> String {
     let word = value.to_ascii_lowercase();
     let switch = match word.as_str() {
@@ -123,7 +123,7 @@ fn stray_space(line: &str) -> Option<char> {
     outside.take_while(|c| *c != '#').find(is_stray)
 }
 
-/// The shape of options of this name, wherever they stand; that of a section only where nothing else has the name.
+/// The type of an option with this name in any section. A section of that name is returned only if there is no such option.
 fn shape_of(name: &str, fields: &[Field]) -> Option<Shape> {
     let mut section = None;
     for field in fields {

@@ -1,8 +1,9 @@
-//! The hosts that have `keep_together`, and the domains whose names therefore share one slot in a cluster.
+//! Finds the domains of the hosts that have `keep_together`. A cluster divides accounts, rooms and pubsub nodes into slots, and
+//! assigns each slot to one member. Everything on such a host shares one slot, and so is served by one member.
 //!
-//! All members must agree on a name's slot. It therefore comes only from a host's row in the database, whatever its state,
-//! even if it is invalid or the configuration file defines the host too. `admin/src/hosts/together.rs` keeps that part of the row
-//! from changing while any member serves the host.
+//! All members must compute the same slots. The option is therefore read only from the host's row in the database, even if the
+//! host is not served, is invalid, or is also defined in the configuration file. `admin/src/hosts/together.rs` prevents changes
+//! to that part of the row while any member serves the host.
 
 use std::collections::HashMap;
 
@@ -13,7 +14,7 @@ use crate::{Config, Host, HostOptions};
 /// The option's key.
 pub const KEEP_TOGETHER: &str = "keep_together";
 
-/// If these stored options keep the host together: its domain, and those of its rooms and its pubsub service.
+/// The domains of a host and of its group chat and pubsub services, or `None` if its stored options lack `keep_together`.
 pub fn domains_kept_together(name: &str, options: &str) -> Option<[String; 3]> {
     let options: HostOptions = serde_json::from_str(options).ok()?;
     if !options.get(KEEP_TOGETHER)?.as_bool()? {
@@ -32,12 +33,12 @@ pub fn domains_kept_together(name: &str, options: &str) -> Option<[String; 3]> {
 }
 
 impl Config {
-    /// Whether all names of this host share one slot.
+    /// Whether all accounts, rooms and nodes of this host share one slot.
     pub fn keeps_together(&self, host: &str) -> bool {
         self.kept_together.get(host).is_some_and(|of| of == host)
     }
 
-    /// Sets `kept_together`. `owners` has the domains in use: a row has no say about those of another host.
+    /// Fills `kept_together` from the stored hosts. Skips any domain that `owners` assigns to another host or a component.
     pub(crate) fn note_kept_together(
         &mut self,
         rows: &[StoredHost],

@@ -18,7 +18,7 @@ section! {
 }
 
 impl Traffic {
-    /// All classes: the default ones, as replaced, then own ones.
+    /// All traffic classes: the built-in ones or their configured replacements, followed by the other configured ones.
     pub fn all_classes(&self) -> Vec<TrafficClass> {
         let mut classes = default_classes();
         for own in &self.classes {
@@ -79,7 +79,7 @@ choice! {
     }
 }
 
-/// The class of other servers: a stream has a whole domain behind it.
+/// The class of remote servers. Its limits are high, because one stream carries the traffic of a whole domain.
 pub const SERVERS: &str = "server";
 /// The class of external components.
 pub const COMPONENTS: &str = "component";

@@ -66,11 +66,11 @@ choice! {
     }
 }
 
-/// Where the bytes of files are.
+/// Where uploaded files are stored.
 pub enum UploadPlace<'a> {
-    /// A folder that this machine sees.
+    /// A local or mounted directory.
     Folder(PathBuf),
-    /// A bucket, of this name.
+    /// An S3-compatible bucket, with its name and settings.
     Bucket(&'a str, &'a Bucket),
 }
 
@@ -96,7 +96,7 @@ impl Config {
 /// The maximum size of one S3 PUT request.
 const PUT_BYTES_MAX: u64 = 5 << 30;
 
-/// What is wrong with a bucket: key, value, and what would be right.
+/// Validates the bucket's settings. Each problem is a key, its value, and a message.
 pub(crate) fn faults(uploads: &Uploads) -> Vec<(&'static str, String, &'static str)> {
     let bucket = &uploads.bucket;
     let Some(name) = &bucket.name else {

@@ -63,10 +63,11 @@ pub(crate) fn host_problems(config: &Config, host: &crate::Host) -> Vec<Problem>
         problems: Vec::new(),
         place: |_: &str| String::new(),
     };
-    hosts::one(config, 0, host, &mut found);
+    hosts::validate_host(config, 0, host, &mut found);
     found.problems
 }
 
+/// Collects problems. `place` returns the location at which a key was set.
 pub(crate) struct Findings<P> {
     problems: Vec<Problem>,
     place: P,
@@ -84,7 +85,7 @@ impl<P: Fn(&str) -> String> Findings<P> {
         });
     }
 
-    /// The value must lie in the range.
+    /// Adds a problem if the value is outside the range.
     pub fn range(&mut self, key: &str, value: u32, range: std::ops::RangeInclusive<u32>) {
         if !range.contains(&value) {
             let (low, high) = (range.start(), range.end());
@@ -126,7 +127,9 @@ fn listeners<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
             let what = address_fault(&listener.address);
             found.add(&format!("{key}.address"), &listener.address, what);
         }
-        let other = all[..i].iter().find(|(_, other)| other.meets(listener));
+        let other = all[..i]
+            .iter()
+            .find(|(_, other)| other.conflicts_with(listener));
         if let Some((_, other)) = other.filter(|_| !config.listeners.is_unnamed(*key)) {
             let what = format!(
                 "is already used by another listener, on {:?}: choose another port",
@@ -181,7 +184,7 @@ pub(crate) fn address_fault(address: &str) -> String {
 
 fn login<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     let login = &config.login;
-    // RFC 7677 §4 asks for 4096 at least; the top keeps one login from occupying a core for seconds.
+    // RFC 7677 §4 asks for at least 4096. The maximum keeps one login from occupying a core for seconds.
     found.range("login.iterations", login.iterations, 4_096..=1_000_000);
     found.range("login.client_days", login.client_days, 2..=3_650);
     found.range("login.deadline_seconds", login.deadline_seconds, 1..=600);

@@ -14,7 +14,7 @@ use crate::schema::Shape;
 ///
 /// # Errors
 /// A description of the expected value.
-pub(crate) fn meant(key: &str, value: Value, shape: &Shape) -> Result<Value, String> {
+pub(crate) fn coerce(key: &str, value: Value, shape: &Shape) -> Result<Value, String> {
     match shape {
         Shape::Switch => switch(value),
         Shape::Number(max) => number(key, value, *max),
@@ -36,7 +36,7 @@ pub(crate) fn meant(key: &str, value: Value, shape: &Shape) -> Result<Value, Str
             }
             _ => {
                 let header = match key.rsplit_once('.') {
-                    Some((list, place)) if place.parse::<usize>().is_ok() => format!("[[{list}]]"),
+                    Some((list, index)) if index.parse::<usize>().is_ok() => format!("[[{list}]]"),
                     _ if matches!(shape, Shape::Tables(_)) => format!("[[{key}]]"),
                     _ => format!("[{key}]"),
                 };
@@ -49,7 +49,7 @@ pub(crate) fn meant(key: &str, value: Value, shape: &Shape) -> Result<Value, Str
     }
 }
 
-/// The entries of a list that is written as a text: one, or several with commas between them.
+/// The entries of a list, which is an array or a comma-separated string. Any other value is returned as the error.
 pub(crate) fn entries(value: Value) -> Result<Vec<Value>, Value> {
     match value {
         Value::Array(_, items) => Ok(items),
@@ -82,13 +82,13 @@ fn text(value: Value) -> Result<Value, String> {
         Value::Dict(..) | Value::Array(..) => Err("must be a single string, in quotes".to_owned()),
         other => Err(format!(
             "must be a string: write \"{}\", in quotes",
-            plain(&other)
+            unquoted(&other)
         )),
     }
 }
 
 fn choice<'a>(value: Value, words: impl Iterator<Item = &'a str> + Clone) -> Result<Value, String> {
-    let written = plain(&value);
+    let written = unquoted(&value);
     if let Some(word) = words
         .clone()
         .find(|word| word.eq_ignore_ascii_case(written.trim()))
@@ -113,7 +113,7 @@ fn choice<'a>(value: Value, words: impl Iterator<Item = &'a str> + Clone) -> Res
 }
 
 /// A value without quotes.
-fn plain(value: &Value) -> String {
+fn unquoted(value: &Value) -> String {
     use figment::error::Actual;
     match value {
         Value::String(_, text) => text.clone(),
@@ -169,7 +169,7 @@ fn number(key: &str, value: Value, max: u64) -> Result<Value, String> {
         .find(|unit| name.split('_').any(|word| word == unit.name));
     let number = match &value {
         Value::Num(_, Num::F32(_) | Num::F64(_)) => {
-            return Err(format!("must be a whole number, not {}", plain(&value)));
+            return Err(format!("must be a whole number, not {}", unquoted(&value)));
         }
         Value::Num(_, number) => number.to_u128_lossy().ok_or("must be 0 or more")?,
         Value::String(_, text) => quantity(text, unit)?,
@@ -181,10 +181,10 @@ fn number(key: &str, value: Value, max: u64) -> Result<Value, String> {
     }
 }
 
-/// A unit that the names of keys state, and the others that may be written instead.
+/// The unit in an option's name, such as `seconds` in `idle_seconds`, with the units that can be converted to it.
 struct Unit {
     name: &'static str,
-    /// How many of the smallest unit it is.
+    /// Its size in milliseconds or bytes.
     size: u128,
     example: &'static str,
     others: &'static [(&'static [&'static str], u128)],
@@ -244,7 +244,7 @@ fn expected(unit: Option<&Unit>) -> String {
     }
 }
 
-/// A number in quotes, with or without a unit.
+/// Parses a string such as "600" or "10 minutes", and converts it to the option's unit.
 fn quantity(text: &str, unit: Option<&Unit>) -> Result<u128, String> {
     let text = text.trim();
     let end = text

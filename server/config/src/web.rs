@@ -26,7 +26,7 @@ section! {
     }
 }
 
-/// The port that `https:` and `wss:` mean where none is named.
+/// The default port of `https:` and `wss:` URLs.
 const HTTPS: u16 = 443;
 
 impl Config {

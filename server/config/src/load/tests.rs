@@ -12,7 +12,7 @@ fn folder(name: &str) -> PathBuf {
     folder
 }
 
-fn wrong(text: &str) -> Vec<Problem> {
+fn problems_of(text: &str) -> Vec<Problem> {
     match from_text(Path::new("eider.toml"), text) {
         Err(Error::Problems(problems)) => problems,
         other => panic!("{other:?}"),
@@ -27,7 +27,7 @@ fn pairs(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
 }
 
 #[test]
-fn nothing_gives_the_defaults() {
+fn empty_sources_give_the_defaults() {
     assert_eq!(Sources::default().load().unwrap(), Config::default());
 }
 
@@ -68,7 +68,7 @@ fn later_layers_win() {
 #[test]
 fn unknown_keys_are_refused_with_place_key_and_value() {
     let problems =
-        wrong("[archive]\n\nretention_dais = 3\n[[hosts]]\nname = \"a\"\ncolour = \"red\"\n");
+        problems_of("[archive]\n\nretention_dais = 3\n[[hosts]]\nname = \"a\"\ncolour = \"red\"\n");
     let texts: Vec<_> = problems.iter().map(Problem::to_string).collect();
     assert_eq!(
         texts[0],
@@ -91,25 +91,25 @@ fn unknown_keys_are_refused_with_place_key_and_value() {
 
 #[test]
 fn wrong_types_and_bounds_are_named() {
-    let text = wrong("[login]\niterations = \"many\"\n")[0].to_string();
+    let text = problems_of("[login]\niterations = \"many\"\n")[0].to_string();
     assert!(
         text.starts_with("eider.toml:2: login.iterations = \"many\": must be"),
         "{text}"
     );
-    let text = wrong("[login]\n\niterations = 100\n")[0].to_string();
+    let text = problems_of("[login]\n\niterations = 100\n")[0].to_string();
     assert_eq!(
         text,
         "eider.toml:3: login.iterations = 100: must be between 4096 and 1000000"
     );
-    let text = wrong("[[listeners.c2s]]\ntls = \"ssl\"\n")[0].to_string();
+    let text = problems_of("[[listeners.c2s]]\ntls = \"ssl\"\n")[0].to_string();
     assert!(
         text.contains("listeners.c2s") && text.contains("starttls"),
         "{text}"
     );
-    let text = wrong("[archive\n")[0].to_string();
+    let text = problems_of("[archive\n")[0].to_string();
     assert!(text.starts_with("eider.toml:1: "), "{text}");
     assert_eq!(
-        wrong("[storage]\nengine = \"postgres\"\n")[0].key,
+        problems_of("[storage]\nengine = \"postgres\"\n")[0].key,
         "storage.dsn"
     );
 }
@@ -147,12 +147,13 @@ fn secrets_come_from_files_and_credentials_and_are_not_shown() {
     };
     assert_eq!(dsn(&credential), "postgres://from-credential");
 
-    let both = wrong("[storage]\ndsn = \"postgres://a\"\ndsn_file = \"/nowhere/at/all\"\n");
+    let both = problems_of("[storage]\ndsn = \"postgres://a\"\ndsn_file = \"/nowhere/at/all\"\n");
     assert!(
         both.iter().any(|p| p.what.contains("cannot be read")),
         "{both:?}"
     );
-    let typo = wrong("[storage]\ndns = \"postgres://eider:hunter2@db/eider\"\n")[0].to_string();
+    let typo =
+        problems_of("[storage]\ndns = \"postgres://eider:hunter2@db/eider\"\n")[0].to_string();
     assert!(
         !typo.contains("hunter2") && typo.contains("did you mean \"dsn\""),
         "{typo}"
@@ -222,7 +223,7 @@ fn keys_that_must_fit_each_other_are_checked() {
         ("[limits]\nstanza_bytes = 999", "limits.stanza_bytes"),
         ("[tls]\ndefault_host = \"nowhere\"", "tls.default_host"),
     ] {
-        let problems = wrong(text);
+        let problems = problems_of(text);
         assert!(
             problems.iter().any(|p| p.key == key),
             "{text}: {problems:?}"
@@ -231,7 +232,7 @@ fn keys_that_must_fit_each_other_are_checked() {
 }
 
 #[test]
-fn what_people_write_is_taken_as_they_mean_it() {
+fn values_are_converted_and_normalised() {
     let text = r#"
 data_directory = "/data"
 [[hosts]]
@@ -318,7 +319,7 @@ fn listeners_that_cannot_both_be_opened_are_named() {
 }
 
 #[test]
-fn files_are_taken_as_editors_save_them() {
+fn byte_order_marks_are_accepted_and_utf16_is_reported() {
     let folder = folder("marks");
     let path = folder.join("eider.toml");
     let text = "\u{feff}data_directory = \"data\"\r\n\u{feff}[storage]\r\nengine = \"postgres\"\r\ndsn_file = \"dsn\"\r\n";
@@ -356,7 +357,7 @@ fn files_are_taken_as_editors_save_them() {
     std::fs::remove_dir_all(folder).unwrap();
 }
 
-/// A small generator of numbers: the same ones each time.
+/// A deterministic pseudo-random generator. Each call returns a number less than its argument.
 fn numbers(mut seed: u64) -> impl FnMut(usize) -> usize {
     move |below| {
         seed = seed
@@ -410,14 +411,14 @@ fn a_member_needs_a_secret_and_a_port_of_its_own() {
     assert_eq!(keys(&address), ["cluster.address"]);
     let listen = format!("{good}\nlisten_address = \"eth0\"");
     assert_eq!(keys(&listen), ["cluster.listen_address"]);
-    for (port, address, meets) in [
+    for (port, address, conflicts) in [
         (5222, "192.0.2.1", true),
         (5280, "127.0.0.1", true),
-        // Another member's place on this machine.
+        // A different loopback address does not conflict with the client listener.
         (5222, "127.0.0.2", false),
         (5285, "127.0.0.1", false),
     ] {
         let found = keys(&format!("{good}\nport = {port}\naddress = \"{address}\""));
-        assert_eq!(!found.is_empty(), meets, "{address}:{port}: {found:?}");
+        assert_eq!(!found.is_empty(), conflicts, "{address}:{port}: {found:?}");
     }
 }

@@ -1,6 +1,6 @@
 //! The `[hosts.source.command]` section.
 
-use super::Mistakes;
+use super::Checks;
 use crate::schema::section;
 
 section! {
@@ -16,7 +16,7 @@ section! {
 }
 
 impl CommandSettings {
-    pub(super) fn mistakes(&self) -> Mistakes {
+    pub(super) fn mistakes(&self) -> Checks {
         vec![
             (
                 "program",

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::{Mistakes, is_url};
+use super::{Checks, is_url};
 use crate::Secret;
 use crate::schema::section;
 
@@ -23,7 +23,7 @@ section! {
 }
 
 impl HttpSettings {
-    pub(super) fn mistakes(&self) -> Mistakes {
+    pub(super) fn mistakes(&self) -> Checks {
         const URL: &str = "must be a URL without a user name or password, for example https://app.example.org/auth";
         let is_http = |url: &String| is_url(url, ["http", "https"]);
         vec![

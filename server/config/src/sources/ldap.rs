@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::{Mistakes, is_url};
+use super::{Checks, is_url};
 use crate::Secret;
 use crate::schema::section;
 
@@ -42,7 +42,7 @@ section! {
 }
 
 impl LdapSettings {
-    pub(super) fn mistakes(&self) -> Mistakes {
+    pub(super) fn mistakes(&self) -> Checks {
         const FILTER: &str =
             "must be an LDAP filter in parentheses, for example (objectClass=person)";
         const ATTRIBUTE: &str = "must be the name of an attribute, for example uid";

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use axum::http::Uri;
 
-use super::Mistakes;
+use super::Checks;
 use crate::Secret;
 use crate::schema::{choice, section};
 
@@ -69,7 +69,7 @@ fn is_issuer(url: &str) -> bool {
 }
 
 impl OidcSettings {
-    pub(super) fn mistakes(&self) -> Mistakes {
+    pub(super) fn mistakes(&self) -> Checks {
         const URL: &str = "must be an https URL, for example https://id.example.org/realms/staff";
         const EMPTY: &str = "must not be empty";
         // RFC 8725 §3.12.

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::Mistakes;
+use super::Checks;
 use crate::Secret;
 use crate::schema::{choice, section};
 
@@ -34,7 +34,7 @@ choice! {
 }
 
 impl SqlSettings {
-    pub(super) fn mistakes(&self) -> Mistakes {
+    pub(super) fn mistakes(&self) -> Checks {
         let is_url = |dsn: &Secret| {
             let scheme = dsn.reveal().split("://").next();
             dsn.is_reference() || matches!(scheme, Some("postgres" | "postgresql"))

@@ -6,7 +6,7 @@ use raft_store::transport::JoinSecret;
 
 use super::Findings;
 use crate::Config;
-use crate::listeners::meet;
+use crate::listeners::addresses_conflict;
 
 pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     let cluster = &config.cluster;
@@ -56,7 +56,10 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
     let others = named
         .map(|(_, listener)| listener.socket_addresses())
         .chain(http.enabled.then(|| http.socket_addresses()));
-    if others.flatten().any(|addresses| meet(&listens, &addresses)) {
+    if others
+        .flatten()
+        .any(|addresses| addresses_conflict(&listens, &addresses))
+    {
         let what = "is already used by another listener: choose another port";
         found.add("cluster.port", cluster.port, what);
     }

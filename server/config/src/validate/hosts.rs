@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use eider_xmpp::jid::Jid;
 
 use super::Findings;
-use crate::federation::BAN_LIST;
+use crate::federation::INVALID_BAN_LIST;
 use crate::hosts::ban_list;
 use crate::{Config, Feature, Host, spelling};
 
@@ -22,7 +22,7 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
     }
     let mut seen = BTreeSet::new();
     for (i, host) in config.hosts.iter().enumerate() {
-        one(config, i, host, found);
+        validate_host(config, i, host, found);
         if host.keep_together && !host.is_stored {
             let what = format!(
                 "cannot be set in the configuration file, because members read their files at different times: \
@@ -42,7 +42,7 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
 }
 
 /// The rules for a single host, whether it is in the file or in the database.
-pub(super) fn one<P: Fn(&str) -> String>(
+pub(super) fn validate_host<P: Fn(&str) -> String>(
     config: &Config,
     i: usize,
     host: &Host,
@@ -151,7 +151,11 @@ fn services<P: Fn(&str) -> String>(i: usize, host: &Host, found: &mut Findings<P
     }
     for list in &host.rooms.ban_lists {
         if ban_list(list).is_none() {
-            found.add(&format!("hosts.{i}.rooms.ban_lists"), list, BAN_LIST);
+            found.add(
+                &format!("hosts.{i}.rooms.ban_lists"),
+                list,
+                INVALID_BAN_LIST,
+            );
         }
     }
 }

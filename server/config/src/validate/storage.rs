@@ -32,7 +32,7 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
     ] {
         found.range(key, value, 1..=1_000);
     }
-    // Clients are told within 5 s whatever happens to the database.
+    // The maximum ensures that clients get an answer within 5 s, even if the database hangs.
     found.range("storage.deadline_ms", storage.deadline_ms, 100..=4_500);
 }
 
@@ -49,15 +49,15 @@ fn dsn_fault(dsn: &str) -> Option<&'static str> {
             "must be written as postgres://user:password@host/database, without quotes in it",
         );
     };
-    let (server, behind) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    let (server, tail) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
     let addresses = server.rsplit('@').next().unwrap_or(server);
     let is_port = addresses.split(',').all(|address| {
         let end = address.rsplit(']').next().unwrap_or(address);
         let port = end.split_once(':').map_or("", |(_, port)| port);
         port.is_empty() || port.parse::<u16>().is_ok()
     });
-    match behind.contains('@') && !server.contains('@') {
-        true if !is_port || behind.starts_with('#') => Some(
+    match tail.contains('@') && !server.contains('@') {
+        true if !is_port || tail.starts_with('#') => Some(
             "has a special character in its password that must be percent-encoded: write %23 for #, %2F for /, %3F for ?",
         ),
         _ if !is_port => Some("has an invalid port after the host: use a number up to 65535"),

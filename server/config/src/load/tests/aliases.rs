@@ -68,7 +68,7 @@ fn the_later_source_wins_under_either_name() {
 fn both_names_in_one_source_are_an_error() {
     let expected =
         "is set twice, as local_ca and under its old name local_authority: remove local_authority";
-    let problems = wrong("[tls]\nlocal_authority = true\nlocal_ca = true");
+    let problems = problems_of("[tls]\nlocal_authority = true\nlocal_ca = true");
     assert_eq!(problems.len(), 1);
     assert_eq!(
         problems[0].to_string(),
@@ -84,7 +84,7 @@ fn both_names_in_one_source_are_an_error() {
 #[test]
 fn a_problem_shows_the_new_name_and_the_line_of_either() {
     for name in ["further_names", "additional_names"] {
-        let problems = wrong(&format!("[[hosts]]\nname = 'a'\n{name} = ['a b']"));
+        let problems = problems_of(&format!("[[hosts]]\nname = 'a'\n{name} = ['a b']"));
         assert_eq!(problems[0].place, "eider.toml:3");
         assert_eq!(problems[0].key, "hosts.0.additional_names");
     }

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Text of a file, and what must be said of it.
+/// The text of an invalid file, and a part of the expected error message.
 const MISTAKES: &[(&str, &str)] = &[
     (
         "[login]\nplain = \"maybe\"",
@@ -160,17 +160,17 @@ const MISTAKES: &[(&str, &str)] = &[
 #[test]
 fn usual_mistakes_are_named_with_what_to_write() {
     for (text, message) in MISTAKES {
-        let problems = wrong(text);
-        let told = problems.iter().map(Problem::to_string);
+        let problems = problems_of(text);
+        let reported = problems.iter().map(Problem::to_string);
         assert!(
-            told.clone().any(|told| told.contains(message)),
+            reported.clone().any(|reported| reported.contains(message)),
             "{text}\n{:?}",
-            told.collect::<Vec<_>>()
+            reported.collect::<Vec<_>>()
         );
     }
 }
 
-/// Text of a file with a password in it, and what must be said of it.
+/// The text of an invalid file that contains a password, and a part of the expected error message.
 const MISTYPED_SECRETS: &[(&str, &str)] = &[
     (
         "[storage]\ndsn: \"postgres://u:hunter2@h/db?sslmode=require\"",
@@ -233,22 +233,22 @@ const MISTYPED_SECRETS: &[(&str, &str)] = &[
 #[test]
 fn mistakes_do_not_show_secrets() {
     for (text, message) in MISTYPED_SECRETS {
-        let told: Vec<_> = wrong(text).iter().map(Problem::to_string).collect();
+        let reported: Vec<_> = problems_of(text).iter().map(Problem::to_string).collect();
         assert!(
-            told.iter().any(|told| told.contains(message)),
-            "{text}\n{told:?}"
+            reported.iter().any(|reported| reported.contains(message)),
+            "{text}\n{reported:?}"
         );
         assert!(
-            !told.iter().any(|told| told.contains("hunter2")),
-            "{told:?}"
+            !reported.iter().any(|reported| reported.contains("hunter2")),
+            "{reported:?}"
         );
     }
-    let numeric = wrong("[storage]\ndsn = 4711")[0].to_string();
+    let numeric = problems_of("[storage]\ndsn = 4711")[0].to_string();
     assert!(!numeric.contains("4711"), "{numeric}");
 }
 
 #[test]
-fn addresses_of_databases_are_looked_at() {
+fn database_urls_are_validated() {
     let load = |engine: &str, dsn: &str| {
         let text = format!("[storage]\nengine = \"{engine}\"\ndsn = '{dsn}'\n");
         from_text(Path::new("eider.toml"), &text)
@@ -273,9 +273,9 @@ fn addresses_of_databases_are_looked_at() {
         ("postgres://u:hunter2@h:5432,i:x/db", "has an invalid port"),
         ("postgres://u:hunter2@h:5432,/db", "an empty entry"),
     ] {
-        let told = load("postgres", bad).unwrap_err().to_string();
-        assert!(told.contains(what), "{told}");
-        assert!(!told.contains("hunter2"), "{told}");
+        let reported = load("postgres", bad).unwrap_err().to_string();
+        assert!(reported.contains(what), "{reported}");
+        assert!(!reported.contains("hunter2"), "{reported}");
         assert!(load("sqlite", bad).is_ok(), "nobody reads it");
     }
 }
@@ -327,7 +327,7 @@ fn advice_fits_where_a_value_came_from() {
         let text = sources.load().unwrap_err().to_string();
         assert!(text.contains(advice), "{text}");
     }
-    // What is advised works, also where its quotes stay.
+    // The suggested value works, even if the surrounding quotes are passed along.
     for value in ["[{name = \"a.example\"}]", "'[{name = \"a.example\"}]'"] {
         let config = environment("EIDER_HOSTS", value).load().unwrap();
         assert_eq!(config.hosts[0].name, "a.example");
