@@ -13,7 +13,7 @@ use crate::ns;
 use crate::stream::{CLOSE, StreamContext, StreamHeader};
 use crate::xml::text::is_space;
 
-/// A message with `<open/>` or `<close/>` is no longer than this.
+/// The maximum size of a message with `<open/>` or `<close/>`.
 const HEADER_BYTES: usize = 4 * 1024;
 
 /// A fragment of the server's outgoing stream.
@@ -23,13 +23,13 @@ pub enum Written<'a> {
     Open(StreamHeader),
     /// A fragment of an element: its name, the namespace declarations that make it self-contained, and the rest.
     Element {
-        /// Its start tag's name, in the first piece.
+        /// The `<` and the name of the start tag. It is empty in all but the first fragment.
         name: &'a [u8],
-        /// Declarations of namespaces.
+        /// The namespace declarations to insert after the name.
         declared: &'static str,
-        /// Up to its end, or as far as it is written.
+        /// The remaining bytes of this fragment.
         rest: &'a [u8],
-        /// Whether it ends here.
+        /// Whether this is the element's last fragment.
         ends: bool,
     },
     /// A whitespace keepalive between elements.
@@ -41,17 +41,17 @@ pub enum Written<'a> {
 /// Splits the server's outgoing stream into elements, however the writes are fragmented.
 #[derive(Debug, Default)]
 pub struct Outgoing {
-    elements: Elements,
-    /// Whether the last piece was of an element that has not ended.
-    within: bool,
+    scanner: ElementScanner,
+    /// Whether the last fragment ended inside an element.
+    in_element: bool,
     /// The beginning of a tag whose end is not written yet.
     held: Vec<u8>,
 }
 
 impl Outgoing {
-    /// Whether the last element written is whole.
+    /// Whether the stream is between two elements, with none partly written.
     pub fn is_between(&self) -> bool {
-        !self.within && self.held.is_empty()
+        !self.in_element && self.held.is_empty()
     }
 
     /// Processes the next bytes of the stream.
@@ -59,12 +59,12 @@ impl Outgoing {
         let joined = join(&mut self.held, bytes);
         let mut rest = joined.as_deref().unwrap_or(bytes);
         while let Some(first) = rest.first() {
-            if is_space(*first) && !self.within {
+            if is_space(*first) && !self.in_element {
                 each(Written::Space);
                 rest = rest.trim_ascii_start();
                 continue;
             }
-            let tag = if self.within {
+            let tag = if self.in_element {
                 Tag::default()
             } else {
                 match Tag::read(rest) {
@@ -75,28 +75,28 @@ impl Outgoing {
                     }
                 }
             };
-            let (whole, behind) = rest.split_at(tag.end);
+            let (whole, after) = rest.split_at(tag.end);
             if whole.starts_with(b"<?") {
-                rest = behind;
+                rest = after;
             } else if whole.starts_with(b"</") {
                 each(Written::Close);
-                rest = behind;
+                rest = after;
             } else if &whole[..tag.name] == b"<stream:stream" {
                 // The server wrote this header, so it is valid.
                 let header = StreamHeader::parse(whole, &Limits::TRUSTED);
                 each(Written::Open(header.unwrap_or_default()));
-                rest = behind;
+                rest = after;
             } else {
-                let end = self.elements.end(rest);
-                self.within = end.is_none();
-                let (element, behind) = rest.split_at(end.unwrap_or(rest.len()));
+                let end = self.scanner.end(rest);
+                self.in_element = end.is_none();
+                let (element, after) = rest.split_at(end.unwrap_or(rest.len()));
                 each(Written::Element {
                     name: &element[..tag.name],
                     declared: tag.missing(),
                     rest: &element[tag.name..],
                     ends: end.is_some(),
                 });
-                rest = behind;
+                rest = after;
             }
         }
     }
@@ -160,39 +160,39 @@ impl Tag {
 /// Joins a client's messages into a stream. It checks only that each is one element; the stream's reader validates the rest.
 #[derive(Debug, Default)]
 pub struct Incoming {
-    elements: Elements,
+    scanner: ElementScanner,
     stage: Stage,
     /// The beginning of a message that may be a header.
     head: Vec<u8>,
 }
 
-/// The position within a message.
+/// The position in a message, relative to its one element.
 #[derive(Debug, Default, PartialEq, Eq)]
 enum Stage {
     #[default]
-    Begins,
-    Within,
-    Behind,
+    Before,
+    Inside,
+    After,
 }
 
 impl Incoming {
-    /// Whether the last message received is whole.
+    /// Whether the stream is between two messages, with none partly received.
     pub fn is_between(&self) -> bool {
-        self.stage == Stage::Begins && self.head.is_empty()
+        self.stage == Stage::Before && self.head.is_empty()
     }
 
     /// Converts the next fragment of a message and appends it to `out`. `last` marks the final fragment.
     ///
     /// # Errors
-    /// The message is not one element. The stream is over then.
+    /// If the message is not exactly one element. The stream must then be closed.
     pub fn take(&mut self, piece: &[u8], last: bool, out: &mut Vec<u8>) -> Result<(), StreamError> {
         let joined = join(&mut self.head, piece);
         let mut rest = joined.as_deref().unwrap_or(piece);
-        if self.stage == Stage::Begins {
-            let begun = behind_declaration(rest);
-            if may_be_header(begun) {
+        if self.stage == Stage::Before {
+            let content = skip_declaration(rest);
+            if may_be_header(content) {
                 if last {
-                    return header(begun, out);
+                    return header(content, out);
                 }
                 if rest.len() > HEADER_BYTES {
                     return Err(malformed("stream header too long"));
@@ -200,32 +200,32 @@ impl Incoming {
                 self.head = rest.to_vec();
                 return Ok(());
             }
-            self.stage = Stage::Within;
-            rest = begun;
+            self.stage = Stage::Inside;
+            rest = content;
         }
-        if self.stage == Stage::Within {
-            let end = self.elements.end(rest);
-            let (element, behind) = rest.split_at(end.unwrap_or(rest.len()));
+        if self.stage == Stage::Inside {
+            let end = self.scanner.end(rest);
+            let (element, after) = rest.split_at(end.unwrap_or(rest.len()));
             out.extend_from_slice(element);
-            rest = behind;
+            rest = after;
             if end.is_some() {
-                self.stage = Stage::Behind;
+                self.stage = Stage::After;
             }
         }
         if !rest.trim_ascii().is_empty() {
             return Err(malformed("more than one element in a message"));
         }
-        if last && self.stage != Stage::Behind {
+        if last && self.stage != Stage::After {
             return Err(malformed("the message ends within an element"));
         }
         if last {
-            self.stage = Stage::Begins;
+            self.stage = Stage::Before;
         }
         Ok(())
     }
 }
 
-/// What was held back, with what follows it.
+/// Takes the buffered bytes out of `held` and appends `bytes` to them. Returns `None` if nothing was buffered.
 fn join(held: &mut Vec<u8>, bytes: &[u8]) -> Option<Vec<u8>> {
     let mut held = std::mem::take(held);
     held.extend_from_slice(if held.is_empty() { &[] } else { bytes });
@@ -233,7 +233,7 @@ fn join(held: &mut Vec<u8>, bytes: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Skips a complete XML declaration, if there is one.
-fn behind_declaration(message: &[u8]) -> &[u8] {
+fn skip_declaration(message: &[u8]) -> &[u8] {
     let end = message
         .starts_with(b"<?xml")
         .then(|| memchr(b'>', message))
@@ -242,15 +242,15 @@ fn behind_declaration(message: &[u8]) -> &[u8] {
 }
 
 /// Whether a message is `<open/>` or `<close/>`, or a prefix of one.
-fn may_be_header(begun: &[u8]) -> bool {
+fn may_be_header(content: &[u8]) -> bool {
     [&b"<?xml"[..], b"<open", b"<close"].iter().any(|name| {
-        let common = begun.len().min(name.len());
+        let common = content.len().min(name.len());
         let ends_name = |byte: &u8| !byte.is_ascii_alphanumeric() && !b"-_.:".contains(byte);
-        begun[..common] == name[..common] && begun.get(name.len()).is_none_or(ends_name)
+        content[..common] == name[..common] && content.get(name.len()).is_none_or(ends_name)
     })
 }
 
-/// `<open/>` as the header of a stream, `<close/>` as its end.
+/// Converts `<open/>` to a stream header, or `<close/>` to the stream's closing tag, and appends it to `out`.
 fn header(message: &[u8], out: &mut Vec<u8>) -> Result<(), StreamError> {
     if message.is_empty() {
         // Older clients use this as a keepalive.
@@ -276,10 +276,10 @@ fn header(message: &[u8], out: &mut Vec<u8>) -> Result<(), StreamError> {
 }
 
 /// Appends a client's stream header, with the attributes of the transport's opening element.
-pub fn write_header(out: &mut String, of: &Element, version: Option<&str>) {
+pub fn write_header(out: &mut String, opening: &Element, version: Option<&str>) {
     out.push_str("<stream:stream");
     for name in ["to", "from", "xml:lang"] {
-        if let Some(value) = of.attr(name) {
+        if let Some(value) = opening.attr(name) {
             write_attr(out, name, value);
         }
     }
@@ -317,42 +317,42 @@ fn malformed(text: &'static str) -> StreamError {
 
 /// Scans fragmented XML just enough to find the end of each top-level element.
 #[derive(Clone, Copy, Debug, Default)]
-struct Elements {
-    place: Place,
-    /// Elements that are open.
+struct ElementScanner {
+    state: ScanState,
+    /// The number of open elements.
     depth: u32,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-enum Place {
+enum ScanState {
     #[default]
     Text,
     /// After a `<`.
     Markup,
-    /// In a start tag, perhaps behind a `/`.
+    /// In a start tag. `slash` is true if the previous fragment ended with `/`.
     Start { slash: bool },
     /// In a start tag, within these quotes.
     Quoted(u8),
     /// In an end tag.
     End,
-    /// In a CDATA section, behind so many `]`.
+    /// In a CDATA section, after this many consecutive `]`.
     Data(u8),
 }
 
-impl Elements {
+impl ElementScanner {
     /// The end of the current element, if it is within `bytes`.
     fn end(&mut self, bytes: &[u8]) -> Option<usize> {
         let mut at = 0;
         while let Some(rest) = bytes.get(at..).filter(|rest| !rest.is_empty()) {
-            let found = match self.place {
-                Place::Text => memchr(b'<', rest),
-                Place::Markup => Some(0),
-                Place::Start { .. } => memchr3(b'>', b'\'', b'"', rest),
-                Place::Quoted(quote) => memchr(quote, rest),
-                Place::End | Place::Data(_) => memchr(b'>', rest),
+            let found = match self.state {
+                ScanState::Text => memchr(b'<', rest),
+                ScanState::Markup => Some(0),
+                ScanState::Start { .. } => memchr3(b'>', b'\'', b'"', rest),
+                ScanState::Quoted(quote) => memchr(quote, rest),
+                ScanState::End | ScanState::Data(_) => memchr(b'>', rest),
             };
             let Some(found) = found else {
-                self.starve(rest);
+                self.suspend(rest);
                 return None;
             };
             at += found + 1;
@@ -364,10 +364,10 @@ impl Elements {
     }
 
     /// Saves the state needed to continue with the next fragment.
-    fn starve(&mut self, rest: &[u8]) {
-        match &mut self.place {
-            Place::Start { slash } => *slash = rest.ends_with(b"/"),
-            Place::Data(brackets) => *brackets = trailing_brackets(*brackets, rest),
+    fn suspend(&mut self, rest: &[u8]) {
+        match &mut self.state {
+            ScanState::Start { slash } => *slash = rest.ends_with(b"/"),
+            ScanState::Data(brackets) => *brackets = trailing_brackets(*brackets, rest),
             _ => {}
         }
     }
@@ -375,32 +375,34 @@ impl Elements {
     /// Advances past a delimiter, and returns whether an element ends there.
     fn step(&mut self, before: &[u8], byte: u8) -> bool {
         let mut ends = false;
-        self.place = match (self.place, byte) {
-            (Place::Text, _) => Place::Markup,
-            (Place::Markup, b'/') => Place::End,
-            (Place::Markup, b'!') => Place::Data(0),
-            (Place::Markup, _) => Place::Start { slash: false },
-            (Place::Start { slash }, b'>') => {
+        self.state = match (self.state, byte) {
+            (ScanState::Text, _) => ScanState::Markup,
+            (ScanState::Markup, b'/') => ScanState::End,
+            (ScanState::Markup, b'!') => ScanState::Data(0),
+            (ScanState::Markup, _) => ScanState::Start { slash: false },
+            (ScanState::Start { slash }, b'>') => {
                 let is_empty = before.last().map_or(slash, |last| *last == b'/');
                 self.depth += u32::from(!is_empty);
                 ends = self.depth == 0;
-                Place::Text
+                ScanState::Text
             }
-            (Place::Start { .. }, quote) => Place::Quoted(quote),
-            (Place::Quoted(_), _) => Place::Start { slash: false },
-            (Place::End, _) => {
+            (ScanState::Start { .. }, quote) => ScanState::Quoted(quote),
+            (ScanState::Quoted(_), _) => ScanState::Start { slash: false },
+            (ScanState::End, _) => {
                 self.depth = self.depth.saturating_sub(1);
                 ends = self.depth == 0;
-                Place::Text
+                ScanState::Text
             }
-            (Place::Data(brackets), _) if trailing_brackets(brackets, before) == 2 => Place::Text,
-            (Place::Data(_), _) => Place::Data(0),
+            (ScanState::Data(brackets), _) if trailing_brackets(brackets, before) == 2 => {
+                ScanState::Text
+            }
+            (ScanState::Data(_), _) => ScanState::Data(0),
         };
         ends
     }
 }
 
-/// How many `]` there are at the end, two at most, with those that came before.
+/// Counts the `]` at the end of `bytes`, up to two. `before` is the count at the end of the previous fragment.
 fn trailing_brackets(before: u8, bytes: &[u8]) -> u8 {
     let here = bytes.iter().rev().take(2).take_while(|byte| **byte == b']');
     let here = here.count();

@@ -8,18 +8,17 @@ use time::format_description::well_known::Rfc3339;
 #[error("not a valid XEP-0082 date and time")]
 pub struct Error;
 
-/// Microseconds since 1970-01-01T00:00:00Z as `2026-01-02T03:04:05.123456Z`; years 0 to 9999,
-/// what is outside is cut off there.
+/// Formats microseconds since 1970 as `2026-01-02T03:04:05.123456Z`. Times outside the years 0 to 9999 are clamped.
 pub fn format(unix_micros: i64) -> String {
     write(unix_micros, 6)
 }
 
-/// The same with milliseconds.
+/// Like [`format()`], but with milliseconds.
 pub fn format_millis(unix_micros: i64) -> String {
     write(unix_micros, 3)
 }
 
-/// The same with whole seconds.
+/// Like [`format()`], but with whole seconds.
 pub fn format_seconds(unix_micros: i64) -> String {
     write(unix_micros, 0)
 }
@@ -52,8 +51,8 @@ fn write(unix_micros: i64, digits: usize) -> String {
     }
 }
 
-/// `CCYY-MM-DDThh:mm:ss[.sss]TZD` as microseconds since 1970-01-01T00:00:00Z; finer fractions are
-/// cut off. The old `CCYYMMDDThh:mm:ss` of XEP-0091 is not read.
+/// Parses `CCYY-MM-DDThh:mm:ss[.sss]TZD` into microseconds since 1970, and truncates finer fractions. The legacy format
+/// `CCYYMMDDThh:mm:ss` of XEP-0091 is rejected.
 pub fn parse(input: &str) -> Result<i64, Error> {
     let bytes = input.as_bytes();
     // RFC 3339 allows lower case and a space, XEP-0082 §3.2 does not.

@@ -57,7 +57,7 @@ impl fmt::Debug for Namespace {
     }
 }
 
-/// An element with its namespace resolved; prefixes are gone.
+/// An XML element. Its namespace is resolved, and prefixes are not stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Element {
     name: Cow<'static, str>,
@@ -69,7 +69,7 @@ pub struct Element {
 /// An attribute of an [`Element`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Attribute {
-    /// The local name; `xml:lang` and its like keep their prefix and have no `ns`.
+    /// The local name. Attributes such as `xml:lang` keep their `xml:` prefix, and have no `ns`.
     pub name: Cow<'static, str>,
     /// The namespace of a prefixed attribute.
     pub ns: Option<Namespace>,
@@ -77,18 +77,18 @@ pub struct Attribute {
     pub value: String,
 }
 
-/// What an [`Element`] holds.
+/// A piece of an [`Element`]'s content.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Node {
     /// A child.
     Element(Element),
-    /// Character data, unescaped. Never two in a row.
+    /// Unescaped text. Text that is appended to a text node is merged with it.
     Text(String),
 }
 
 impl Element {
-    /// An empty element. In `jabber:client` it stands for the content namespace of whatever
-    /// stream it is written to.
+    /// Creates an empty element. The namespace `jabber:client` stands for the content namespace of the stream that the element is
+    /// written to.
     pub fn new(name: impl Into<Cow<'static, str>>, ns: impl Into<Namespace>) -> Element {
         Element {
             name: name.into(),
@@ -98,8 +98,7 @@ impl Element {
         }
     }
 
-    /// Reads one element, `jabber:client` being the default namespace, within
-    /// [`Limits::AFTER_LOGIN`].
+    /// Parses one element, with `jabber:client` as the default namespace and with [`Limits::AFTER_LOGIN`].
     pub fn parse(input: impl AsRef<[u8]>) -> Result<Element, ParseError> {
         Element::parse_in(
             input.as_ref(),
@@ -121,11 +120,13 @@ impl Element {
     ) -> Result<Element, ParseError> {
         let mut scanner = Scanner::new(input, context, limits)?;
         let mut open: Vec<Element> = Vec::new();
-        let mut met = Met::default();
+        let mut namespaces = NamespaceCache::default();
         let mut done = None;
         while let Some(token) = scanner.next()? {
             match token {
-                Token::Start(start) => open.push(read_start(&scanner, &mut met, input, &start)),
+                Token::Start(start) => {
+                    open.push(read_start(&scanner, &mut namespaces, input, &start))
+                }
                 Token::End(_) => {
                     let element = open.pop().expect("the scanner pairs tags");
                     match open.last_mut() {
@@ -197,7 +198,7 @@ impl Element {
         &self.nodes
     }
 
-    /// The character data directly within, joined.
+    /// The element's own text, concatenated, without that of its children.
     pub fn text(&self) -> String {
         let texts = self.nodes.iter().filter_map(|node| match node {
             Node::Text(text) => Some(text.as_str()),
@@ -243,7 +244,7 @@ impl Element {
         });
     }
 
-    /// Takes an attribute away.
+    /// Removes an attribute that has no namespace.
     pub fn remove_attr(&mut self, name: &str) {
         self.attrs
             .retain(|attr| attr.ns.is_some() || attr.name != name);
@@ -271,7 +272,6 @@ impl Element {
         });
     }
 
-    /// Sets an attribute and passes the element on.
     pub fn with_attr(
         mut self,
         name: impl Into<Cow<'static, str>>,
@@ -281,7 +281,7 @@ impl Element {
         self
     }
 
-    /// Sets an attribute if there is a value, and passes the element on.
+    /// Sets the attribute only if `value` is `Some`.
     pub fn with_attr_opt(
         mut self,
         name: impl Into<Cow<'static, str>>,
@@ -293,25 +293,23 @@ impl Element {
         self
     }
 
-    /// Appends a child and passes the element on.
     pub fn with_child(mut self, child: Element) -> Element {
         self.push(child);
         self
     }
 
-    /// Appends children (an `Option` too) and passes the element on.
+    /// Appends children. `children` can also be an `Option`.
     pub fn with_children(mut self, children: impl IntoIterator<Item = Element>) -> Element {
         self.nodes.extend(children.into_iter().map(Node::Element));
         self
     }
 
-    /// Appends character data and passes the element on.
     pub fn with_text(mut self, text: impl AsRef<str>) -> Element {
         self.push_text(text.as_ref());
         self
     }
 
-    /// Appends the element as XML where `parent_ns` is the default namespace in force.
+    /// Appends the element as XML to `out`. `parent_ns` is the default namespace at that position.
     pub fn write(&self, out: &mut String, parent_ns: &str) {
         // The `xml` namespace cannot be a default namespace, so it always needs its prefix.
         let (prefix, inner_ns) = match &*self.ns {
@@ -370,7 +368,7 @@ impl Element {
         2 * self.name.len() + 5 + declaration + attrs.sum::<usize>() + nodes.sum::<usize>()
     }
 
-    /// The element as XML where `jabber:client` is the default namespace in force.
+    /// Serialises the element for a position at which the default namespace is `jabber:client`.
     pub fn to_xml(&self) -> String {
         let mut out = String::new();
         self.write(&mut out, ns::CLIENT);
@@ -389,20 +387,20 @@ pub(crate) fn write_attr(out: &mut String, name: &str, value: &str) {
 
 /// The namespaces seen while parsing, keyed by the position of their declaration.
 #[derive(Default)]
-struct Met {
-    /// The last one: mostly the only one.
+struct NamespaceCache {
+    /// The most recently used namespace. It is often the only one, so the map then stays empty.
     last: Option<(u32, Namespace)>,
     others: BTreeMap<u32, Namespace>,
 }
 
-impl Met {
+impl NamespaceCache {
     fn get(&mut self, scanner: &Scanner<'_>, ns: NsRef) -> Namespace {
         let key = match ns {
             NsRef::None => return "".into(),
             NsRef::Content => return ns::CLIENT.into(),
             NsRef::Xml => return ns::XML.into(),
             NsRef::Span(span) | NsRef::Escaped(span) => span.start,
-            // Real positions are far below these keys.
+            // Prefixes of the stream header have no position in the input, so they get keys that no position reaches.
             NsRef::Header(at) => u32::MAX - u32::from(at),
         };
         if let Some((at, name)) = &self.last
@@ -421,15 +419,20 @@ impl Met {
     }
 }
 
-fn read_start(scanner: &Scanner<'_>, met: &mut Met, input: &[u8], start: &Start) -> Element {
+fn read_start(
+    scanner: &Scanner<'_>,
+    namespaces: &mut NamespaceCache,
+    input: &[u8],
+    start: &Start,
+) -> Element {
     let name = start.name.str(input).to_owned();
-    let mut element = Element::new(name, met.get(scanner, start.ns));
+    let mut element = Element::new(name, namespaces.get(scanner, start.ns));
     element.attrs.reserve_exact(scanner.attrs.len());
     for attr in &scanner.attrs {
         let (name, ns) = match attr.ns {
             NsRef::None => (attr.name, None),
             NsRef::Xml => (attr.name, None),
-            other => (attr.local(), Some(met.get(scanner, other))),
+            other => (attr.local(), Some(namespaces.get(scanner, other))),
         };
         let value = normalise_attribute(attr.value.str(input)).into_owned();
         element.attrs.push(Attribute {

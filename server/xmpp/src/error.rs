@@ -67,7 +67,7 @@ conditions! {
 }
 
 conditions! {
-    /// RFC 6120 §8.3.2: what the sender may do about it.
+    /// RFC 6120 §8.3.2: the error type, which tells the sender whether and how to retry.
     ErrorType {
         Auth = "auth",
         Cancel = "cancel",
@@ -140,15 +140,15 @@ impl StanzaCondition {
 /// RFC 6120 §8.3: the content of a stanza of type `error`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StanzaError {
-    /// What the sender may do about it.
+    /// The error type, which tells the sender whether and how to retry.
     pub kind: ErrorType,
     /// The defined condition.
     pub condition: StanzaCondition,
-    /// Human-readable English.
+    /// A description for people, in English.
     pub text: Option<String>,
-    /// Where to go instead: of `gone` and `redirect` (RFC 6120 §8.3.3.5), an IRI.
+    /// For `gone` and `redirect`: the IRI of the new address (RFC 6120 §8.3.3.5).
     pub address: Option<String>,
-    /// Who detected the error, where that is not the `from` of the stanza (RFC 6120 §8.3.1).
+    /// The entity that detected the error, if it is not the stanza's `from` (RFC 6120 §8.3.1).
     pub by: Option<Jid>,
     /// An element in an application's namespace beside the defined condition.
     pub application: Option<Box<Element>>,
@@ -223,8 +223,8 @@ impl StanzaError {
         error.with_children(self.application.as_deref().cloned())
     }
 
-    /// Reads an `<error/>`. An unknown type reads as `cancel`, an unknown or absent condition as
-    /// `undefined-condition`, as RFC 6120 §8.3.2 asks of those who do not understand one.
+    /// Parses `<error/>`. An unknown type becomes `cancel`, and an unknown or missing condition becomes `undefined-condition`
+    /// (RFC 6120 §8.3.2).
     pub fn from_element(error: &Element) -> StanzaError {
         let mut read = StanzaError::new(StanzaCondition::UndefinedCondition);
         for child in error.children() {
@@ -272,7 +272,7 @@ pub struct StreamError {
     pub condition: StreamCondition,
     /// Where `see-other-host` sends the peer.
     pub host: Option<Box<str>>,
-    /// Human-readable English.
+    /// A description for people, in English.
     pub text: Option<Cow<'static, str>>,
     /// An element in an application's namespace beside the defined condition.
     pub application: Option<Box<Element>>,

@@ -29,7 +29,7 @@ pub enum Frame {
     Close,
 }
 
-/// Where in the buffer's first element the framer is.
+/// The kind of XML syntax at the framer's current position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     /// In text within an element.
@@ -46,16 +46,16 @@ enum State {
     Declaration,
 }
 
-/// Where the stream is.
+/// How far the stream has progressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     /// Before the header.
     Header,
-    /// Before the header, behind an XML declaration.
+    /// After the XML declaration, but before the header.
     Declared,
     /// Between header and end.
     Content,
-    /// After a header that was an empty element: its end comes next.
+    /// After a self-closing header. The next frame is [`Frame::Close`].
     Ending,
     /// After the end.
     Closed,
@@ -63,14 +63,14 @@ enum Stage {
 
 /// Incremental framing of one direction of one stream.
 ///
-/// Reads from the front of a buffer that the caller fills; what was given out is split off. Once
-/// [`Framer::next`] has given an error, the stream is over.
+/// The caller appends received bytes to a buffer, and the framer removes each complete frame from its front. After an error from
+/// [`Framer::next`], the stream must be closed.
 #[derive(Debug)]
 pub struct Framer {
     limits: Limits,
     stage: Stage,
     state: State,
-    /// Bytes of the buffer that need not be looked at again.
+    /// The number of bytes at the front of the buffer that have been scanned.
     scanned: usize,
     /// Where the current tag starts.
     tag_start: usize,
@@ -144,10 +144,10 @@ impl Framer {
         }
         loop {
             let Some(end) = self.step(buffer)? else {
-                return self.bounded(buffer.len()).map(|()| None);
+                return self.check_size(buffer.len()).map(|()| None);
             };
             if end {
-                self.bounded(self.scanned)?;
+                self.check_size(self.scanned)?;
                 return self.complete(buffer);
             }
             if self.scanned == 0 && !self.skip_space(buffer)? {
@@ -156,7 +156,7 @@ impl Framer {
         }
     }
 
-    /// Drops white space between elements; whether something else follows.
+    /// Removes white space between elements, and returns whether markup follows.
     fn skip_space(&mut self, buffer: &mut BytesMut) -> Result<bool, StreamError> {
         let spaces = buffer.iter().take_while(|byte| is_space(**byte)).count();
         self.keepalives += spaces as u64;
@@ -184,7 +184,7 @@ impl Framer {
         }
     }
 
-    fn bounded(&self, bytes: usize) -> Result<(), StreamError> {
+    fn check_size(&self, bytes: usize) -> Result<(), StreamError> {
         let tag = match self.state {
             State::Markup | State::Tag | State::Quoted(_) | State::Declaration => {
                 bytes.saturating_sub(self.tag_start)
@@ -200,13 +200,13 @@ impl Framer {
         Ok(())
     }
 
-    /// Advances by one piece of markup or text. `None`: more bytes are needed; otherwise whether a frame ends at `scanned`.
+    /// Scans one piece of markup or text. Returns whether a frame ends at `scanned`, or `None` if more bytes are needed.
     fn step(&mut self, buffer: &mut BytesMut) -> Result<Option<bool>, StreamError> {
         let rest = &buffer[self.scanned..];
         match self.state {
             State::Text => {
                 let Some(at) = memchr(b'<', rest) else {
-                    return Ok(self.starve(buffer));
+                    return Ok(self.need_more(buffer));
                 };
                 self.tag_start = self.scanned + at;
                 self.scanned = self.tag_start + 1;
@@ -216,7 +216,7 @@ impl Framer {
             State::Markup => self.markup(buffer),
             State::Tag => {
                 let Some(at) = find_in_tag(rest) else {
-                    return Ok(self.starve(buffer));
+                    return Ok(self.need_more(buffer));
                 };
                 self.scanned += at + 1;
                 match rest[at] {
@@ -234,7 +234,7 @@ impl Framer {
             }
             State::Quoted(quote) => {
                 let Some(at) = memchr2(quote, b'<', rest) else {
-                    return Ok(self.starve(buffer));
+                    return Ok(self.need_more(buffer));
                 };
                 if rest[at] == b'<' {
                     return Err(malformed("'<' in an attribute"));
@@ -245,7 +245,7 @@ impl Framer {
             }
             State::CData => {
                 let Some(at) = memchr(b'>', rest) else {
-                    return Ok(self.starve(buffer));
+                    return Ok(self.need_more(buffer));
                 };
                 self.scanned += at + 1;
                 let inside = &buffer[self.tag_start + CDATA.len()..self.scanned];
@@ -256,7 +256,7 @@ impl Framer {
             }
             State::Declaration => {
                 let Some(at) = memchr(b'>', rest) else {
-                    return Ok(self.starve(buffer));
+                    return Ok(self.need_more(buffer));
                 };
                 self.scanned += at + 1;
                 if buffer[..self.scanned].ends_with(b"?>") {
@@ -270,7 +270,7 @@ impl Framer {
         }
     }
 
-    fn starve(&mut self, buffer: &BytesMut) -> Option<bool> {
+    fn need_more(&mut self, buffer: &BytesMut) -> Option<bool> {
         self.scanned = buffer.len();
         None
     }
@@ -325,7 +325,7 @@ impl Framer {
         Ok(Some(false))
     }
 
-    /// After the `>` of a tag at `tag_start`: whether a frame ends here.
+    /// Handles the complete tag at `tag_start`, and returns whether it ends a frame.
     fn tag(&mut self, buffer: &BytesMut) -> Result<bool, StreamError> {
         let tag = &buffer[self.tag_start..self.scanned];
         if tag.len() > self.limits.open_tag_bytes {
@@ -366,7 +366,7 @@ impl Framer {
         Ok(false)
     }
 
-    /// An end tag outside any element.
+    /// Handles an end tag outside any element, which must be `</stream:stream>`.
     fn closing(&mut self, name: &[u8]) -> Result<bool, StreamError> {
         if self.stage == Stage::Content && name == STREAM {
             self.stage = Stage::Closed;
@@ -422,8 +422,8 @@ fn find_in_tag(rest: &[u8]) -> Option<usize> {
 
 fn is_stream_tag(tag: &[u8]) -> bool {
     tag[1..].starts_with(STREAM) && {
-        let behind = tag[1 + STREAM.len()];
-        is_space(behind) || matches!(behind, b'/' | b'>')
+        let after = tag[1 + STREAM.len()];
+        is_space(after) || matches!(after, b'/' | b'>')
     }
 }
 
@@ -431,7 +431,7 @@ fn is_stream_tag(tag: &[u8]) -> bool {
 /// does not depend on fragmentation.
 fn check_start(first: u8) -> Result<(), StreamError> {
     match first {
-        // ASCII in UTF-16 or UTF-32, their byte order marks, what never starts a character.
+        // A zero byte of UTF-16 or UTF-32, their byte order marks, and other bytes that cannot start a UTF-8 character.
         0 | 0x80..=0xc1 | 0xf5..=0xff => Err(StreamCondition::UnsupportedEncoding.into()),
         _ => Ok(()),
     }
@@ -461,16 +461,16 @@ fn check_declaration(declaration: &[u8]) -> Result<(), StreamError> {
     Ok(())
 }
 
-/// `name = "value"` at the front of `rest`, if it is that.
+/// If `rest` starts with `name = "value"`, consumes that and returns the value.
 fn pseudo_attribute<'a>(rest: &mut &'a str, name: &str) -> Result<Option<&'a str>, StreamError> {
     let trimmed = rest.trim_start_matches([' ', '\t', '\r', '\n']);
-    let Some(behind) = trimmed.strip_prefix(name) else {
+    let Some(after) = trimmed.strip_prefix(name) else {
         return Ok(None);
     };
     if trimmed.len() == rest.len() {
         return Err(malformed("XML declaration"));
     }
-    let value = behind
+    let value = after
         .trim_start()
         .strip_prefix('=')
         .ok_or(malformed("XML declaration"))?;
@@ -480,10 +480,10 @@ fn pseudo_attribute<'a>(rest: &mut &'a str, name: &str) -> Result<Option<&'a str
         .next()
         .filter(|quote| matches!(quote, '"' | '\''));
     let quote = quote.ok_or(malformed("XML declaration"))?;
-    let (value, behind) = value[1..]
+    let (value, after) = value[1..]
         .split_once(quote)
         .ok_or(malformed("XML declaration"))?;
-    *rest = behind;
+    *rest = after;
     Ok(Some(value))
 }
 

@@ -52,17 +52,17 @@ pub enum JidError {
     NotFull,
 }
 
-/// No localpart.
+/// The value of `Repr::local` for an address without a localpart.
 const NO_LOCALPART: u16 = u16::MAX;
 
-/// The prepared string with the positions of its separators. The bare JIDs of a full JID share
-/// its string, so `text` may go on behind `end` there.
+/// The normalised address with the positions of its separators. A bare JID that was taken from a full JID shares its string, so
+/// `text` can be longer than the address.
 #[derive(Clone)]
 struct Repr {
     text: Arc<str>,
-    /// Bytes of the localpart, or [`NO_LOCALPART`].
+    /// The length of the localpart in bytes, or [`NO_LOCALPART`].
     local: u16,
-    /// Bytes of the bare JID.
+    /// The length of the bare JID in bytes.
     bare: u16,
 }
 
@@ -89,7 +89,7 @@ impl Repr {
     }
 }
 
-/// Any JID, prepared: equal addresses are equal strings. Clones are reference-counted.
+/// A bare or full JID. It is prepared (normalised), so equal addresses are equal strings. Clones are reference-counted.
 #[derive(Clone)]
 pub struct Jid(Repr);
 

@@ -12,9 +12,9 @@ pub struct Limits {
     pub depth: usize,
     /// Attributes of one element, namespace declarations included.
     pub attributes_per_element: usize,
-    /// Elements of a stanza, the top-level element being the first.
+    /// The number of elements in a stanza, including the top-level one.
     pub elements_per_stanza: usize,
-    /// Namespace declarations that are in force at one place.
+    /// The number of namespace declarations in scope at any point.
     pub namespaces_in_scope: usize,
 }
 
@@ -29,7 +29,7 @@ impl Limits {
         namespaces_in_scope: 32,
     };
 
-    /// For accounts.
+    /// For authenticated peers.
     pub const AFTER_LOGIN: Limits = Limits {
         stanza_bytes: 256 * 1024,
         open_tag_bytes: 32 * 1024,
@@ -53,7 +53,7 @@ impl Limits {
 /// The maximum depth regardless of configuration, because trees are traversed recursively.
 pub const MAX_DEPTH: usize = 256;
 
-/// The same with what may be wrapped around a stanza here: carbons, archive results, events.
+/// [`MAX_DEPTH`] plus room for the elements that this server wraps around a stanza, as in carbons and archive results.
 const MAX_TRUSTED_DEPTH: usize = MAX_DEPTH + 64;
 
 impl Default for Limits {

@@ -210,9 +210,9 @@ namespaces! {
     CARBONS = "urn:xmpp:carbons:2";
     /// XEP-0280 §6.1
     CARBONS_RULES = "urn:xmpp:carbons:rules:0";
-    /// XEP-0288 §2.2: asks for it
+    /// XEP-0288 §2.2: the request for a bidirectional stream
     BIDI = "urn:xmpp:bidi";
-    /// XEP-0288 §2.1: offers it
+    /// XEP-0288 §2.1: the stream feature
     BIDI_FEATURE = "urn:xmpp:features:bidi";
     /// XEP-0297
     FORWARD = "urn:xmpp:forward:0";

@@ -34,7 +34,7 @@ pub enum Kind {
     Iq,
 }
 
-/// An attribute as it stands in a start tag, with the space before it.
+/// Formats an attribute for a start tag, with a leading space.
 pub fn attribute(name: &str, value: &str) -> String {
     let mut out = format!(" {name}=\"");
     escape_attribute(&mut out, value);
@@ -120,7 +120,7 @@ impl Address {
     }
 }
 
-/// The attributes in the index.
+/// The attributes of a stanza whose positions are indexed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Slot {
     Lang,
@@ -144,7 +144,7 @@ impl Slot {
     }
 }
 
-/// Where an attribute is.
+/// The position of an attribute in the stanza's bytes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AttrAt {
     /// The offset of the preceding white space. The attribute ends after its closing quote.
@@ -169,11 +169,11 @@ impl AttrAt {
     }
 }
 
-/// A direct child in the index.
+/// The position and namespace of a direct child element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ChildAt {
     whole: Span,
-    /// Of the local name.
+    /// The position of the local name.
     name: Span,
     ns: NsRef,
 }
@@ -182,15 +182,15 @@ pub(crate) struct ChildAt {
 pub(crate) struct Inner {
     bytes: Bytes,
     kind: Kind,
-    /// After the name of the start tag.
+    /// The offset just after the name in the start tag.
     name_end: u32,
-    /// After the start tag.
+    /// The offset just after the start tag.
     open_end: u32,
     /// Where the end tag starts; `open_end` for an empty element.
     close_start: u32,
-    /// `<message/>`
+    /// Whether the stanza is one self-closing tag, such as `<message/>`.
     empty: bool,
-    /// By [`Slot`].
+    /// The positions of the attributes, indexed by [`Slot`].
     attrs: [Option<AttrAt>; Slot::COUNT],
     to: Address,
     from: Address,
@@ -199,8 +199,8 @@ pub(crate) struct Inner {
 
 /// A stanza: bytes and an index of them. Clones are reference-counted.
 ///
-/// The bytes are self-contained wherever a content namespace is the default one: no prefix is left undeclared, `xml:lang` is
-/// there if the stream had one, and each direct child can be cut out and read alone.
+/// The bytes do not depend on the stream that they arrived on, and can be written to any XMPP stream. They declare every prefix
+/// that they use, and include the stream's `xml:lang`. Each direct child can also be parsed on its own.
 #[derive(Clone)]
 pub struct Stanza(Arc<Inner>);
 
@@ -211,7 +211,7 @@ pub struct Child<'a> {
     pub name: &'a str,
     /// The namespace; `jabber:client` for the content namespace.
     pub ns: Cow<'a, str>,
-    /// All of it, tags included.
+    /// The child's XML, including its tags.
     pub bytes: &'a [u8],
     at: Span,
 }
@@ -232,7 +232,7 @@ impl Child<'_> {
         index::attribute(self.bytes, name)
     }
 
-    /// The character data directly within, joined.
+    /// The element's own text, concatenated, without that of its children.
     pub fn text(&self) -> String {
         match self.literal_text() {
             Some(text) => text.to_owned(),
@@ -263,12 +263,12 @@ impl Child<'_> {
     }
 }
 
-/// A top-level element of a stream, read.
+/// A parsed top-level element of a stream.
 #[derive(Clone, Debug)]
 pub enum Received {
     /// One of the three stanzas.
     Stanza(Stanza),
-    /// Anything else: SASL, stream management, client state, or what nobody knows.
+    /// Any other element, for example for SASL or stream management.
     Other(Element),
 }
 
@@ -299,12 +299,12 @@ impl Stanza {
         index::receive(bytes, context, limits).map(|inner| Stanza(Arc::new(inner)))
     }
 
-    /// Reads back what [`Stanza::as_bytes`] gave.
+    /// Parses bytes that came from [`Stanza::as_bytes`].
     pub fn parse_stored(bytes: Bytes) -> Result<Stanza, ParseError> {
         Stanza::parse(bytes, &StreamContext::default(), &Limits::TRUSTED)
     }
 
-    /// Writes a tree whose root is `message`, `presence` or `iq` in `jabber:client`.
+    /// Serialises an element, which must be `message`, `presence` or `iq` in `jabber:client`.
     ///
     /// # Panics
     /// With any other root, or one that XML cannot represent.
@@ -322,7 +322,6 @@ impl Stanza {
         Stanza(Arc::new(Inner::empty(kind, Bytes::from_static(bytes))))
     }
 
-    /// Message, presence or iq.
     pub fn kind(&self) -> Kind {
         self.0.kind
     }
@@ -332,7 +331,7 @@ impl Stanza {
         self.value(Slot::Type)
     }
 
-    /// RFC 6121 §5.2.2: the type of a message; what is not known is `normal`.
+    /// RFC 6121 §5.2.2: the type of a message. An unknown type counts as `normal`.
     pub fn message_type(&self) -> MessageType {
         match self.type_attr().as_deref() {
             Some("chat") => MessageType::Chat,
@@ -379,7 +378,7 @@ impl Stanza {
         self.value(Slot::Id)
     }
 
-    /// `xml:lang`, the stream's where the stanza had none.
+    /// The stanza's `xml:lang`, which may be inherited from its stream.
     pub fn lang(&self) -> Option<Cow<'_, str>> {
         self.value(Slot::Lang)
     }
@@ -389,7 +388,7 @@ impl Stanza {
         self.0.to.jid()
     }
 
-    /// Whether it lacks an address that its receiver expects: one stanza may be for many.
+    /// Whether this is a message or presence without `to`, such as one that is shared by many recipients.
     pub fn lacks_to(&self) -> bool {
         self.to().is_none() && self.kind() != Kind::Iq
     }
@@ -399,12 +398,12 @@ impl Stanza {
         self.0.from.jid()
     }
 
-    /// Whether there is a `to` that is no JID: answer `jid-malformed`.
+    /// Whether `to` is present but not a valid JID, which calls for a `jid-malformed` error.
     pub fn bad_to(&self) -> bool {
         matches!(self.0.to, Address::Malformed)
     }
 
-    /// Whether there is a `from` that is no JID.
+    /// Whether `from` is present but not a valid JID.
     pub fn bad_from(&self) -> bool {
         matches!(self.0.from, Address::Malformed)
     }
@@ -414,7 +413,7 @@ impl Stanza {
         self.0.children.iter().map(|child| self.0.child(child))
     }
 
-    /// The first child of that name and namespace, in the index.
+    /// The first child with this name and namespace, without parsing it into a tree.
     pub fn find(&self, name: &str, ns: &str) -> Option<Child<'_>> {
         let mut children = self.0.children.iter();
         let found = children.find(|child| child.is(&self.0.bytes, name, ns))?;
@@ -455,7 +454,7 @@ impl Stanza {
         &self.0.bytes
     }
 
-    /// The bytes alone; the index goes, unless somebody else has it too.
+    /// Returns the bytes. The index is freed, unless a clone still uses it.
     pub fn into_bytes(self) -> Bytes {
         match Arc::try_unwrap(self.0) {
             Ok(inner) => inner.bytes,
@@ -504,7 +503,7 @@ impl Stanza {
 }
 
 impl Inner {
-    /// The index of an empty element of `bytes`.
+    /// Indexes `bytes`, which must be a self-closing tag without attributes.
     fn empty(kind: Kind, bytes: Bytes) -> Inner {
         let end = Span::new(bytes.len(), bytes.len()).end;
         Inner {
@@ -545,7 +544,7 @@ impl ChildAt {
         }
     }
 
-    /// Whether this is the element of that name and namespace, at the price of a comparison.
+    /// Whether the child has this name and namespace. It compares the raw bytes if possible.
     fn is(&self, bytes: &[u8], name: &str, ns: &str) -> bool {
         self.name.of(bytes) == name.as_bytes()
             && match self.ns {

@@ -19,8 +19,8 @@ pub struct StreamContext {
     pub lang: Option<Box<str>>,
     /// Prefixes that the header declares, with their namespaces.
     pub prefixes: Vec<(Box<str>, Box<str>)>,
-    /// The sender of everything that comes by this stream, once bound: each stanza's `from` must
-    /// agree and is then set to it (RFC 6120 §8.1.2.1).
+    /// The client's address, once it has bound a resource. Each stanza's `from` is checked against it, and then set to it (RFC
+    /// 6120 §8.1.2.1).
     pub sender: Option<FullJid>,
 }
 
@@ -42,9 +42,7 @@ pub struct StreamHeader {
     pub to: Option<String>,
     /// `from`, unchecked.
     pub from: Option<String>,
-    /// `id`.
     pub id: Option<String>,
-    /// `xml:lang`.
     pub lang: Option<String>,
     /// `version` as major and minor; `None` if absent or not of that form.
     pub version: Option<(u16, u16)>,
@@ -57,8 +55,7 @@ pub struct StreamHeader {
 impl StreamHeader {
     /// Reads `<stream:stream …>`, the tag alone.
     pub(crate) fn parse(tag: &[u8], limits: &Limits) -> Result<StreamHeader, StreamError> {
-        // Outside the header nothing is declared, so an empty content namespace is what an
-        // unprefixed name is in.
+        // The header has no parent element, so there is no default namespace to inherit.
         let outside = StreamContext {
             content_ns: Cow::Borrowed(""),
             ..StreamContext::default()
@@ -124,12 +121,12 @@ impl StreamHeader {
     }
 }
 
-/// RFC 6120 §4.7.5: `major.minor`, each an integer of its own.
+/// RFC 6120 §4.7.5: parses `major.minor` as two separate integers.
 fn version(value: &str) -> Option<(u16, u16)> {
     let (major, minor) = value.split_once('.')?;
     let number = |digits: &str| {
-        let plain = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
-        plain.then(|| digits.parse().ok()).flatten()
+        let is_numeric = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
+        is_numeric.then(|| digits.parse().ok()).flatten()
     };
     Some((number(major)?, number(minor)?))
 }
@@ -149,8 +146,8 @@ pub struct Open<'a> {
     pub lang: Option<&'a str>,
 }
 
-/// The XML declaration and our opening header. Between servers it declares the prefix of dialback, whatever the authentication
-/// method: some take its absence for a server that cannot be asked about a key (XEP-0220 §2.4.1).
+/// Appends the XML declaration and this server's stream header. A server-to-server header always declares the dialback prefix,
+/// because some servers otherwise assume that dialback keys cannot be verified here (XEP-0220 §2.4.1).
 pub fn write_open(out: &mut String, open: &Open<'_>) {
     out.push_str("<?xml version='1.0'?><stream:stream");
     let attributes = [
@@ -176,7 +173,7 @@ pub fn write_open(out: &mut String, open: &Open<'_>) {
 /// The closing tag.
 pub const CLOSE: &str = "</stream:stream>";
 
-/// Appends `<stream:features>` around what each feature wrote itself.
+/// Appends `<stream:features>` with these children.
 pub fn write_features<'a>(out: &mut String, features: impl IntoIterator<Item = &'a Element>) {
     out.push_str("<stream:features>");
     for feature in features {

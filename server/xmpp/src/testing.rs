@@ -64,8 +64,7 @@ const VALUES: &[&str] = &[
     "a&amp;b",
 ];
 
-/// A random, correct element in the middle of a stream of `jabber:client`, where the header
-/// declares `stream` and `h`.
+/// A random valid element for a `jabber:client` stream whose header declares the prefixes `stream` and `h`.
 pub(crate) fn random_element(random: &mut Random, name: &str, depth: usize) -> String {
     let mut out = String::new();
     write_element(
@@ -177,8 +176,7 @@ pub(crate) fn mutate(random: &mut Random, input: &[u8]) -> Vec<u8> {
     out
 }
 
-/// The tree that an independent parser makes of an element, where `jabber:client` is the default
-/// namespace; `None` if that parser finds a fault.
+/// Parses an element with an independent parser, with `jabber:client` as the default namespace. `None` if it is rejected.
 pub(crate) fn second_opinion(input: &[u8], prefixes: &[(&str, &str)]) -> Option<Element> {
     let mut text = String::from("<root xmlns='jabber:client'");
     for (prefix, uri) in prefixes {

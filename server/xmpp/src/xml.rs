@@ -13,7 +13,7 @@ pub(crate) use scanner::Scanner;
 /// Why bytes are not an element that RFC 6120 allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {
-    /// Against XML 1.0 or Namespaces in XML 1.0.
+    /// The input violates XML 1.0 or Namespaces in XML 1.0.
     #[error("not well-formed: {0}")]
     NotWellFormed(&'static str),
     /// A comment, a processing instruction, a DTD or an entity of one (RFC 6120 §11.1).
@@ -22,7 +22,7 @@ pub enum ParseError {
     /// Not UTF-8 (RFC 6120 §11.6).
     #[error("not UTF-8")]
     Encoding,
-    /// Over this bound of [`Limits`](crate::Limits), or one of our own.
+    /// The input exceeds the named limit, which is one of [`Limits`](crate::Limits) or a fixed limit of the parser.
     #[error("over the limit {0}")]
     Limit(&'static str),
     /// Text where only elements may stand.
@@ -31,7 +31,7 @@ pub enum ParseError {
     /// A top-level element that is no stanza.
     #[error("not a stanza")]
     NotAStanza,
-    /// `from` is somebody else (RFC 6120 §8.1.2.1).
+    /// `from` is not the sender's address (RFC 6120 §8.1.2.1).
     #[error("invalid from")]
     InvalidFrom,
 }
@@ -61,7 +61,7 @@ impl From<ParseError> for StreamError {
     }
 }
 
-/// A range of the input in four bytes each.
+/// A byte range of the input. Offsets have 32 bits, to keep indexes small.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Span {
     pub start: u32,
@@ -94,7 +94,7 @@ impl Span {
     }
 
     /// The local part of a name. `prefix` is the length of its prefix, or 0.
-    pub fn behind(&self, prefix: u16) -> Span {
+    pub fn without_prefix(&self, prefix: u16) -> Span {
         let skip = if prefix == 0 {
             0
         } else {
@@ -118,18 +118,18 @@ impl Span {
     }
 }
 
-/// What a namespace name is, without copying it.
+/// Refers to a namespace name without copying it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NsRef {
     /// No namespace.
     None,
-    /// The content namespace of the stream, known as `jabber:client` to everyone inside.
+    /// The content namespace of the stream, which the rest of the server sees as `jabber:client`.
     Content,
     /// The namespace of `xml:` attributes.
     Xml,
-    /// Bytes of the input without references.
+    /// A range of the input that can be used as it is.
     Span(Span),
-    /// Bytes of the input with references.
+    /// A range of the input that must be unescaped first.
     Escaped(Span),
     /// The index of a prefix of the stream header.
     Header(u16),
@@ -140,9 +140,9 @@ pub(crate) enum NsRef {
 pub(crate) struct Attr {
     /// The whole name.
     pub name: Span,
-    /// Bytes of the prefix, or 0.
+    /// The length of the prefix in bytes, or 0 if there is none.
     pub prefix: u16,
-    /// Between the quotes, raw.
+    /// The value between the quotes, still escaped.
     pub value: Span,
     /// The namespace of a prefixed attribute.
     pub ns: NsRef,
@@ -150,19 +150,18 @@ pub(crate) struct Attr {
 
 impl Attr {
     pub fn local(&self) -> Span {
-        self.name.behind(self.prefix)
+        self.name.without_prefix(self.prefix)
     }
 }
 
-/// What [`Scanner::next`] came upon.
+/// A token from [`Scanner::next`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Token {
-    /// A start tag; its attributes are in [`Scanner::attrs`]. An empty element is followed by an
-    /// `End` of its own.
+    /// A start tag, whose attributes are in [`Scanner::attrs`]. A self-closing tag is also followed by an `End`.
     Start(Start),
-    /// The end of the innermost element; the position behind its tag.
+    /// The end of the innermost open element, with the offset just after its tag.
     End(usize),
-    /// Character data, raw: a reference alone, or what has none.
+    /// Raw text: either a single reference such as `&amp;`, or text without references.
     Text(Span),
     /// The inside of a CDATA section.
     CData(Span),
@@ -172,15 +171,14 @@ pub(crate) enum Token {
 pub(crate) struct Start {
     /// The position of `<`.
     pub start: usize,
-    /// The position behind `>`.
+    /// The position just after `>`.
     pub end: usize,
     /// The local name.
     pub name: Span,
     /// The name with its prefix.
     pub qname: Span,
     pub ns: NsRef,
-    /// Whether the tag itself declares a default namespace: where from and where to, with the
-    /// white space before it.
+    /// The range of the tag's own `xmlns` attribute, including the white space before it.
     pub default_ns: Option<Span>,
     pub empty: bool,
 }

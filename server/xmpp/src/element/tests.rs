@@ -42,7 +42,7 @@ fn builds_and_writes() {
 }
 
 #[test]
-fn characters_that_xml_cannot_say() {
+fn invalid_characters_are_replaced() {
     let element = Element::new("a", "urn:x")
         .with_attr("b", "\u{1}")
         .with_text("\u{0}x\u{ffff}");
@@ -244,10 +244,10 @@ fn limits() {
     ));
 }
 
-/// An independent parser reads the same.
-fn confirm(element: &Element, input: &[u8]) {
+/// Asserts that an independent parser builds the same tree from `input`.
+fn assert_same_tree(element: &Element, input: &[u8]) {
     let shown = String::from_utf8_lossy(input);
-    // That parser knows `xml` as the prefix of attributes alone.
+    // That parser accepts the `xml` prefix only on attributes.
     if !shown.contains("<xml:") {
         let expected = second_opinion(input, PREFIXES);
         assert_eq!(Some(element), expected.as_ref(), "{shown}");
@@ -263,7 +263,7 @@ fn reads_like_an_independent_parser_and_writes_what_it_reads() {
         let Ok(element) = element else {
             panic!("{input} {element:?}");
         };
-        confirm(&element, input.as_bytes());
+        assert_same_tree(&element, input.as_bytes());
         let written = element.to_xml();
         let again = Element::parse_in(
             written.as_bytes(),
@@ -285,7 +285,7 @@ fn damaged_input_never_reads_differently() {
         let damaged = mutate(&mut random, input.as_bytes());
         if let Ok(element) = parse(&damaged) {
             accepted += 1;
-            confirm(&element, &damaged);
+            assert_same_tree(&element, &damaged);
         }
     }
     assert!(
@@ -294,7 +294,7 @@ fn damaged_input_never_reads_differently() {
     );
 }
 
-/// What one declaration costs does not multiply with the uses of its prefix.
+/// A namespace is stored once, however many elements use its prefix.
 #[test]
 fn long_namespaces_are_shared() {
     let uris: Vec<String> = (0..20)

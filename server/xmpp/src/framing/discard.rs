@@ -1,4 +1,4 @@
-//! Skips a top-level element that exceeds a limit, in constant memory, so that the stream can continue behind it.
+//! Skips a top-level element that exceeds a limit, in constant memory, so that the stream can continue after it.
 
 use bytes::{Buf, Bytes, BytesMut};
 
@@ -7,7 +7,7 @@ use crate::limits::Limits;
 use crate::stanza::Stanza;
 use crate::stream::StreamContext;
 
-/// A larger element ends the stream after all. Other servers relay far less than this.
+/// The largest element that is skipped. A larger one closes the stream; remote servers relay far less than this.
 const DISCARD_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 #[derive(Clone, Copy, Debug)]
@@ -20,7 +20,7 @@ enum State {
     EmptyTag,
     EndTag,
     Quoted(u8),
-    /// In a CDATA section, behind this many `]`, two at most.
+    /// In a CDATA section, after this many consecutive `]` (at most two).
     CData(u8),
 }
 

@@ -6,7 +6,7 @@ use crate::testing::{Random, mutate, random_element};
 const HEADER: &str = "<?xml version='1.0'?><stream:stream to='example.com' version='1.0' \
     xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'>";
 
-/// Frames until bytes are missing or the stream fails.
+/// Collects frames until the framer needs more bytes or fails.
 fn run(framer: &mut Framer, buffer: &mut BytesMut) -> (Vec<Frame>, Option<StreamError>) {
     let mut frames = Vec::new();
     loop {
@@ -44,7 +44,7 @@ fn pieces(
     (frames, None)
 }
 
-/// The error that comes of `content` behind a header; the same whole and byte by byte.
+/// The error that `content` causes after a header. Asserts that it is the same if the input arrives byte by byte.
 fn fails(content: &[u8]) -> Option<StreamCondition> {
     let input = [HEADER.as_bytes(), content].concat();
     let whole = all(&input, Limits::BEFORE_LOGIN)
@@ -104,8 +104,8 @@ fn white_space_is_counted_and_not_kept() {
     assert!(framer.is_partial());
 }
 
-/// What may be at the front of a stream, and the error that comes of it.
-fn fronts() -> Vec<(String, Option<&'static str>)> {
+/// Beginnings of streams, each with its expected error.
+fn stream_starts() -> Vec<(String, Option<&'static str>)> {
     let plain =
         "<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'";
     vec![
@@ -175,7 +175,7 @@ fn fronts() -> Vec<(String, Option<&'static str>)> {
 
 #[test]
 fn headers() {
-    for (input, expected) in fronts() {
+    for (input, expected) in stream_starts() {
         for found in [
             all(input.as_bytes(), Limits::BEFORE_LOGIN),
             pieces(input.as_bytes(), Limits::BEFORE_LOGIN, || 1),
@@ -202,7 +202,7 @@ fn other_encodings() {
 }
 
 #[test]
-fn a_header_may_be_all() {
+fn a_self_closing_header_closes_the_stream() {
     let header = HEADER.replace("'>", "'/>");
     let (frames, error) = all(header.as_bytes(), Limits::BEFORE_LOGIN);
     assert_eq!(error, None);
@@ -388,7 +388,7 @@ fn trickling_makes_progress() {
 }
 
 #[test]
-fn depth_has_a_bound_of_its_own() {
+fn depth_has_a_hard_limit() {
     let limits = Limits {
         depth: usize::MAX,
         ..Limits::AFTER_LOGIN

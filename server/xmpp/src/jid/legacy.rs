@@ -34,7 +34,7 @@ pub(super) fn resource(part: &str) -> Result<Cow<'_, str>, JidError> {
     prepare_resource(part).or_else(|error| is_valid(part, "").then_some(part.into()).ok_or(error))
 }
 
-/// Whether stringprep would leave something of `part`, and nothing that is prohibited or among `excluded`.
+/// Whether `part`, after stringprep's mapping, is not empty and has no character that is prohibited or in `excluded`.
 fn is_valid(part: &str, excluded: &str) -> bool {
     let kept = part.chars();
     let kept = kept.filter(|c| !tables::commonly_mapped_to_nothing(*c));

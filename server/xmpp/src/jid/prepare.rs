@@ -20,8 +20,7 @@ pub(super) fn parse(input: &str) -> Result<Repr, JidError> {
     if let Some(repr) = parse_prepared(input) {
         return Ok(repr);
     }
-    // Preparation shortens a part only by a constant factor; what is far too long need not be
-    // looked at.
+    // Preparation shortens a part by at most a constant factor, so much longer input can be rejected at once.
     if input.len() > 4 * MAX_BYTES {
         return Err(JidError::TooLong);
     }
@@ -87,7 +86,7 @@ fn offset(len: usize) -> u16 {
     u16::try_from(len).expect("parts are at most 1023 bytes each")
 }
 
-/// ASCII that UsernameCaseMapped leaves as it is, less what RFC 7622 §3.3.1 excludes.
+/// The ASCII bytes that UsernameCaseMapped leaves unchanged, except those that RFC 7622 §3.3.1 forbids.
 const LOCALPART: [bool; 256] = {
     let mut table = [false; 256];
     let mut byte = 0x21;
@@ -101,8 +100,8 @@ const LOCALPART: [bool; 256] = {
     table
 };
 
-/// A host name of ASCII letters, digits and hyphens in lower case, without labels that IDNA
-/// would look into (`--` at the third place) and not all digits and dots (an IPv4 literal).
+/// Whether a domain needs no preparation: it has only lower-case ASCII letters, digits and hyphens, is not an IPv4 literal, and
+/// has no label with `--` at its third position, which IDNA would have to decode.
 fn domain_is_prepared(domain: &[u8]) -> bool {
     if domain.is_empty() || domain.len() > MAX_DOMAIN_ASCII_BYTES {
         return false;
@@ -133,7 +132,7 @@ fn resource_is_prepared(resource: &[u8]) -> bool {
     printable && (1..=MAX_PART_BYTES).contains(&resource.len()) && resource[0] != b' '
 }
 
-/// RFC 7622 §3.3: UsernameCaseMapped, less some ASCII.
+/// RFC 7622 §3.3: normalises a localpart with UsernameCaseMapped, and rejects the ASCII characters of §3.3.1.
 pub fn prepare_localpart(part: &str) -> Result<Cow<'_, str>, JidError> {
     if part.is_empty() {
         return Err(JidError::EmptyLocalpart);
@@ -160,15 +159,14 @@ pub fn prepare_localpart(part: &str) -> Result<Cow<'_, str>, JidError> {
         }
         mapped
     };
-    bounded(prepared, JidError::EmptyLocalpart)
+    check_length(prepared, JidError::EmptyLocalpart)
 }
 
 /// RFC 7622 §3.2: an IP literal or a domain name, with U-labels in lower case and without the
 /// final dot.
 pub fn prepare_domain(part: &str) -> Result<Cow<'_, str>, JidError> {
     let name = any_domain(part)?;
-    // UTS 46 lets symbols pass that RFC 5892 does not allow in U-labels; what PRECIS allows in
-    // identifiers is what is allowed there.
+    // UTS 46 accepts symbols that RFC 5892 forbids in U-labels. The PRECIS identifier class rejects them.
     let is_allowed =
         |label: &str| label.is_ascii() || IdentifierClass::default().allows(label).is_ok();
     if name.split('.').all(is_allowed) {
@@ -178,7 +176,7 @@ pub fn prepare_domain(part: &str) -> Result<Cow<'_, str>, JidError> {
     }
 }
 
-/// The same with the symbols that IDNA2003, and therefore RFC 6122, allows in labels.
+/// Like [`prepare_domain`], but also accepts the symbols that IDNA2003, and therefore RFC 6122, allows in labels.
 fn any_domain(part: &str) -> Result<Cow<'_, str>, JidError> {
     let part = part.strip_suffix('.').unwrap_or(part);
     if domain_is_prepared(part.as_bytes()) {
@@ -206,10 +204,10 @@ fn any_domain(part: &str) -> Result<Cow<'_, str>, JidError> {
         return Ok(Cow::Borrowed(part));
     }
     let name = idn(part)?;
-    bounded(Cow::Owned(name), JidError::EmptyDomain)
+    check_length(Cow::Owned(name), JidError::EmptyDomain)
 }
 
-/// UTS 46: maps, checks and gives back U-labels.
+/// Maps and validates an internationalised domain name (UTS 46), and returns it in Unicode form.
 fn idn(part: &str) -> Result<String, JidError> {
     use idna::uts46::{AsciiDenyList, DnsLength, Hyphens, Uts46};
     let rules = Uts46::new();
@@ -227,8 +225,8 @@ fn idn(part: &str) -> Result<String, JidError> {
         Hyphens::CheckFirstLast,
     );
     checked.map_err(|_| JidError::Domain)?;
-    // Mapping may produce an address or a separator of what looks like a name, and an A-label may
-    // hide another.
+    // Mapping can turn a name into an IP address or add separators, and an A-label can decode to another A-label. Reject numeric
+    // results, and those that do not convert back to the same ASCII form.
     let numeric = name.contains('.') && name.bytes().all(|b| b.is_ascii_digit() || b == b'.');
     let again = rules.to_ascii(
         name.as_bytes(),
@@ -262,10 +260,10 @@ pub fn prepare_resource(part: &str) -> Result<Cow<'_, str>, JidError> {
     if forbidden {
         return Err(JidError::Resource);
     }
-    bounded(prepared, JidError::EmptyResource)
+    check_length(prepared, JidError::EmptyResource)
 }
 
-fn bounded(part: Cow<'_, str>, empty: JidError) -> Result<Cow<'_, str>, JidError> {
+fn check_length(part: Cow<'_, str>, empty: JidError) -> Result<Cow<'_, str>, JidError> {
     match part.len() {
         0 => Err(empty),
         1..=MAX_PART_BYTES => Ok(part),

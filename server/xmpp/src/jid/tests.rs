@@ -243,15 +243,15 @@ fn bad_domains() {
 
 #[test]
 fn bounds_of_parts() {
-    let most = "x".repeat(MAX_PART_BYTES);
-    let more = "x".repeat(MAX_PART_BYTES + 1);
-    assert!(Jid::parse(&format!("{most}@example.com/{most}")).is_ok());
+    let longest = "x".repeat(MAX_PART_BYTES);
+    let too_long = "x".repeat(MAX_PART_BYTES + 1);
+    assert!(Jid::parse(&format!("{longest}@example.com/{longest}")).is_ok());
     assert_eq!(
-        Jid::parse(&format!("{more}@example.com")).unwrap_err(),
+        Jid::parse(&format!("{too_long}@example.com")).unwrap_err(),
         JidError::TooLong
     );
     assert_eq!(
-        Jid::parse(&format!("a@example.com/{more}")).unwrap_err(),
+        Jid::parse(&format!("a@example.com/{too_long}")).unwrap_err(),
         JidError::TooLong
     );
     // Counted after mapping: 1023 three-byte letters become 1023 bytes.

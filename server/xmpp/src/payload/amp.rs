@@ -72,7 +72,6 @@ pub struct Rule {
 /// The rules of a message, in the order in which they are tried.
 #[derive(Debug)]
 pub struct Rules {
-    /// The rules.
     pub rules: Vec<Rule>,
     /// Whether every server on the route applies them.
     pub per_hop: bool,
@@ -102,7 +101,7 @@ impl Problem {
     }
 }
 
-/// A rule for a reply, without anything else that the sender has put into it.
+/// Copies a rule for a reply, with only its three standard attributes.
 fn copy(rule: &Element, namespace: &'static str) -> Element {
     let names = ["action", "condition", "value"].into_iter();
     names.fold(Element::new("rule", namespace), |copy, name| {
@@ -111,8 +110,8 @@ fn copy(rule: &Element, namespace: &'static str) -> Element {
 }
 
 impl Rules {
-    /// Reads the rules of a message. Replies have none. Neither have group chat messages, since a room passes on what its
-    /// occupants wrote.
+    /// Parses the rules of a message. Returns `None` for AMP replies and errors, and for group chat messages, whose rules come
+    /// from an occupant and not from the room.
     ///
     /// # Errors
     /// The error for the sender, if a rule is unknown or invalid.
@@ -200,12 +199,12 @@ impl Rule {
         })
     }
 
-    /// Whether the recipient does not get a message to which this rule applies.
+    /// Whether the message is discarded if this rule applies.
     pub fn discards(&self) -> bool {
         self.action != Action::Notify
     }
 
-    /// What the server named `host` tells the sender when this rule applies to `message` (§2.2.5).
+    /// The reply that the server `host` sends to the sender if this rule applies to `message` (§2.2.5).
     pub fn reply(&self, message: &Stanza, host: &str) -> Option<Stanza> {
         if self.action == Action::Drop {
             return None;

@@ -7,12 +7,12 @@ use crate::error::{ErrorType, StanzaCondition, StanzaError};
 use crate::jid::Jid;
 use crate::ns;
 
-/// What is to be blocked or unblocked.
+/// A change to the block list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
-    /// §3.3: at least one.
+    /// §3.3: blocks these addresses. There is at least one.
     Block(Vec<Jid>),
-    /// §3.4: at least one.
+    /// §3.4: unblocks these addresses. There is at least one.
     Unblock(Vec<Jid>),
     /// §3.5
     UnblockAll,
@@ -24,7 +24,7 @@ pub enum Error {
     /// Nothing to block, or an item without address: `bad-request`.
     #[error("the request contains no address to block")]
     Malformed,
-    /// An address is no JID: `jid-malformed`.
+    /// An address is not a valid JID: `jid-malformed`.
     #[error("a malformed address")]
     Jid,
 }
@@ -49,7 +49,7 @@ impl Change {
         }
     }
 
-    /// The payload of the push that tells other resources.
+    /// The payload of the push that notifies the account's other resources.
     pub fn to_element(&self) -> Element {
         match self {
             Change::Block(jids) => list("block", jids.iter().map(Jid::as_str)),
@@ -66,12 +66,12 @@ fn list<'a>(name: &'static str, jids: impl IntoIterator<Item = &'a str>) -> Elem
     Element::new(name, ns::BLOCKING).with_children(items)
 }
 
-/// §3.2: the list itself.
+/// §3.2: the `<blocklist/>` result.
 pub fn block_list<'a>(jids: impl IntoIterator<Item = &'a str>) -> Element {
     list("blocklist", jids)
 }
 
-/// The answer to one's own stanza for a blocked JID (XEP-0191 §3.5).
+/// The error for a user who sends a stanza to an address that they have blocked (XEP-0191 §3.5).
 pub fn blocked_error() -> StanzaError {
     StanzaError::new(StanzaCondition::NotAcceptable)
         .kind(ErrorType::Cancel)
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_and_repeats() {
+    fn changes_round_trip() {
         let xml = "<block xmlns='urn:xmpp:blocking'><item jid='a@b'/><item jid='b'/></block>";
         let change = parse(xml).expect("valid");
         assert_eq!(change.to_element().to_xml(), xml);
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_names_nobody() {
+    fn a_block_request_needs_a_valid_address() {
         assert_eq!(
             parse("<block xmlns='urn:xmpp:blocking'/>"),
             Err(Error::Malformed)

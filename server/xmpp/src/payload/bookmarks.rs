@@ -39,7 +39,7 @@ impl Bookmark {
         }
     }
 
-    /// Takes the texts that this bookmark lacks from another one for the same room.
+    /// Fills in a missing name, nick or password from another bookmark for the same room.
     pub fn complete_from(&mut self, other: Bookmark) {
         self.name = self.name.take().or(other.name);
         self.nick = self.nick.take().or(other.nick);

@@ -9,15 +9,15 @@ use crate::stream::{CLOSE, StreamContext, StreamHeader};
 /// A client's BOSH request.
 #[derive(Debug)]
 pub struct Request {
-    /// The session; none yet in its first request.
+    /// The session id (`sid`), or `None` in the request that creates the session.
     pub session: Option<String>,
-    /// The request's number.
+    /// The request id (`rid`).
     pub number: u64,
-    /// What it adds to the client's stream.
+    /// The request's content, converted to bytes of an ordinary XMPP stream.
     pub stream: Vec<u8>,
-    /// For how many seconds the client will be silent.
+    /// The length of the pause that the client requests, in seconds.
     pub pause: Option<u64>,
-    /// How many seconds an answer may take.
+    /// The longest time for which the server may hold a request open, in seconds.
     pub wait: u64,
     /// The maximum number of requests that the server holds open.
     pub hold: u64,
@@ -45,7 +45,7 @@ impl Request {
         let restarts = matches!(xbosh("restart"), Some("true" | "1"));
         let mut stream = String::new();
         if session.is_none() || restarts {
-            // Whatever else is in it is ignored (XEP-0206 §5).
+            // Child elements of such a request are ignored (XEP-0206 §5).
             write_header(&mut stream, &body, Some(xbosh("version").unwrap_or("1.0")));
         } else {
             let children = body.children();
@@ -70,7 +70,7 @@ impl Request {
 pub struct Created {
     /// The session id.
     pub session: String,
-    /// How many seconds an answer takes at most.
+    /// The longest time for which the server holds a request open, in seconds.
     pub wait: u64,
     /// The maximum number of requests that the server holds open.
     pub hold: usize,
@@ -78,7 +78,7 @@ pub struct Created {
     pub requests: usize,
     /// How many seconds the session may stay without a request.
     pub inactivity: u64,
-    /// The same after a pause was asked for.
+    /// The longest pause that the client may request (`maxpause`), in seconds.
     pub pause: u64,
 }
 
@@ -91,13 +91,13 @@ pub enum Termination {
     Repeated,
     /// The request is malformed.
     BadRequest,
-    /// There is no such session, or the answer is not kept any more.
+    /// The session does not exist, or the requested response is no longer cached.
     ItemNotFound,
     /// The client exceeded a limit of the session.
     PolicyViolation,
-    /// The session's stream broke off: it may be resumed by another (XEP-0198).
+    /// The session's stream was lost. The client can resume it in a new session (XEP-0198).
     StreamLost,
-    /// Its stream ended with an error, which is among what is sent.
+    /// The stream ended with a stream error, which is included in the response.
     StreamError,
 }
 
@@ -114,7 +114,7 @@ impl Termination {
     }
 }
 
-/// An answer with these elements.
+/// Builds a response `<body/>` around `elements`. `created` is set in a session's first response, and `end` in its last.
 pub fn answer(
     created: Option<(&Created, &StreamHeader)>,
     end: Option<Termination>,

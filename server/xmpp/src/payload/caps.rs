@@ -10,7 +10,7 @@ use crate::payload::data_forms::{FORM_TYPE, FieldKind, Form};
 use crate::payload::disco::{Identity, Info};
 use crate::stanza::Stanza;
 
-/// Longest `node` and `ver` that are looked at.
+/// The maximum length of the `node` and `ver` attributes.
 pub const MAX_ATTRIBUTE_BYTES: usize = 1024;
 
 /// The hash functions that are verified.
@@ -56,7 +56,7 @@ pub struct Caps {
     pub node: String,
     /// The verification string, or a version in the old form.
     pub ver: String,
-    /// As written; `None` in the old form, which is ignored (XEP-0115 §5.4, step 1).
+    /// The name of the hash function. `None` in the legacy format, which is ignored (XEP-0115 §5.4, step 1).
     pub hash: Option<String>,
 }
 
@@ -91,7 +91,6 @@ impl Caps {
         })
     }
 
-    /// As a tree.
     pub fn to_element(&self) -> Element {
         Element::new("c", ns::CAPS)
             .with_attr_opt("hash", self.hash.as_deref())
@@ -116,7 +115,7 @@ impl Caps {
     }
 }
 
-/// What an answer proves about a verification string.
+/// The result of checking a `disco#info` response against a verification string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// The result applies to every entity with this verification string.
@@ -141,12 +140,12 @@ pub enum IllFormed {
     FormType,
 }
 
-/// XEP-0115 §5.1: the verification string of an answer.
+/// XEP-0115 §5.1: computes the verification string of a `disco#info` response.
 pub fn ver(info: &Info, hash: Hash) -> Result<String, IllFormed> {
     Ok(hash.of(&input(info)?))
 }
 
-/// What is hashed.
+/// Builds the string whose hash is the verification string.
 fn input(info: &Info) -> Result<String, IllFormed> {
     let mut out = String::new();
     let mut identities: Vec<&Identity> = info.identities.iter().collect();
@@ -197,8 +196,8 @@ fn key(identity: &Identity) -> (&str, &str, &str) {
     )
 }
 
-/// Appends a part. A `<` within stays the escaped form that it had on the wire, or parts could be
-/// made to look like others (XEP-0115 §5.1, last note).
+/// Appends a part and its delimiter. A `<` in the part is escaped, so that it cannot forge a delimiter (XEP-0115 §5.1, last
+/// note).
 fn push(out: &mut String, part: &str, end: char) {
     out.push_str(&part.replace('<', "&lt;"));
     out.push(end);
@@ -239,12 +238,12 @@ fn push_fields(out: &mut String, form: &Form) {
 
 /// The ending of a feature that asks for a pubsub node's notifications (XEP-0060 §9.2).
 const NOTIFY: &str = "+notify";
-/// The most such features of one client that are kept.
+/// The maximum number of `+notify` nodes stored for one client.
 const MAX_NODES: usize = 256;
-/// Bytes of their names.
+/// The maximum total length of those nodes' names.
 const MAX_NODES_BYTES: usize = 8 * 1024;
 
-/// Pubsub nodes that a client wants to hear of, sorted.
+/// The sorted names of the pubsub nodes for which a client wants notifications.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Interests(Box<[String]>);
 
@@ -270,14 +269,13 @@ impl Interests {
         Interests(nodes.into())
     }
 
-    /// Whether the node is among them.
+    /// Whether the client wants notifications for this node.
     pub fn include(&self, node: &str) -> bool {
         self.0
             .binary_search_by(|known| known.as_str().cmp(node))
             .is_ok()
     }
 
-    /// All of them.
     pub fn nodes(&self) -> &[String] {
         &self.0
     }

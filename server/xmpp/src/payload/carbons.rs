@@ -20,8 +20,8 @@ pub fn sent(message: &Stanza, account: &BareJid, to: &Jid) -> Stanza {
     wrap("sent", message, account, to)
 }
 
-/// From the account's bare JID, of the type of what it wraps. Copies for further resources are
-/// made of it by [`Stanza::rewrite`].
+/// Builds a carbon, which comes from the account's bare JID and has the type of the wrapped message. Use [`Stanza::rewrite`] to
+/// address it to further resources.
 fn wrap(name: &'static str, message: &Stanza, account: &BareJid, to: &Jid) -> Stanza {
     let mut xml = String::with_capacity(message.as_bytes().len() + 160);
     xml.push('<');
@@ -41,7 +41,7 @@ fn wrap(name: &'static str, message: &Stanza, account: &BareJid, to: &Jid) -> St
     rewrite.append(&carbon).build()
 }
 
-/// Whether a child claims to be a carbon, which only the own account may send.
+/// Whether a child element is a carbon wrapper. Only the recipient's own account may send one.
 pub fn is_wrapper(child: &Child<'_>) -> bool {
     child.ns == ns::CARBONS && matches!(child.name, "received" | "sent")
 }
@@ -51,7 +51,7 @@ pub fn is_private(message: &Stanza) -> bool {
     message.has("private", ns::CARBONS)
 }
 
-/// Who gets copies of a message, beside those it was sent to or from (XEP-0280 §6.1).
+/// Which other resources get a carbon of a message (XEP-0280 §6.1).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Copies {
     /// The sender's other resources.
@@ -61,7 +61,7 @@ pub struct Copies {
 }
 
 impl Copies {
-    /// What the rules say of a message from a resource of ours.
+    /// Applies the rules of §6.1 to a message.
     pub fn of(stanza: &Stanza) -> Copies {
         let eligible = eligible(stanza);
         Copies {
@@ -71,7 +71,7 @@ impl Copies {
     }
 }
 
-/// An error is eligible if the message that it answers was: see [`Copied`].
+/// Whether a message gets carbons. Errors are decided separately, by [`Copied`].
 fn eligible(stanza: &Stanza) -> bool {
     if stanza.has("private", ns::CARBONS) || stanza.has("no-copy", ns::HINTS) {
         return false;
@@ -79,15 +79,17 @@ fn eligible(stanza: &Stanza) -> bool {
     match stanza.message_type() {
         MessageType::Chat => true,
         MessageType::Normal => {
-            stanza.has("body", ns::CLIENT) || hints::archivable(stanza) || of_messaging(stanza)
+            stanza.has("body", ns::CLIENT)
+                || hints::archivable(stanza)
+                || has_messaging_payload(stanza)
         }
-        MessageType::Headline => of_messaging(stanza),
+        MessageType::Headline => has_messaging_payload(stanza),
         MessageType::Error | MessageType::Groupchat => false,
     }
 }
 
-/// Payloads of instant messaging, whatever carries them; direct and mediated invitations.
-fn of_messaging(stanza: &Stanza) -> bool {
+/// Whether the message contains a receipt, a chat state, a chat marker or an invitation to a room.
+fn has_messaging_payload(stanza: &Stanza) -> bool {
     is_mediated_invitation(stanza)
         || stanza.children().any(|child| {
             matches!(
@@ -102,14 +104,13 @@ pub(super) fn is_mediated_invitation(stanza: &Stanza) -> bool {
     user.is_some_and(|user| user.child("invite", ns::MUC_USER).is_some())
 }
 
-/// A private message of a room's occupant: the room itself sends it to every client that is in it.
+/// Whether this is a private message from a room's occupant. The room already sends it to each client that has joined.
 fn is_from_occupant(stanza: &Stanza) -> bool {
     stanza.has("x", ns::MUC_USER) && !is_mediated_invitation(stanza)
 }
 
-/// Messages of an account of which its other resources have got copies, so that an error that
-/// answers one of them is copied too (XEP-0280 §6.1). A message that was refused at once is not
-/// among them: it was never sent.
+/// Remembers an account's recent outgoing messages that got carbons, so that an error reply to one of them is copied too
+/// (XEP-0280 §6.1). Messages that were refused immediately are not recorded, because they were never sent.
 #[derive(Debug, Default)]
 pub struct Copied(VecDeque<u64>);
 
@@ -127,7 +128,7 @@ impl Copied {
         self.0.push_back(key);
     }
 
-    /// Whether the stanza is an error that answers one of them.
+    /// Whether the stanza is an error reply to a recorded message.
     pub fn is_answered_by(&self, stanza: &Stanza) -> bool {
         let key = || stanza.from().and_then(|from| key(stanza, from));
         !self.0.is_empty() && stanza.is_error() && key().is_some_and(|key| self.0.contains(&key))

@@ -9,22 +9,22 @@ use crate::payload::data_forms::{Field, FieldKind, Form, FormKind};
 const BY_ADDRESS: &str = "{urn:xmpp:channel-search:0:order}address";
 /// §6.1: the rooms with the most occupants come first.
 const BY_OCCUPANTS: &str = "{urn:xmpp:channel-search:0:order}nusers";
-/// §6.2: what kind of channels there are.
+/// §6.2: the service type of MUC rooms, which are the only channels here.
 const ROOMS: &str = "xep-0045";
-/// §6.1: where words are looked for.
-const PLACES: [(&str, &str); 3] = [
+/// §6.1: the name and label of each form field that selects a text to search in.
+const SEARCH_IN_FIELDS: [(&str, &str); 3] = [
     ("sinname", "Search in name"),
     ("sindescription", "Search in description"),
     ("sinaddress", "Search in address"),
 ];
 
-/// What is searched for.
+/// A search request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Query {
-    /// All of them have to be found, in lower case; none: everything is wanted.
+    /// The search terms in lower case, all of which must match. If there are none, every channel matches.
     pub words: Vec<String>,
-    /// Whether they are looked for in names, descriptions and addresses.
-    pub places: [bool; 3],
+    /// Whether to search in the name, the description and the address, in that order.
+    pub search_in: [bool; 3],
     /// Whether rooms are wanted (XEP-0045).
     pub rooms: bool,
     /// Whether the results are ordered by their number of occupants instead of their address.
@@ -44,7 +44,7 @@ pub enum Error {
     Conflict,
     /// The request has neither search terms nor `all`.
     Nothing,
-    /// Others are searching; seconds after which it may be tried again.
+    /// The service is busy with other searches. The client may retry after this many seconds.
     Busy(u32),
 }
 
@@ -100,11 +100,12 @@ pub fn form() -> Element {
     let form = Form::typed(FormKind::Form, ns::CHANNEL_SEARCH_PARAMS)
         .with(field("q", FieldKind::TextSingle, "Search for"))
         .with(field("all", FieldKind::Boolean, "Return all entries"));
-    let places = PLACES.into_iter();
-    let places = places.map(|(var, label)| field(var, FieldKind::Boolean, label).value("true"));
+    let search_in = SEARCH_IN_FIELDS.into_iter();
+    let search_in =
+        search_in.map(|(var, label)| field(var, FieldKind::Boolean, label).value("true"));
     let types = field("types", FieldKind::ListMulti, "Service types");
     let key = field("key", FieldKind::ListSingle, "Sort results by");
-    let form = places.fold(form, Form::with);
+    let form = search_in.fold(form, Form::with);
     let form = form.with(types.value(ROOMS).option(ROOMS));
     let form = form.with(
         key.value(BY_ADDRESS)
@@ -115,7 +116,7 @@ pub fn form() -> Element {
 }
 
 impl Query {
-    /// Reads a submitted form; what it leaves out is as [`form`] has it.
+    /// Parses a submitted form. Missing fields get the defaults of [`form`].
     ///
     /// # Errors
     /// Returns an [`Error`] if the form is invalid or asks for a search that is not supported.
@@ -151,7 +152,7 @@ impl Query {
         Ok(Query {
             words,
             by_occupants,
-            places: PLACES.map(|(var, _)| form.boolean(var).unwrap_or(true)),
+            search_in: SEARCH_IN_FIELDS.map(|(var, _)| form.boolean(var).unwrap_or(true)),
             rooms: types.is_none_or(|types| types.iter().any(|one| one == ROOMS)),
         })
     }
@@ -159,7 +160,7 @@ impl Query {
     /// Whether a channel matches.
     pub fn finds(&self, channel: &Channel<'_>) -> bool {
         let texts = [channel.name, channel.description, channel.address];
-        let texts = texts.into_iter().zip(self.places);
+        let texts = texts.into_iter().zip(self.search_in);
         let texts = texts
             .filter(|(_, is_searched)| *is_searched)
             .map(|(text, _)| text.to_lowercase());
@@ -169,16 +170,12 @@ impl Query {
     }
 }
 
-/// §6.2: a room that is found. Empty texts are omitted.
+/// §6.2: a room in the search results. Empty strings are left out of the XML.
 #[derive(Debug, Clone, Copy)]
 pub struct Channel<'a> {
-    /// Its address.
     pub address: &'a str,
-    /// Its name.
     pub name: &'a str,
-    /// What it is about.
     pub description: &'a str,
-    /// Its language.
     pub language: &'a str,
     /// Whether anybody may enter.
     pub is_open: bool,
@@ -243,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn words_are_found_where_they_are_looked_for() {
+    fn words_match_only_in_the_selected_fields() {
         let cave = Channel {
             address: "coven@x",
             name: "A Dark Cave",

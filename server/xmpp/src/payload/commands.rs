@@ -46,11 +46,10 @@ impl Action {
 /// `<command/>` of a request.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Request {
-    /// Which command.
+    /// The node that identifies the command.
     pub node: String,
-    /// The session it belongs to; none starts one.
+    /// The id of the command session, or `None` to start a new one.
     pub session_id: Option<String>,
-    /// What is wanted.
     pub action: Action,
     /// The form that was filled in.
     pub form: Option<Element>,
@@ -133,13 +132,12 @@ pub enum NoteKind {
 /// `<command/>` of a result.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Reply<'a> {
-    /// Which command.
+    /// The node that identifies the command.
     pub node: &'a str,
-    /// Its session.
     pub session_id: &'a str,
     /// `executing`, `completed` or `canceled`.
     pub status: &'a str,
-    /// What may come next, the first being the default; none when nothing does.
+    /// The actions allowed next, of which the first is the default. It is empty if the command has ended.
     pub actions: &'a [Action],
     /// A form to fill in, or its result.
     pub form: Option<Element>,

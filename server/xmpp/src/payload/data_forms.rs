@@ -6,11 +6,11 @@ use crate::ns;
 /// The field that names what a form is about (XEP-0068 §2).
 pub const FORM_TYPE: &str = "FORM_TYPE";
 
-/// The most fields of one form that are read.
+/// The maximum number of fields in a parsed form.
 const MAX_FIELDS: usize = 256;
-/// The most rows of one table that are read.
+/// The maximum number of rows in a parsed table.
 const MAX_ITEMS: usize = 1024;
-/// The most values of one field that are read.
+/// The maximum number of values in a parsed field.
 const MAX_VALUES: usize = 1024;
 
 /// §3.1: what a form is for.
@@ -43,7 +43,7 @@ impl FormKind {
 pub enum FieldKind {
     /// Yes or no.
     Boolean,
-    /// Text to be read.
+    /// Read-only text.
     Fixed,
     /// Not shown.
     Hidden,
@@ -57,9 +57,9 @@ pub enum FieldKind {
     ListSingle,
     /// Lines of text.
     TextMulti,
-    /// A line that is not shown.
+    /// A line of text that is masked, such as a password.
     TextPrivate,
-    /// A line of text; also what an unknown or absent type is.
+    /// A line of text. Unknown types are treated as this one.
     TextSingle,
 }
 
@@ -102,17 +102,15 @@ impl FieldKind {
 /// §3.2: a field.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Field {
-    /// Its name; fixed text may have none.
+    /// The field's name. A field of type `fixed` may have none.
     pub var: Option<String>,
     /// Its type; `None` if a submission leaves it out.
     pub kind: Option<FieldKind>,
     /// Its human-readable label.
     pub label: Option<String>,
-    /// It must be filled in.
     pub required: bool,
-    /// Its values.
     pub values: Vec<String>,
-    /// What may be chosen: label and value.
+    /// The options of a list field, each as a label and a value.
     pub options: Vec<(Option<String>, String)>,
 }
 
@@ -129,31 +127,30 @@ impl Field {
         }
     }
 
-    /// With a label.
     pub fn label(mut self, label: impl Into<String>) -> Field {
         self.label = Some(label.into());
         self
     }
 
-    /// With one more value.
+    /// Adds a value.
     pub fn value(mut self, value: impl Into<String>) -> Field {
         self.values.push(value.into());
         self
     }
 
-    /// With more values.
+    /// Adds several values.
     pub fn values<V: Into<String>>(mut self, values: impl IntoIterator<Item = V>) -> Field {
         self.values.extend(values.into_iter().map(Into::into));
         self
     }
 
-    /// With one more option, which is its own label.
+    /// Adds an option without a label.
     pub fn option(mut self, value: impl Into<String>) -> Field {
         self.options.push((None, value.into()));
         self
     }
 
-    /// To be filled in.
+    /// Marks the field as required.
     pub fn required(mut self) -> Field {
         self.required = true;
         self
@@ -210,11 +207,8 @@ impl Field {
 /// `<x xmlns='jabber:x:data'/>`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Form {
-    /// What it is for.
     pub kind: FormKind,
-    /// Its title.
     pub title: Option<String>,
-    /// What to do with it.
     pub instructions: Option<String>,
     /// Its fields, FORM_TYPE among them.
     pub fields: Vec<Field>,
@@ -257,19 +251,17 @@ impl Form {
         }
     }
 
-    /// With a title.
     pub fn title(mut self, title: impl Into<String>) -> Form {
         self.title = Some(title.into());
         self
     }
 
-    /// With instructions.
     pub fn instructions(mut self, instructions: impl Into<String>) -> Form {
         self.instructions = Some(instructions.into());
         self
     }
 
-    /// With one more field.
+    /// Adds a field.
     pub fn with(mut self, field: Field) -> Form {
         self.fields.push(field);
         self

@@ -3,7 +3,7 @@
 use crate::element::Element;
 use crate::ns;
 
-/// The element with a field of this name somewhere within, which takes whole numbers from `min` on.
+/// Returns a copy of `element` in which the form field `var`, at any depth, accepts only integers of at least `min`.
 pub fn integer(element: &Element, var: &str, min: u32) -> Element {
     let range = Element::new("range", ns::DATA_VALIDATE).with_attr("min", min.to_string());
     with_method(element, var, "xs:integer", &range)
@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_that_field() {
+    fn only_the_named_field_gets_validation() {
         let read = |validate: &str| {
             Element::parse(format!(
                 "<query xmlns='urn:q'><x xmlns='jabber:x:data' type='form'><title>T</title><field var='a'/>\

@@ -7,14 +7,14 @@ use crate::ns;
 use crate::stanza::{Child, Fragment};
 use crate::xml::text::escape_text;
 
-/// When a stanza was first sent, and who kept it.
+/// When a stanza was first sent, and which entity delayed it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Delay {
     /// Microseconds since 1970-01-01T00:00:00Z.
     pub unix_micros: i64,
     /// Who delayed it.
     pub from: Option<Jid>,
-    /// Human-readable.
+    /// A text for display to users.
     pub reason: Option<String>,
 }
 
@@ -28,7 +28,7 @@ impl Delay {
         }
     }
 
-    /// Reads `<delay/>`; `None` for another element or a stamp that is not one.
+    /// Parses `<delay/>`. Returns `None` for another element or an invalid timestamp.
     pub fn parse(element: &Element) -> Option<Delay> {
         if !element.is("delay", ns::DELAY) {
             return None;
@@ -41,12 +41,11 @@ impl Delay {
         })
     }
 
-    /// As a tree.
     pub fn to_element(&self) -> Element {
         Element::parse_stored(self.fragment().as_str()).expect("what it writes is an element")
     }
 
-    /// Written, to be appended to stanzas.
+    /// The serialised element, for appending to stanzas.
     pub fn fragment(&self) -> Fragment {
         let mut xml = String::with_capacity(112);
         self.write(&mut xml);

@@ -19,29 +19,29 @@ pub fn announcement<'a>(delegated: impl Iterator<Item = (&'a str, &'a [String])>
     Element::new("delegation", ns::DELEGATION).with_children(delegated)
 }
 
-/// §4.3: a request that somebody else is to answer.
+/// §4.3: wraps a request for the entity to which its namespace is delegated.
 pub fn forward(request: &Stanza) -> Element {
     let forwarded = Element::new("forwarded", ns::FORWARD).with_child(request.element());
     Element::new("delegation", ns::DELEGATION).with_child(forwarded)
 }
 
-/// §4.3: the payload or the error with which `reply` answers `request`; `None` if it holds no answer to just that request.
+/// §4.3: unwraps the payload or error in the entity's `reply`. Returns `None` if it does not contain a response to `request`.
 ///
-/// An error in place of the wrapper is the entity's own failure. A wrapped error is its answer, such as `item-not-found`.
+/// A wrapped error, such as `item-not-found`, is a valid response. An unwrapped error means that the entity itself failed.
 pub fn answer(request: &Stanza, reply: &Stanza) -> Option<Result<Option<Element>, StanzaError>> {
     let delegation = reply.child("delegation", ns::DELEGATION)?;
     let forwarded = delegation.child("forwarded", ns::FORWARD)?;
     let (iq, _) = forwarding::read(forwarded)?;
-    let is_between = |name, jid: Option<&str>| iq.attr(name).is_none() || iq.attr(name) == jid;
-    let is_its = reply.iq_type() == Ok(IqType::Result)
+    let is_absent_or = |name, jid: Option<&str>| iq.attr(name).is_none() || iq.attr(name) == jid;
+    let matches_request = reply.iq_type() == Ok(IqType::Result)
         && iq.name() == "iq"
         && iq.attr("id") == request.id().as_deref()
         && iq.attr("to") == request.from().map(|from| from.as_str())
-        && is_between("from", request.to().map(|to| to.as_str()));
-    match iq.attr("type").filter(|_| is_its)? {
+        && is_absent_or("from", request.to().map(|to| to.as_str()));
+    match iq.attr("type").filter(|_| matches_request)? {
         "result" => Some(Ok(iq.first_child().cloned())),
         "error" => Some(Err(StanzaError {
-            // It would name the entity.
+            // `by` would reveal the entity to which the request was delegated.
             by: None,
             ..StanzaError::from_element(iq.child("error", ns::CLIENT)?)
         })),
@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_is_to_just_that_request() {
+    fn a_response_must_match_its_request() {
         let request = stanza("<iq type='get' id='1' from='a@b/c' to='a@b'><query xmlns='x'/></iq>");
         let forwarded = forward(&request).to_xml();
         assert!(

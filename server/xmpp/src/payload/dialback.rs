@@ -12,7 +12,7 @@ use crate::xml::text::escape_text;
 /// it issued a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Dialback {
-    /// Of `<db:verify/>`: the stream that the key was made for. `<db:result/>` has none.
+    /// For `<db:verify/>`, the id of the stream that the key was generated for. `None` for `<db:result/>`.
     pub id: Option<String>,
     /// The sending domain.
     pub from: String,
@@ -25,7 +25,7 @@ pub struct Dialback {
 /// The content of a dialback element.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Says {
-    /// The key: a request.
+    /// A request to verify this key.
     Key(String),
     /// The key is valid.
     Valid,
@@ -36,7 +36,7 @@ pub enum Says {
 }
 
 impl Dialback {
-    /// Reads an element of the namespace. The domains are prepared, so that they can be compared.
+    /// Parses a dialback element. The domains are normalised, so that they can be compared.
     ///
     /// # Errors
     /// The stream error for an invalid element (RFC 6120 §4.9.3).
@@ -85,8 +85,8 @@ impl Dialback {
         }
     }
 
-    /// Appends it with the prefix `db`, which the header of a stream between servers declares: some know no other
-    /// (XEP-0220 §2.4.1).
+    /// Appends the element as XML. It uses the prefix `db` from the stream header, because some servers accept no other (XEP-0220
+    /// §2.4.1).
     pub fn write(&self, out: &mut String) {
         let name = match self.id {
             Some(_) => "db:verify",
@@ -125,7 +125,7 @@ impl Dialback {
     }
 }
 
-/// XEP-0220 §2.4.2: the stream feature. It says that errors end no stream.
+/// XEP-0220 §2.4.2: the stream feature. `<errors/>` announces that a dialback error does not close the stream.
 pub fn feature() -> Element {
     Element::new("dialback", ns::DIALBACK_FEATURE)
         .with_child(Element::new("errors", ns::DIALBACK_FEATURE))
@@ -133,7 +133,7 @@ pub fn feature() -> Element {
 
 /// XEP-0185 §2: the key with which `originating` authenticates to `receiving` on the stream that `receiving` gave this id.
 pub fn key(secret: &[u8], receiving: &str, originating: &str, stream: &str) -> String {
-    // The text of the digest is the key of the HMAC, not its bytes.
+    // The HMAC key is the digest in hexadecimal, not its raw bytes.
     let secret = hex(digest::digest(&digest::SHA256, secret).as_ref());
     let secret = hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes());
     let text = format!("{receiving} {originating} {stream}");
@@ -160,7 +160,7 @@ mod tests {
     use crate::stanza::Received;
     use crate::stream::{Open, write_open};
 
-    /// Reads what follows a header, as it comes by a stream.
+    /// Parses `element` as it would be parsed on a stream that began with `header`.
     fn read(header: &str, element: &str) -> Result<Dialback, StreamCondition> {
         let mut framer = Framer::new(Limits::BEFORE_LOGIN);
         let mut buffer = BytesMut::from(format!("{header}{element}").as_bytes());
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_names_no_domains() {
+    fn invalid_elements_are_refused() {
         let header = our_header();
         for (element, condition) in [
             (

@@ -9,16 +9,16 @@ use crate::ns;
 use crate::payload::data_forms::Form;
 use crate::stanza::Stanza;
 
-/// What an entity is.
+/// An `<identity/>`, which says what kind of entity this is.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Identity {
     /// As registered: `server`, `client`, `pubsub` …
     pub category: Cow<'static, str>,
-    /// Within the category.
+    /// The `type` within the category.
     pub kind: Cow<'static, str>,
     /// `xml:lang` of the name.
     pub lang: Option<String>,
-    /// Human-readable.
+    /// A text for display to users.
     pub name: Option<String>,
 }
 
@@ -86,7 +86,7 @@ impl Info {
         Ok(info)
     }
 
-    /// As a tree; features in order and each once.
+    /// Builds `<query/>`, with the features sorted and deduplicated.
     pub fn to_element(&self) -> Element {
         let mut query =
             Element::new("query", ns::DISCO_INFO).with_attr_opt("node", self.node.as_deref());
@@ -118,14 +118,14 @@ impl Info {
 pub struct Item {
     /// The item's address.
     pub jid: Jid,
-    /// For which node.
+    /// The node at that address, if any.
     pub node: Option<String>,
-    /// Human-readable.
+    /// A text for display to users.
     pub name: Option<String>,
 }
 
 impl Item {
-    /// An item that is an address of its own.
+    /// An item without a node or a name.
     pub fn new(jid: impl Into<Jid>) -> Item {
         Item {
             jid: jid.into(),
@@ -134,7 +134,6 @@ impl Item {
         }
     }
 
-    /// As a tree.
     pub fn to_element(&self) -> Element {
         Element::new("item", ns::DISCO_ITEMS)
             .with_attr("jid", self.jid.as_str())

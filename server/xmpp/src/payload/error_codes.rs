@@ -3,7 +3,7 @@
 use crate::element::Element;
 use crate::error::StanzaCondition;
 
-/// The number that clients from before RFC 3920 understand.
+/// The numeric error code for clients that predate RFC 3920.
 pub const fn code(condition: StanzaCondition) -> u16 {
     use StanzaCondition as C;
     match condition {
@@ -35,7 +35,7 @@ mod tests {
     use crate::error::StanzaError;
 
     #[test]
-    fn beside_the_condition() {
+    fn the_code_is_added_to_the_error() {
         let mut error = StanzaError::new(StanzaCondition::ItemNotFound).to_element();
         add_code(&mut error, StanzaCondition::ItemNotFound);
         assert_eq!(

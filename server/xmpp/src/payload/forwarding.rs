@@ -5,7 +5,7 @@ use crate::ns;
 use crate::payload::delay::Delay;
 use crate::stanza::Stanza;
 
-/// Appends `<forwarded/>` around a stanza as it is, with its time where known.
+/// Appends `<forwarded/>` with the unchanged stanza and an optional `<delay/>`.
 pub fn write(out: &mut String, stanza: &Stanza, delay: Option<&Delay>) {
     out.push_str("<forwarded xmlns='urn:xmpp:forward:0'>");
     if let Some(delay) = delay {
@@ -15,7 +15,7 @@ pub fn write(out: &mut String, stanza: &Stanza, delay: Option<&Delay>) {
     out.push_str("</forwarded>");
 }
 
-/// The stanza within `<forwarded/>` and its time; `None` unless there is exactly one.
+/// Returns the stanza in `<forwarded/>` and its delay, or `None` unless there is exactly one stanza.
 pub fn read(forwarded: &Element) -> Option<(&Element, Option<Delay>)> {
     if !forwarded.is("forwarded", ns::FORWARD) {
         return None;
@@ -39,7 +39,7 @@ mod tests {
     use crate::jid::Jid;
 
     #[test]
-    fn there_and_back() {
+    fn a_forwarded_stanza_round_trips() {
         let stanza =
             Stanza::parse_stored("<message id='1'><body>x</body></message>".into()).unwrap();
         let delay = Delay::new(0, Jid::parse("a@b").unwrap());
@@ -52,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn not_one_stanza() {
+    fn exactly_one_stanza_is_required() {
         for xml in [
             "<forwarded xmlns='urn:xmpp:forward:0'/>",
             "<forwarded xmlns='urn:x'><message xmlns='jabber:client'/></forwarded>",

@@ -4,14 +4,13 @@ use crate::ns;
 use crate::payload::carbons;
 use crate::stanza::{MessageType, Stanza};
 
-/// Whether the sender asks that it be kept nowhere (XEP-0334 §4.2).
+/// Whether the sender asks that the message is not stored at all (XEP-0334 §4.2).
 pub fn no_store(stanza: &Stanza) -> bool {
     stanza.has("no-store", ns::HINTS)
 }
 
-/// Whether a message belongs into an archive (XEP-0313 §5.1.1): chat and normal ones with a
-/// body, or asked to be stored, or of the payloads that conversations consist of. Invitations to rooms are archived so that
-/// other devices find them.
+/// Whether a message belongs in a user's archive (XEP-0313 §5.1.1). It must be of type chat or normal, and either pass
+/// [`is_kept`] or be an invitation to a room. Invitations are archived so that the user's other devices find them.
 pub fn archivable(stanza: &Stanza) -> bool {
     if !matches!(
         stanza.message_type(),
@@ -30,7 +29,8 @@ fn is_invitation(stanza: &Stanza) -> bool {
     stanza.has("x", ns::CONFERENCE) || carbons::is_mediated_invitation(stanza)
 }
 
-/// The same whatever the type: rooms archive what they reflect (XEP-0313 §5.1.2).
+/// Whether a message of any type has a `<store/>` hint or conversation content, such as a body or a receipt, and no hint that
+/// forbids archiving. Rooms use this for their archives (XEP-0313 §5.1.2).
 pub fn is_kept(stanza: &Stanza) -> bool {
     if forbids_archiving(stanza) {
         return false;

@@ -18,14 +18,14 @@ const MAX_TEXT_BYTES: usize = 1024;
 /// The most JIDs in a preference list.
 pub const MAX_PREFERENCE_JIDS: usize = 1024;
 
-/// A query (§4): filters and flags. Paging (XEP-0059) is read apart.
+/// An archive query (§4). The caller parses the paging request (XEP-0059) in `set`.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Query {
     /// Repeated in each result.
     pub query_id: Option<String>,
-    /// Another archive's node; user archives have none.
+    /// The pubsub node whose archive is queried. `None` for a user's archive.
     pub node: Option<String>,
-    /// Messages with this JID; a bare one stands for its resources too.
+    /// Only messages exchanged with this JID. A bare JID matches all its resources.
     pub with: Option<Jid>,
     /// Received at or after, in microseconds since 1970.
     pub start: Option<i64>,
@@ -35,7 +35,7 @@ pub struct Query {
     pub before_id: Option<String>,
     /// Newer than this message.
     pub after_id: Option<String>,
-    /// Exactly these; `None` for no such limit.
+    /// Only the messages with these ids.
     pub ids: Option<Vec<String>>,
     /// Messages that hold this text.
     pub text: Option<String>,
@@ -51,7 +51,7 @@ pub enum Error {
     /// The form is not a MAM query: `bad-request`.
     #[error("not a query form")]
     Form,
-    /// An unknown field: `feature-not-implemented` (the query could not mean what it says).
+    /// An unknown field: `feature-not-implemented`. Ignoring it would return other results than the client asked for.
     #[error("unknown field {0}")]
     UnknownField(String),
     /// A value that the field cannot have: `bad-request`.
@@ -118,7 +118,7 @@ impl Query {
     }
 }
 
-/// One value, or none; an empty one is none.
+/// The value of a single-valued field, or `None` if it is missing or empty.
 fn single<'a>(values: &'a [String], field: &'static str) -> Result<Option<&'a str>, Error> {
     match values {
         [] => Ok(None),
@@ -132,7 +132,7 @@ fn time(values: &[String], field: &'static str) -> Result<Option<i64>, Error> {
     parsed.transpose().map_err(|_| Error::Value(field))
 }
 
-/// `<query/>` that answers an iq get (§4.1.5): the fields; full text where the host has it.
+/// §4.1.5: the `<query/>` that lists the supported form fields. It includes the search field if `fulltext` is true.
 pub fn query_form(fulltext: bool) -> Element {
     let field = |var: &'static str, kind: &'static str| {
         Element::new("field", ns::DATA_FORMS)
@@ -156,7 +156,7 @@ pub fn query_form(fulltext: bool) -> Element {
     Element::new("query", ns::MAM).with_child(form)
 }
 
-/// `<fin/>` of an iq result (§4.3): paging, and whether nothing is left.
+/// §4.3: the `<fin/>` that ends a page of results. `complete` means that there are no more pages.
 pub fn fin(complete: bool, set: Element) -> Element {
     let fin = Element::new("fin", ns::MAM);
     let fin = if complete {
@@ -167,8 +167,7 @@ pub fn fin(complete: bool, set: Element) -> Element {
     fin.with_child(set)
 }
 
-/// `<metadata/>` of an iq result (§5): id and time in microseconds of the first and
-/// last message, if there is any.
+/// §5: `<metadata/>`. `ends` has the id and time (in microseconds) of the first and last message, unless the archive is empty.
 pub fn metadata(ends: Option<[(&str, i64); 2]>) -> Element {
     let metadata = Element::new("metadata", ns::MAM);
     let Some([first, last]) = ends else {
@@ -189,9 +188,9 @@ pub fn metadata(ends: Option<[(&str, i64); 2]>) -> Element {
 pub enum DefaultPolicy {
     /// They are archived.
     Always,
-    /// They are not.
+    /// They are not archived.
     Never,
-    /// They are where the JID is in the roster.
+    /// They are archived if the JID is in the roster.
     Roster,
 }
 

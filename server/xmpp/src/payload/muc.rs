@@ -8,19 +8,18 @@ use crate::datetime;
 use crate::element::Element;
 use crate::ns;
 
-/// §5.2: a lasting relation to a room, in ascending order.
+/// §5.2: a user's long-lived status in a room, in ascending order of privilege.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Affiliation {
     /// Banned.
     Outcast,
-    /// None at all.
     #[default]
     None,
     /// May enter a members-only room.
     Member,
-    /// Bans, and makes members and moderators.
+    /// May ban users, and appoint members and moderators.
     Admin,
-    /// Does everything.
+    /// May also configure and destroy the room.
     Owner,
 }
 
@@ -56,7 +55,7 @@ impl Affiliation {
 /// §5.1: what an occupant may do during this visit, in ascending order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Role {
-    /// Not inside.
+    /// Not in the room.
     None,
     /// Can only read.
     Visitor,
@@ -94,9 +93,9 @@ impl Role {
 /// §7.2.14: the limits on the history that a joining client receives.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct HistoryWanted {
-    /// Characters of all stanzas together.
+    /// The maximum number of characters in all stanzas together.
     pub max_chars: Option<usize>,
-    /// Stanzas.
+    /// The maximum number of stanzas.
     pub max_stanzas: Option<usize>,
     /// The maximum age of messages, in seconds.
     pub seconds: Option<u32>,
@@ -136,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wish_to_enter() {
+    fn a_join_request_is_parsed() {
         let parse = |xml: &str| Join::parse(&Element::parse(xml).expect("test input"));
         let join = parse(
             "<x xmlns='http://jabber.org/protocol/muc'><password>cauldronburn</password>\

@@ -4,7 +4,7 @@ use crate::element::write_attr;
 use crate::ns;
 use crate::stanza::Fragment;
 
-/// `<occupant-id/>`, to be appended to what an occupant says.
+/// `<occupant-id/>`, for appending to an occupant's stanzas.
 pub fn fragment(id: &str) -> Fragment {
     let mut xml = String::with_capacity(56 + id.len());
     xml.push_str("<occupant-id xmlns='urn:xmpp:occupant-id:0'");

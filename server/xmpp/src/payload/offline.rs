@@ -4,8 +4,8 @@ use crate::ns;
 use crate::payload::hints;
 use crate::stanza::{MessageType, Stanza};
 
-/// Whether a message is owed to an account until it is acknowledged (XEP-0160 §3): of type
-/// normal or chat, and more than a chat state.
+/// Whether a message must be stored until one of the recipient's clients has received it (XEP-0160 §3). It must be of type normal
+/// or chat, have no `<no-store/>` hint, and contain more than a chat state.
 pub fn storable(stanza: &Stanza, kind: MessageType) -> bool {
     matches!(kind, MessageType::Chat | MessageType::Normal)
         && !hints::no_store(stanza)

@@ -6,18 +6,18 @@ use crate::ns;
 /// Why a request is refused (§3.1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// No element with a namespace of its own is stored or asked for: `bad-request`.
+    /// The request has no child element with its own namespace: `bad-request`.
     #[error("the request contains no element to store or retrieve")]
     Empty,
     /// More than one is asked for: `not-acceptable`.
     #[error("only one element can be requested at a time")]
     Several,
-    /// An element of a namespace that others answer for: `not-acceptable`.
+    /// The element is in a reserved namespace (`jabber:*` or `vcard-temp`): `not-acceptable`.
     #[error("the namespace is reserved")]
     Reserved,
 }
 
-/// The elements that a request is about; in a get exactly one.
+/// Returns the elements to store if `set` is true, or else the single element to retrieve.
 pub fn parse(query: &Element, set: bool) -> Result<Vec<&Element>, Error> {
     let elements: Vec<&Element> = query.children().collect();
     if elements.is_empty() {
@@ -63,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn some_are_refused() {
+    fn empty_requests_and_reserved_namespaces_are_refused() {
         assert_eq!(check("", true), Err(Error::Empty));
         assert_eq!(check("<a/>", true), Err(Error::Empty));
         assert_eq!(

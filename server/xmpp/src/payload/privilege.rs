@@ -8,9 +8,9 @@ use crate::stanza::Stanza;
 /// The permissions announced to an entity. Types are `get`, `set` or `both`.
 #[derive(Debug, Default)]
 pub struct Permissions<'a> {
-    /// The type for rosters, and whether changes are pushed.
+    /// The type of access to rosters, and whether roster changes are pushed.
     pub roster: Option<(&'a str, bool)>,
-    /// Whether it sends messages.
+    /// Whether the entity may send messages on behalf of users.
     pub message: bool,
     /// Whether it receives presence.
     pub presence: bool,
@@ -51,21 +51,21 @@ impl Permissions<'_> {
     }
 }
 
-/// §5.3: the message that is to be sent for somebody.
+/// §5.3: unwraps the message that the entity wants to send on behalf of a user.
 pub fn message(of: &Stanza) -> Option<Stanza> {
     let privilege = of.child("privilege", ns::PRIVILEGE)?;
     let (message, _) = forwarding::read(privilege.child("forwarded", ns::FORWARD)?)?;
     (message.name() == "message").then(|| Stanza::from_element(message))
 }
 
-/// §6.3: the request that is to be made for somebody, within `<privileged_iq/>`.
+/// §6.3: unwraps the request in `<privileged_iq/>`, which the entity wants to send on behalf of a user.
 pub fn request(privileged: &Element) -> Option<Stanza> {
     let mut children = privileged.children();
     let iq = children.next().filter(|iq| iq.is("iq", ns::CLIENT))?;
     children.next().is_none().then(|| Stanza::from_element(iq))
 }
 
-/// §6.3: the answer to such a request.
+/// §6.3: wraps the response to a privileged request for the entity.
 pub fn answer(reply: &Stanza) -> Element {
     let forwarded = Element::new("forwarded", ns::FORWARD).with_child(reply.element());
     Element::new("privilege", ns::PRIVILEGE).with_child(forwarded)

@@ -3,8 +3,7 @@
 use crate::element::Element;
 use crate::ns;
 
-/// A request to a pubsub service. Nodes and JIDs are as sent, nothing is checked but
-/// the form of the request itself.
+/// A request to a pubsub service. Only its structure is checked; node names and JIDs are not validated.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Request {
     /// §5.6: subscriptions of the sender, of one node or all.
@@ -46,14 +45,14 @@ pub enum Request {
         ids: Vec<String>,
         notify: bool,
     },
-    /// §8.1: no node asks for an instant node.
+    /// §8.1: creates a node. Without `node`, the service chooses the name (an instant node).
     Create {
         node: Option<String>,
         form: Option<Element>,
     },
     /// §8.2: read (`form` is none) or write a node's configuration.
     Configure { node: String, form: Option<Element> },
-    /// §8.3: default configuration, of a type of nodes where one is named (XEP-0248 §7.3.1).
+    /// §8.3: requests the default node configuration, optionally for one node type (XEP-0248 §7.3.1).
     DefaultConfiguration { node_type: Option<String> },
     /// §8.4
     Delete {
@@ -75,10 +74,9 @@ pub enum Request {
     },
 }
 
-/// §6.5: which items.
+/// §6.5: a request for the items of a node.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Items {
-    /// The node.
     pub node: String,
     /// The maximum number of items, counted from the newest.
     pub max_items: Option<u32>,
@@ -106,7 +104,7 @@ pub struct Change {
     pub jid: String,
     /// The subscription state or affiliation, as sent.
     pub value: String,
-    /// The subscription meant, where the owner says.
+    /// The subscription id, if the owner gave one.
     pub subid: Option<String>,
 }
 
@@ -128,7 +126,7 @@ pub enum Error {
 }
 
 impl Request {
-    /// Reads the payload of an iq: `<pubsub/>` in either namespace. `set` says whether the iq was one.
+    /// Parses `<pubsub/>` in the pubsub or the owner namespace. `set` is true for an IQ of type `set`.
     pub fn parse(pubsub: &Element, set: bool) -> Result<Request, Error> {
         let verb = pubsub
             .children()

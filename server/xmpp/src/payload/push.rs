@@ -15,7 +15,7 @@ use crate::ns;
 pub struct Enable {
     /// The app server.
     pub service: Jid,
-    /// The node that stands for the device there.
+    /// The node that identifies the device at the app server.
     pub node: Option<String>,
     /// The form that the app server needs with each notification.
     pub options: Option<Element>,

@@ -22,7 +22,7 @@ fn address(uri: &str) -> Option<Jid> {
     Jid::parse(&decoded(&rest[..end])?).ok()
 }
 
-/// Without percent-encoding (RFC 3986 §2.1).
+/// Decodes percent-encoding (RFC 3986 §2.1).
 fn decoded(text: &str) -> Option<String> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();

@@ -5,13 +5,13 @@ use crate::error::{StanzaCondition, StanzaError};
 use crate::ns;
 use crate::payload::data_forms::{Field, FieldKind, Form, FormKind};
 
-/// The longest user name and password taken, in bytes; RFC 7622 ends a localpart there.
+/// The maximum length of a user name or password, in bytes. It is RFC 7622's limit for a localpart.
 const MAX_BYTES: usize = 1023;
 
 /// What an iq set asks for.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Request {
-    /// §3.1 register, or §3.3 change the password, by whether the sender has an account.
+    /// Registers an account (§3.1) or, if the sender has one, changes its password (§3.3).
     Set {
         /// The localpart as typed, not prepared.
         username: String,
@@ -48,7 +48,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// The stanza error; `registering` where the sender has no account yet (§3.1).
+    /// Converts to a stanza error. `registering` is true if the sender has no account yet (§3.1).
     pub fn to_error(self, registering: bool) -> StanzaError {
         let condition = match self {
             Error::RemoveNotAlone => StanzaCondition::BadRequest,
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_said() {
+    fn missing_and_long_fields_are_refused() {
         let empty = parse("<username>bill</username><password/>");
         assert_eq!(empty, Err(Error::Incomplete));
         let error = Error::Incomplete;
@@ -229,11 +229,11 @@ mod tests {
     }
 
     #[test]
-    fn who_has_an_account_is_told_its_name() {
+    fn only_registered_users_get_the_registered_element() {
         assert!(registered("bill").has("registered", ns::REGISTER));
         let form = form("Ask Anna.");
         assert!(!form.has("registered", ns::REGISTER));
-        let told = form.child_text("instructions", ns::REGISTER);
-        assert_eq!(told.as_deref(), Some("Ask Anna."));
+        let shown = form.child_text("instructions", ns::REGISTER);
+        assert_eq!(shown.as_deref(), Some("Ask Anna."));
     }
 }

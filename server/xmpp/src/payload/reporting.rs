@@ -7,7 +7,7 @@ use crate::ns;
 /// The maximum bytes kept of the reporter's comment, and of a stanza-id.
 const TEXT_BYTES: usize = 4_096;
 const ID_BYTES: usize = 256;
-/// Messages that one report names.
+/// The maximum number of messages that one report refers to.
 const MESSAGES_MAX: usize = 100;
 
 /// A report about a blocked address.
@@ -15,11 +15,11 @@ const MESSAGES_MAX: usize = 100;
 pub struct Report {
     /// The reported address.
     pub jid: Jid,
-    /// Why: `urn:xmpp:reporting:spam` and the like.
+    /// The reason as a URI, for example `urn:xmpp:reporting:spam`.
     pub reason: String,
     /// The reporter's comment, which may be empty.
     pub text: String,
-    /// Stanza-ids of messages.
+    /// The stanza-ids of the reported messages.
     pub messages: Vec<String>,
     /// §5: whether it may be forwarded to the reported account's server.
     pub to_origin: bool,
@@ -27,10 +27,10 @@ pub struct Report {
     pub to_third_party: bool,
 }
 
-/// As much of a text as is kept.
-fn cut(text: &str, most: usize) -> String {
+/// Trims a text, and truncates it to at most `max_bytes`.
+fn truncate(text: &str, max_bytes: usize) -> String {
     let text = text.trim();
-    text[..text.floor_char_boundary(most)].to_owned()
+    text[..text.floor_char_boundary(max_bytes)].to_owned()
 }
 
 /// Parses `<report/>`. Returns `None` if it has no reason.
@@ -43,8 +43,8 @@ fn parse(report: &Element, jid: &str) -> Option<Report> {
     let ids = ids.filter(|id| id.len() <= ID_BYTES && !id.contains(char::is_whitespace));
     Some(Report {
         jid: Jid::parse(jid).ok()?,
-        reason: cut(report.attr("reason")?, ID_BYTES),
-        text: cut(
+        reason: truncate(report.attr("reason")?, ID_BYTES),
+        text: truncate(
             &report.child_text("text", ns::REPORTING).unwrap_or_default(),
             TEXT_BYTES,
         ),
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_item_has_its_own() {
+    fn reports_are_parsed_per_item() {
         let long = "é".repeat(TEXT_BYTES);
         let block = format!(
             "<block xmlns='urn:xmpp:blocking'><item jid='a@b'><report xmlns='urn:xmpp:reporting:1' \

@@ -9,13 +9,13 @@ use crate::element::Element;
 use crate::ns;
 use crate::stanza::{Child, Fragment, Stanza};
 
-/// The id of the message that this one takes back.
+/// The id of the message that this stanza retracts.
 pub fn target(stanza: &Stanza) -> Option<String> {
     let retract = stanza.find("retract", ns::RETRACTION)?;
     retract.attr("id").map(Cow::into_owned)
 }
 
-/// XEP-0425 §3: what a moderator asks for.
+/// XEP-0425 §3: a moderator's request to retract a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
     /// The stanza-id that the room gave the message.
@@ -39,12 +39,12 @@ impl Request {
     }
 }
 
-/// XEP-0425 §3.1: who has taken somebody else's message back.
+/// XEP-0425 §3.1: the moderator who has retracted another user's message.
 #[derive(Debug, Clone, Copy)]
 pub struct Moderated<'a> {
     /// The moderator's address in the room.
     pub by: &'a str,
-    /// Its `<occupant-id/>`.
+    /// The moderator's `<occupant-id/>`.
     pub occupant_id: &'a Fragment,
     /// The stated reason.
     pub reason: Option<&'a str>,
@@ -114,7 +114,7 @@ mod tests {
     use crate::payload::occupant_id;
 
     #[test]
-    fn asked_for() {
+    fn a_moderation_request_is_parsed() {
         let parse = |inner: &str| {
             let xml = format!(
                 "<moderate xmlns='{}' id='1'>{inner}</moderate>",
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn told_and_kept() {
+    fn the_announcement_and_the_tombstone_name_the_moderator() {
         let occupant_id = occupant_id::fragment("m");
         let moderated = Moderated {
             by: "a@b/c",

@@ -10,11 +10,9 @@ use crate::ns;
 /// The size limits of a roster item.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    /// Bytes of the handle.
+    /// The maximum length of a contact's display name.
     pub max_name_bytes: usize,
-    /// Bytes of a group's name.
     pub max_group_bytes: usize,
-    /// Groups of one item.
     pub max_groups: usize,
 }
 
@@ -35,9 +33,9 @@ pub enum Change {
     Put {
         /// The contact.
         jid: Jid,
-        /// Its handle; an empty one is none.
+        /// The display name. An empty one becomes `None`.
         name: Option<String>,
-        /// Its groups, without doubles.
+        /// The contact's groups, without duplicates.
         groups: Vec<String>,
     },
     /// Remove an item.
@@ -53,10 +51,10 @@ pub enum Error {
     /// No item, several items, no address, several equal groups, or items in a get.
     #[error("not a roster request")]
     Malformed,
-    /// The item's address is no JID.
+    /// The item's address is not a valid JID.
     #[error("the item's jid is malformed")]
     Jid,
-    /// The handle is too long, or a group is empty or too long, or there are too many.
+    /// The name is too long, a group is empty or too long, or there are too many groups.
     #[error("the name or a group is empty or too long")]
     NotAcceptable,
 }
@@ -75,7 +73,7 @@ impl Error {
     }
 }
 
-/// Reads a roster get; the version that the client has, where it says so.
+/// Parses a roster get, and returns the client's roster version if it sent one.
 pub fn parse_get(query: &Element) -> Result<Option<String>, Error> {
     match query.first_child() {
         Some(_) => Err(Error::Malformed),
@@ -134,15 +132,14 @@ fn parse_groups(item: &Element, limits: &Limits) -> Result<Vec<String>, Error> {
 pub struct ItemView<'a> {
     /// The contact.
     pub jid: &'a str,
-    /// Its handle.
+    /// The display name.
     pub name: Option<&'a str>,
     /// `none`, `to`, `from`, `both` or, in a push, `remove`.
     pub subscription: &'a str,
-    /// A request of the user waits for its answer.
+    /// Whether the user's subscription request to the contact is pending.
     pub ask: bool,
-    /// The user has approved the contact's request beforehand.
+    /// Whether the user has pre-approved a subscription request from the contact.
     pub approved: bool,
-    /// Its groups.
     pub groups: &'a [String],
 }
 
@@ -254,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn shown_items_say_what_holds() {
+    fn an_item_is_serialised_with_all_attributes() {
         let item = ItemView {
             jid: "a@b",
             name: Some("A"),

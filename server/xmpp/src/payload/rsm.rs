@@ -26,10 +26,8 @@ pub enum Position {
 pub struct Request {
     /// The most items wanted; 0 asks for the count only (§2.7).
     pub max: Option<u32>,
-    /// The page.
     pub position: Position,
-    /// The other end, where both `<after/>` and `<before/>` are given: XEP-0059 leaves
-    /// that open; items between the two are meant.
+    /// The `<before/>` id, if `<after/>` is also given. XEP-0059 does not define this case; it selects the items between the two.
     pub until: Option<String>,
 }
 
@@ -39,7 +37,7 @@ pub struct Request {
 pub struct Error;
 
 impl Request {
-    /// Reads `<set/>`. `<after/>` goes before `<before/>`, and both before `<index/>`.
+    /// Parses `<set/>`. `<after/>` takes precedence over `<before/>`, and both over `<index/>`.
     pub fn parse(set: &Element) -> Result<Request, Error> {
         let text = |name: &str| set.child_text(name, ns::RSM);
         let number = |name: &str| {
@@ -63,18 +61,18 @@ impl Request {
         })
     }
 
-    /// Whether the page ends, rather than begins, at what the request names.
+    /// Whether the request pages backwards, so that its position is the end of the page.
     pub fn is_backwards(&self) -> bool {
         matches!(self.position, Position::Before(_) | Position::Last)
     }
 }
 
-/// A page of a list that is in memory: which items, and the `<set/>` that goes with them.
+/// A page of an in-memory list: the range of its items, and the `<set/>` for the response.
 pub type Cut<'a> = (Range<usize>, Page<'a>);
 
 impl Request {
-    /// The page of a list in its order whose items have the ids that `id` gives, of at most `limit`
-    /// items; `None` if the item to start from is gone: `item-not-found` (§2.4).
+    /// Selects the requested page of `items`, with at most `limit` entries. `id` returns an item's id. Returns `None` if the
+    /// request names an id that is not in the list, which the caller reports as `item-not-found` (§2.4).
     pub fn page_of<'a, T>(
         &self,
         items: &'a [T],
@@ -87,14 +85,14 @@ impl Request {
             Some(until) => find(until)?,
             None => items.len(),
         };
-        let upwards = |start: usize| {
+        let page_from = |start: usize| {
             let start = start.min(end);
             start..start.saturating_add(max).min(end)
         };
         let range = match &self.position {
-            Position::First => upwards(0),
-            Position::After(after) => upwards(find(after)? + 1),
-            Position::Index(index) => upwards(*index as usize),
+            Position::First => page_from(0),
+            Position::After(after) => page_from(find(after)? + 1),
+            Position::Index(index) => page_from(*index as usize),
             Position::Before(before) => {
                 let end = find(before)?;
                 end.saturating_sub(max)..end
@@ -115,7 +113,7 @@ impl Request {
 /// `<set/>` of a result.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Page<'a> {
-    /// The first and the last item of the page; none of an empty one.
+    /// The ids of the page's first and last item, or `None` if the page is empty.
     pub ends: Option<(&'a str, &'a str)>,
     /// The first item's place in the whole result set.
     pub index: Option<usize>,
@@ -211,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn results_name_what_they_hold() {
+    fn result_sets_are_serialised() {
         let page = Page {
             ends: Some(("a", "z")),
             index: Some(0),

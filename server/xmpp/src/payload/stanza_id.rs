@@ -7,7 +7,7 @@ use crate::jid::Jid;
 use crate::ns;
 use crate::stanza::{Child, Fragment, Stanza};
 
-/// `<stanza-id/>` by `by` (a bare JID: the account or the room), to be appended to a message.
+/// Builds a `<stanza-id/>` for appending to a message. `by` is the bare JID of the account or room that assigned the id.
 pub fn fragment(by: &str, id: &str) -> Fragment {
     let mut xml = String::with_capacity(48 + id.len() + by.len());
     xml.push_str("<stanza-id xmlns='urn:xmpp:sid:0'");
@@ -17,8 +17,8 @@ pub fn fragment(by: &str, id: &str) -> Fragment {
     Fragment::written("stanza-id", ns::STANZA_ID, xml)
 }
 
-/// Whether a child is a `<stanza-id/>` by `by`, however that is spelt: to be stripped from what
-/// comes in where `by` is us (XEP-0359 §3).
+/// Whether a child is a `<stanza-id/>` attributed to `by`, after normalising the JID. Incoming ids that are attributed to a local
+/// account or room must be stripped (XEP-0359 §3).
 pub fn is_by(child: &Child<'_>, by: &str) -> bool {
     child.is("stanza-id", ns::STANZA_ID)
         && child.attr("by").is_some_and(|written| {
@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn given_and_found() {
+    fn a_forged_id_is_replaced() {
         let stanza = Stanza::parse_stored(
             "<message><origin-id id='a&amp;b' xmlns='urn:xmpp:sid:0'/>\
              <stanza-id xmlns='urn:xmpp:sid:0' id='forged' by='Juliet@EXAMPLE.com'/>\

@@ -11,22 +11,21 @@ pub enum Purpose {
     Message,
     /// Avatars and the like.
     Profile,
-    /// The same as in a message, but nobody gets it after this time, in microseconds since 1970.
+    /// Like `Message`, but the file expires at this time, in microseconds since 1970.
     Ephemeral(i64),
-    /// To be published for good.
+    /// For long-term publication.
     Permanent,
 }
 
-/// A request for an address to put a file to (§4).
+/// A request for an upload slot, which is a pair of upload and download URLs (§4).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SlotRequest {
     /// The file's name. It is never empty or a special path component.
     pub filename: String,
     /// Its length in bytes, at least 1.
     pub size: u64,
-    /// Its type, where the client says one.
+    /// The media type, if the client gave one.
     pub content_type: Option<String>,
-    /// What it is for.
     pub purpose: Purpose,
 }
 
@@ -45,7 +44,7 @@ pub enum Error {
 }
 
 impl SlotRequest {
-    /// Reads `<request/>`. The first purpose that is known counts.
+    /// Parses `<request/>`. If it has several known purposes, the first one applies.
     ///
     /// # Errors
     /// Returns an [`Error`] if the file name, the size or the expiry time is missing or invalid.
@@ -103,7 +102,7 @@ pub fn too_large(max_bytes: u64) -> Element {
     Element::new("file-too-large", ns::UPLOAD).with_child(max)
 }
 
-/// `<retry/>`, for an error: when to try again, in microseconds since 1970, in the next full second.
+/// `<retry/>` for an error, with the time at which to try again, rounded up to a whole second.
 pub fn retry(unix_micros: i64) -> Element {
     let stamp = datetime::format_seconds(unix_micros.saturating_add(999_999));
     Element::new("retry", ns::UPLOAD).with_attr("stamp", stamp)
@@ -126,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_asked_for() {
+    fn slot_requests_are_parsed() {
         let asked = parse(
             "filename='très cool.jpg' size='23456' content-type='image/jpeg'",
             "",

@@ -65,7 +65,7 @@ fn media_type(bytes: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// The photo that a vCard holds, if it is there in binary and can be read.
+/// The photo that is embedded in a vCard, or `None` if it is missing or not valid Base64.
 pub fn photo(vcard: &Element) -> Option<Photo> {
     let photo = vcard.child("PHOTO", ns::VCARD)?;
     let text = photo.child_text("BINVAL", ns::VCARD)?;
@@ -74,7 +74,7 @@ pub fn photo(vcard: &Element) -> Option<Photo> {
     (!bytes.is_empty()).then(|| Photo::new(bytes, &declared))
 }
 
-/// The vCard with this photo in place of its own, or without any.
+/// Replaces the vCard's photo, or removes it if `photo` is `None`.
 pub fn with_photo(mut vcard: Element, photo: Option<&Photo>) -> Element {
     vcard.retain_children(|child| !child.is("PHOTO", ns::VCARD));
     let photo = photo.map(|photo| {
@@ -90,7 +90,7 @@ pub fn empty() -> Element {
     Element::new("vCard", ns::VCARD)
 }
 
-/// Base64 as vCards and avatars carry it: broken into lines.
+/// Decodes Base64 that may contain line breaks, as it does in vCards and avatars.
 pub fn decode(text: &str) -> Option<Vec<u8>> {
     let packed: String = text.split_ascii_whitespace().collect();
     STANDARD.decode(packed).ok()
@@ -137,13 +137,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_image_tells_its_type() {
-        let told = |bytes: &[u8]| Photo::new(bytes.to_vec(), " image/png ").media_type;
-        assert_eq!(told(b"\xff\xd8\xff\xe0\0\x10JFIF"), "image/jpeg");
-        assert_eq!(told(b"GIF89a"), "image/gif");
-        assert_eq!(told(b"RIFF\x24\0\0\0WEBPVP8 "), "image/webp");
-        assert_eq!(told(b"\0\0\0\x20ftypavif"), "image/avif");
-        assert_eq!(told(b"<svg/>"), "image/png");
+    fn the_media_type_is_detected() {
+        let detected = |bytes: &[u8]| Photo::new(bytes.to_vec(), " image/png ").media_type;
+        assert_eq!(detected(b"\xff\xd8\xff\xe0\0\x10JFIF"), "image/jpeg");
+        assert_eq!(detected(b"GIF89a"), "image/gif");
+        assert_eq!(detected(b"RIFF\x24\0\0\0WEBPVP8 "), "image/webp");
+        assert_eq!(detected(b"\0\0\0\x20ftypavif"), "image/avif");
+        assert_eq!(detected(b"<svg/>"), "image/png");
         assert_eq!(
             Photo::new(b"\x89PNG\r\n".to_vec(), "image/gif").media_type,
             "image/png"
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn presence_says_one_of_three() {
+    fn avatar_updates_are_parsed() {
         let read = |xml: &str| parse_update(Some(&Element::parse(xml).expect("test input")));
         assert_eq!(parse_update(None), Update::Unknown);
         assert_eq!(read("<x xmlns='vcard-temp:x:update'/>"), Update::Unknown);

@@ -15,7 +15,7 @@ pub fn result(name: &str, version: &str, os: Option<&str>) -> Element {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn says_what_it_is() {
+    fn the_result_has_name_and_version() {
         assert_eq!(
             super::result("Eider", "1", None).to_xml(),
             "<query xmlns='jabber:iq:version'><name>Eider</name><version>1</version></query>"

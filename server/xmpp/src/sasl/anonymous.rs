@@ -8,8 +8,8 @@ const MAX_TOKEN_CHARS: usize = 255;
 /// The trace information a client sent, `None` if it sent none.
 ///
 /// # Errors
-/// [`Failure::MalformedRequest`] for what is no UTF-8, over 255 characters or
-/// holds control characters (which the "trace" profile prohibits).
+/// [`Failure::MalformedRequest`] if the message is not UTF-8, is longer than 255 characters, or contains control characters,
+/// which the "trace" profile prohibits.
 pub fn trace(message: &[u8]) -> Result<Option<String>, Failure> {
     let text = std::str::from_utf8(message).map_err(|_| Failure::MalformedRequest)?;
     if text.chars().count() > MAX_TOKEN_CHARS || text.chars().any(char::is_control) {

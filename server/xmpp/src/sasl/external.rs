@@ -2,14 +2,14 @@
 
 use super::Failure;
 
-/// Longest authorization identity, in bytes: a bare JID's (RFC 7622 §3.1).
+/// The maximum length of an authorization identity, which is that of a bare JID (RFC 7622 §3.1).
 const MAX_IDENTITY_BYTES: usize = 2047;
 
 /// The identity the client asks for, `None` to derive it from its certificate
 /// (XEP-0178 §2).
 ///
 /// # Errors
-/// [`Failure::MalformedRequest`] for what is no UTF-8, holds NUL or is too long.
+/// [`Failure::MalformedRequest`] if the message is not UTF-8, contains NUL or is too long.
 pub fn requested_identity(message: &[u8]) -> Result<Option<String>, Failure> {
     let text = std::str::from_utf8(message).map_err(|_| Failure::MalformedRequest)?;
     if text.len() > MAX_IDENTITY_BYTES || text.contains('\0') {

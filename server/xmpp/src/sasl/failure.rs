@@ -11,7 +11,7 @@ pub enum Failure {
     CredentialsExpired,
     /// The mechanism needs TLS first.
     EncryptionRequired,
-    /// The base64 of a message is not base64.
+    /// A message is not valid Base64.
     IncorrectEncoding,
     /// The authorization identity is malformed or somebody else's.
     InvalidAuthzid,
@@ -23,7 +23,7 @@ pub enum Failure {
     MechanismTooWeak,
     /// Wrong credentials, or an account that does not exist.
     NotAuthorized,
-    /// A fault of the server or a wait asked of the client; to be tried later.
+    /// The server has a problem or is rate-limiting the client, which should try again later.
     TemporaryAuthFailure,
 }
 

@@ -7,9 +7,8 @@ use super::Failure;
 
 /// Decodes the character data of `<auth/>` or `<response/>`.
 ///
-/// `None` stands for no data at all, `Some(vec![])` for the single `=` that
-/// RFC 6120 §6.4.2 makes of an empty initial response. Padding is required and
-/// trailing bits must be zero, so each message has one encoding only.
+/// Returns `None` if there is no data, and an empty vector for `=`, which encodes an empty initial response (RFC 6120 §6.4.2).
+/// Padding is required and trailing bits must be zero, so each message has only one encoding.
 ///
 /// # Errors
 /// [`Failure::IncorrectEncoding`] for anything that is not canonical base64,

@@ -2,7 +2,7 @@
 
 use super::{Failure, Password, prepare_password};
 
-/// Longest authcid or authzid accepted, in bytes: a bare JID's (RFC 7622 §3.1).
+/// The maximum length of an authcid or authzid, which is that of a bare JID (RFC 7622 §3.1).
 const MAX_NAME_BYTES: usize = 2047;
 /// Longest password accepted, in bytes; bounds the work of normalising it.
 const MAX_PASSWORD_BYTES: usize = 1024;

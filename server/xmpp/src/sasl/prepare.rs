@@ -5,16 +5,16 @@ use precis_profiles::precis_core::profile::PrecisFastInvocation as _;
 use stringprep::tables;
 use unicode_normalization::UnicodeNormalization as _;
 
-/// A password that no preparation accepts.
+/// The password is empty, or both SASLprep and OpaqueString reject it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the password is empty or contains characters that are not allowed")]
 pub struct PasswordError;
 
-/// A password in each form from which clients derive keys, RFC 4013's first. `Debug` shows none.
+/// A password in every normalised form from which a client might derive its keys. `Debug` does not show it.
 ///
-/// SASLprep stands on Unicode 3.2 and refuses what is newer in "stored strings", emoji among them. Clients let it
-/// pass, as in "queries" (RFC 3454 §7), or do no more than its normalisation, or take a password as it is typed. For
-/// most passwords all of that is the same.
+/// SASLprep (RFC 4013) is based on Unicode 3.2, and forbids newer characters such as emoji in stored passwords. Clients handle
+/// this differently: some allow those characters (as RFC 3454 §7 does for queries), some only apply NFKC, and some use the
+/// password as typed. For most passwords, all three give the same result.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Password {
     forms: Vec<String>,
@@ -28,7 +28,7 @@ impl std::fmt::Debug for Password {
 }
 
 impl Password {
-    /// Its forms, all different; there is at least one.
+    /// The distinct forms of the password, with the SASLprep form first. There is at least one.
     pub fn forms(&self) -> impl Iterator<Item = &str> {
         self.forms.iter().map(String::as_str)
     }
@@ -65,7 +65,7 @@ pub fn prepare_password(password: &str) -> Result<Password, PasswordError> {
     })
 }
 
-/// RFC 4013 §2 for a query: characters that Unicode 3.2 does not know stay. `None` if others are prohibited.
+/// Applies SASLprep (RFC 4013 §2), but keeps characters newer than Unicode 3.2. Returns `None` for prohibited input.
 fn saslprep(password: &str) -> Option<String> {
     let mapped = password.chars().map(|c| {
         if tables::non_ascii_space_character(c) {

@@ -1,8 +1,8 @@
 //! RFC 5802: SCRAM, with SHA-256 (RFC 7677) and SHA-512
 //!
-//! The server's side in three steps: [`ClientFirst::parse`] reads the first
-//! message, the caller finds the account's [`ScramKeys`] (or a decoy's),
-//! [`ClientFirst::challenge`] answers, and [`Challenged::finish`] checks the proof.
+//! The server's side has three steps. [`ClientFirst::parse`] reads the first message, [`ClientFirst::challenge`] answers it with
+//! the account's [`ScramKeys`], and [`Challenged::finish`] checks the proof. For an unknown account, the caller uses fake keys
+//! from [`DecoySecret`], so that the exchange does not reveal which accounts exist.
 
 mod error;
 mod exchange;
@@ -16,5 +16,5 @@ pub use exchange::{Challenged, ChannelBindings, ClientFirst, downgrade_hash};
 pub use keys::{DecoySecret, ScramHash, ScramKeys};
 pub(super) use message::sasl_name;
 
-/// Bytes of salt made for new keys and shown for decoys.
+/// The length of the salt in new keys and in decoy keys.
 pub const SALT_BYTES: usize = 16;

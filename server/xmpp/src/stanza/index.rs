@@ -26,28 +26,28 @@ pub(super) fn receive(
         if tree.written_bytes(crate::ns::CLIENT) > limits.stanza_bytes {
             return Err(ParseError::Limit("stanza_bytes"));
         }
-        let plain = StreamContext {
+        let neutral_context = StreamContext {
             content_ns: crate::ns::CLIENT.into(),
             prefixes: Vec::new(),
             ..context.clone()
         };
         // The serialiser declares each namespace on the element that uses it, so its output needs no second conversion.
         let bytes = Bytes::from(tree.to_xml());
-        let again = self::read(&bytes, &plain, &Limits::TRUSTED)?;
-        return finish(again, bytes, &plain);
+        let again = self::read(&bytes, &neutral_context, &Limits::TRUSTED)?;
+        return finish(again, bytes, &neutral_context);
     }
     finish(read, bytes, context)
 }
 
-/// The index as far as the bytes tell.
-struct Read {
+/// The result of scanning a stanza, before anything is inherited from its stream.
+struct Scanned {
     inner: Inner,
     default_ns: Option<Span>,
     reserialise: bool,
 }
 
 /// Adds the attributes that a stanza inherits from its stream.
-fn finish(read: Read, bytes: Bytes, context: &StreamContext) -> Result<Inner, ParseError> {
+fn finish(read: Scanned, bytes: Bytes, context: &StreamContext) -> Result<Inner, ParseError> {
     let mut inner = read.inner;
     inner.bytes = bytes;
     let mut edits: Edits<'_> = SmallVec::new();
@@ -60,7 +60,9 @@ fn finish(read: Read, bytes: Bytes, context: &StreamContext) -> Result<Inner, Pa
         edits.push(Edit::set(&inner, Slot::Lang, lang));
     }
     match &context.sender {
-        Some(sender) if stamped(&inner, sender)? => inner.from = Address::Valid(sender.to_jid()),
+        Some(sender) if has_full_from(&inner, sender)? => {
+            inner.from = Address::Valid(sender.to_jid())
+        }
         Some(sender) => edits.push(Edit::address(&inner, Slot::From, sender.to_jid())),
         None => inner.from = inner.address(Slot::From, &mut edits),
     }
@@ -72,9 +74,8 @@ fn finish(read: Read, bytes: Bytes, context: &StreamContext) -> Result<Inner, Pa
     }
 }
 
-/// RFC 6120 §8.1.2.1: whether `from` already says the sender's full JID; an error if it says
-/// somebody else.
-fn stamped(inner: &Inner, sender: &FullJid) -> Result<bool, ParseError> {
+/// RFC 6120 §8.1.2.1: whether `from` is already the sender's full JID. Fails if it is another entity's address.
+fn has_full_from(inner: &Inner, sender: &FullJid) -> Result<bool, ParseError> {
     let Some(at) = inner.attrs[Slot::From as usize] else {
         return Ok(false);
     };
@@ -93,8 +94,8 @@ fn stamped(inner: &Inner, sender: &FullJid) -> Result<bool, ParseError> {
 }
 
 impl Inner {
-    /// Parses what is written in `slot`. An address in another spelling, as `Anna@LOCALHOST`, is written anew: whoever
-    /// gets the stanza may compare it byte by byte.
+    /// Parses the address in `slot`. If it is not normalised, like `Anna@LOCALHOST`, adds an edit that normalises it, because
+    /// recipients may compare addresses byte by byte.
     fn address(&self, slot: Slot, edits: &mut Edits<'_>) -> Address {
         let Some(at) = self.attrs[slot as usize] else {
             return Address::Absent;
@@ -110,7 +111,7 @@ impl Inner {
     }
 }
 
-fn read(bytes: &Bytes, context: &StreamContext, limits: &Limits) -> Result<Read, ParseError> {
+fn read(bytes: &Bytes, context: &StreamContext, limits: &Limits) -> Result<Scanned, ParseError> {
     let mut scanner = Scanner::new(bytes, context, limits)?;
     let Some(Token::Start(root)) = scanner.next()? else {
         return Err(ParseError::NotWellFormed("no element"));
@@ -139,8 +140,9 @@ fn read(bytes: &Bytes, context: &StreamContext, limits: &Limits) -> Result<Read,
         }
         inner.close_start = Span::new(at - root.qname.len() - 2, at).start;
     }
-    let reserialise = scanner.foreign || scanner.root_prefix_used || root.qname != root.name;
-    Ok(Read {
+    let reserialise =
+        scanner.depends_on_stream || scanner.root_prefix_used || root.qname != root.name;
+    Ok(Scanned {
         inner,
         default_ns: root.default_ns,
         reserialise,
@@ -179,7 +181,7 @@ fn root_tag(scanner: &Scanner<'_>, bytes: &Bytes, root: &Start) -> Result<Inner,
             b"xml:lang" => Slot::Lang,
             _ => continue,
         };
-        // One white space at least is before each attribute.
+        // Every attribute is preceded by at least one white space character.
         inner.attrs[slot as usize] = Some(AttrAt {
             start: attr.name.start - 1,
             value: attr.value,
@@ -196,7 +198,7 @@ fn child_at(start: &Start) -> ChildAt {
     }
 }
 
-/// An attribute of the start tag at the front of `bytes`, which have been checked.
+/// Reads an attribute from the first start tag in `bytes`, which must be valid XML.
 pub(super) fn attribute<'a>(bytes: &'a [u8], name: &str) -> Option<Cow<'a, str>> {
     let context = StreamContext::default();
     let mut scanner = Scanner::checked(bytes, &context, &Limits::TRUSTED);

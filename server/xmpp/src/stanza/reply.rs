@@ -42,10 +42,11 @@ pub fn error_reply(stanza: &Stanza, error: &StanzaError) -> Option<Stanza> {
     Some(Stanza::from_element(&reply))
 }
 
-/// The error for a stanza with a malformed address, between the nearest valid addresses.
+/// The error reply to a stanza with a malformed address. It uses the valid parts of both addresses.
 ///
-/// A room removes an occupant who answers with an error, and any other occupant can cause such a stanza by choosing a nickname.
-/// So presence and group chat messages are not answered, and a malformed sender is not told `jid-malformed`, on which rooms act.
+/// Any occupant of a room can cause such a stanza by choosing an invalid nickname, and the room would remove a local user who
+/// replies with an error. Presence and group chat messages therefore get no reply. A malformed sender gets `bad-request`, because
+/// rooms also remove occupants for `jid-malformed`.
 pub fn malformed_reply(stanza: &Stanza) -> Option<Stanza> {
     if stanza.kind() == Kind::Presence || stanza.message_type() == MessageType::Groupchat {
         return None;
@@ -75,7 +76,7 @@ fn answer(stanza: &Stanza) -> Element {
     if let Some(from) = stanza.to() {
         reply.set_attr("from", from.as_str());
     } else if stanza.bad_to() {
-        // The sender recognises its own mistake by the address as it wrote it.
+        // Repeat the invalid address unchanged, so that the sender can match the error to its stanza.
         if let Some(from) = stanza.value(Slot::To) {
             reply.set_attr("from", from);
         }

@@ -15,10 +15,10 @@ use crate::stream::StreamContext;
 use crate::xml::text::escaped_attribute;
 use crate::xml::{NsRef, Scanner, Span, Token};
 
-/// One element to append to stanzas, written once.
+/// A serialised element that can be appended to any number of stanzas.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fragment {
-    /// Of the element and of its name, in `xml`.
+    /// The positions of the element and its name within `xml`.
     child: ChildAt,
     xml: String,
 }
@@ -40,7 +40,7 @@ impl Fragment {
             ns::CLIENT => NsRef::Content,
             "" => NsRef::None,
             ns::XML => NsRef::Xml,
-            _ => declared(&xml, name),
+            _ => default_namespace(&xml, name),
         };
         let start = if ns == NsRef::Xml { "<xml:".len() } else { 1 };
         let child = ChildAt {
@@ -51,15 +51,14 @@ impl Fragment {
         Fragment { child, xml }
     }
 
-    /// The XML.
     pub fn as_str(&self) -> &str {
         &self.xml
     }
 }
 
-/// Where the start tag at the front of correct XML says its default namespace.
-fn declared(xml: &str, name: &str) -> NsRef {
-    // As our own writer does it: `<name xmlns='…'`.
+/// Locates the default namespace that the first start tag declares. `xml` must be valid.
+fn default_namespace(xml: &str, name: &str) -> NsRef {
+    // A fast path for the form that this crate writes: `<name xmlns='…'`.
     let tag = &xml[1 + name.len()..];
     if let Some(value) = tag.strip_prefix(" xmlns='")
         && let Some(length) = memchr::memchr2(b'\'', b'&', value.as_bytes())
@@ -100,13 +99,12 @@ pub struct Rewrite<'a> {
     append: SmallVec<[&'a Fragment; 2]>,
 }
 
-/// Changes to one start tag, at most one for each place.
+/// Changes to one start tag, at most one for each attribute.
 pub(super) type Edits<'a> = SmallVec<[Edit<'a>; 4]>;
 
 /// A change to the start tag.
 pub(super) struct Edit<'a> {
-    /// The attribute to be replaced with the white space before it, or the empty span where a new
-    /// one goes.
+    /// The bytes to replace: an attribute with its leading white space, or an empty span at which to insert a new one.
     cut: Span,
     /// Which attribute; `None` for one that the index does not know.
     slot: Option<Slot>,
@@ -115,15 +113,15 @@ pub(super) struct Edit<'a> {
 
 enum Value<'a> {
     Remove,
-    /// Escaped.
+    /// A value that is already escaped.
     Text(Cow<'a, str>),
     Address(Jid),
-    /// With what is written for it.
+    /// An address that needs escaping, with its escaped form.
     EscapedAddress(Jid, String),
 }
 
 impl<'a> Edit<'a> {
-    /// Takes out what is not in the index.
+    /// Removes an attribute that is not indexed, such as `xmlns`.
     pub fn cut(cut: Span) -> Edit<'a> {
         Edit {
             cut,
@@ -157,7 +155,7 @@ impl<'a> Edit<'a> {
         Some((self.slot?, text))
     }
 
-    /// Bytes that come in the place of `cut`: ` name='value'`.
+    /// The length of the text that replaces `cut`, which is ` name='value'` or nothing.
     fn bytes(&self) -> usize {
         self.written()
             .map_or(0, |(slot, text)| slot.name().len() + 4 + text.len())
@@ -194,12 +192,12 @@ impl<'a> Rewrite<'a> {
         self.edit(edit)
     }
 
-    /// Takes `to` away.
+    /// Removes `to`.
     pub fn no_to(self) -> Rewrite<'a> {
         self.remove(Slot::To)
     }
 
-    /// Takes `from` away.
+    /// Removes `from`.
     pub fn no_from(self) -> Rewrite<'a> {
         self.remove(Slot::From)
     }
@@ -234,7 +232,7 @@ impl<'a> Rewrite<'a> {
         self
     }
 
-    /// The changed copy; the same stanza where there is nothing to change.
+    /// Returns the modified copy, or a cheap clone of the original if nothing changes.
     pub fn build(self) -> Stanza {
         let inner = &self.stanza.0;
         let mut stripped: Stripped = SmallVec::new();
@@ -263,11 +261,11 @@ impl<'a> Rewrite<'a> {
     }
 }
 
-/// For each child, whether it is left out; none at all if none is.
+/// For each child, whether it is removed. An empty list keeps all children.
 type Stripped = SmallVec<[bool; 8]>;
 
 impl Inner {
-    /// A change of the attribute in `slot`, or a new one in front.
+    /// An edit that replaces the attribute in `slot` or, if it is absent, inserts it after the element's name.
     fn edit<'a>(&self, slot: Slot, value: Value<'a>) -> Edit<'a> {
         let new = Span {
             start: self.name_end,
@@ -280,8 +278,8 @@ impl Inner {
         }
     }
 
-    /// The bytes with `edits` applied to the start tag, some children left out and others
-    /// appended; and the index of the result without reading it again.
+    /// Copies the stanza with `edits` applied to its start tag, the `stripped` children removed and `append` added. The new index
+    /// is computed without parsing the result.
     pub(super) fn edited(
         &self,
         mut edits: Edits<'_>,
@@ -318,11 +316,11 @@ impl Inner {
         inner
     }
 
-    /// Writes the start tag and gives the index of it.
-    fn start_tag(&self, out: &mut Vec<u8>, edits: &[Edit<'_>], fill: bool) -> Inner {
+    /// Writes the edited start tag, and returns its index. `adds_children` turns a self-closing tag into an opening one.
+    fn start_tag(&self, out: &mut Vec<u8>, edits: &[Edit<'_>], adds_children: bool) -> Inner {
         let mut inner = Inner {
             bytes: Bytes::new(),
-            empty: self.empty && !fill,
+            empty: self.empty && !adds_children,
             attrs: self.attrs,
             to: self.to.clone(),
             from: self.from.clone(),
@@ -358,7 +356,7 @@ impl Inner {
         inner
     }
 
-    /// Copies everything between the tags, less what is left out.
+    /// Copies the stanza's content without the `stripped` children, and returns the new positions of the others.
     fn copy_children(&self, out: &mut Vec<u8>, stripped: &[bool]) -> SmallVec<[ChildAt; 4]> {
         let mut children = SmallVec::new();
         let mut copied = self.open_end as usize;

@@ -36,7 +36,7 @@ fn text(stanza: &Stanza) -> &str {
     std::str::from_utf8(stanza.as_bytes()).unwrap()
 }
 
-/// The index says what reading the bytes again says.
+/// Asserts that the stanza's index equals the one from parsing its bytes again.
 fn check_index(stanza: &Stanza) {
     let again = Stanza::parse_stored(stanza.as_bytes().clone()).expect("written bytes read again");
     assert_eq!(
@@ -252,7 +252,7 @@ fn the_sender_is_stamped() {
 }
 
 #[test]
-fn addresses_are_written_as_they_are_compared() {
+fn addresses_are_normalised() {
     for (input, expected) in [
         (
             "<iq to='Anna@LOCALHOST/x' from='B@H/Y'/>",
@@ -283,7 +283,7 @@ fn a_sender_that_needs_escapes() {
 }
 
 #[test]
-fn what_is_no_stanza() {
+fn other_elements_are_not_stanzas() {
     for input in [
         "<r xmlns='urn:xmpp:sm:3'/>",
         "<message xmlns='urn:x'/>",
@@ -390,7 +390,7 @@ fn rewriting() {
 }
 
 #[test]
-fn written_where_another_namespace_rules() {
+fn a_stanza_can_be_written_with_its_namespace() {
     let stanza = parse("<message to='a@b'><body/></message>").unwrap();
     let mut out = Vec::new();
     stanza.write_with_ns(&mut out, ns::CLIENT);
@@ -444,8 +444,7 @@ fn debug_output_holds_no_body() {
     assert_eq!(format!("{stanza:?}"), "<message to='a@b'>");
 }
 
-/// Random stanzas of random streams: whatever is done to the bytes, the tree is the one that was
-/// sent, plus what was asked for.
+/// Parsing and rewriting a random stanza must preserve its tree, except for the requested changes.
 #[test]
 fn independence_keeps_the_tree() {
     let mut random = Random::new(8);
@@ -492,7 +491,7 @@ fn independence_keeps_the_tree() {
     }
 }
 
-/// Equal but for the order of attributes and the joints of text where a child was taken out.
+/// Asserts equality, ignoring the order of attributes and how text is split into nodes.
 fn assert_same(one: &Element, other: &Element, input: &str) {
     let sorted = |element: &Element| {
         let mut attrs = element.attrs().to_vec();
@@ -524,7 +523,7 @@ fn damaged_stanzas_never_panic_and_stay_readable() {
     assert!(accepted > 500, "{accepted}");
 }
 
-/// A prefix is a cheap way to write a long name often.
+/// Expanding a short prefix for a long namespace must not make a stanza exceed the size limit.
 #[test]
 fn prefixes_do_not_inflate() {
     let long = "x".repeat(20_000);

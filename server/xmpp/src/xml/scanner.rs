@@ -13,7 +13,7 @@ use quick_xml::events::{BytesStart, Event};
 use quick_xml::name::PrefixDeclaration;
 use smallvec::SmallVec;
 
-use super::text::{self, Holds, normalise_attribute};
+use super::text::{self, SpecialBytes, normalise_attribute};
 use super::{Attr, NsRef, ParseError, Span, Start, Token};
 use crate::limits::Limits;
 use crate::ns;
@@ -43,16 +43,16 @@ pub(crate) struct Scanner<'a> {
     pub attrs: SmallVec<[Attr; 8]>,
     declared: SmallVec<[(Span, Span); 4]>,
     pending_end: bool,
-    holds: Holds,
-    /// Whether a prefix of the stream header, a prefixed use or an explicit declaration of the
-    /// content namespace makes the bytes depend on the stream they came by.
-    pub foreign: bool,
-    /// Whether an element below the first uses a prefix that the first declares.
+    special_bytes: SpecialBytes,
+    /// Whether the meaning of the bytes depends on the stream that they arrived on. That is so if they use a prefix from the
+    /// stream header, or name the content namespace by a prefix or an explicit declaration.
+    pub depends_on_stream: bool,
+    /// Whether a descendant uses a prefix that the root element declares.
     pub root_prefix_used: bool,
 }
 
 impl<'a> Scanner<'a> {
-    /// Checks the encoding of the whole input at once.
+    /// Creates a scanner, after checking the size and encoding of the whole input.
     pub fn new(
         input: &'a [u8],
         context: &'a StreamContext,
@@ -61,9 +61,12 @@ impl<'a> Scanner<'a> {
         if input.len() > limits.stanza_bytes.min(Limits::TRUSTED.stanza_bytes) {
             return Err(ParseError::Limit("stanza_bytes"));
         }
-        let holds = text::check_characters(input)?;
+        let special_bytes = text::check_characters(input)?;
         let checked = Scanner::checked(input, context, limits);
-        Ok(Scanner { holds, ..checked })
+        Ok(Scanner {
+            special_bytes,
+            ..checked
+        })
     }
 
     /// For input whose encoding and size have been checked.
@@ -72,7 +75,7 @@ impl<'a> Scanner<'a> {
             input,
             context,
             limits,
-            // Its defaults are strict: tags pair by name, no `&` stands alone.
+            // The reader's defaults are strict: end tags must match, and a lone `&` is an error.
             reader: Reader::from_reader(input),
             elements: 0,
             depth: 0,
@@ -80,11 +83,11 @@ impl<'a> Scanner<'a> {
             attrs: SmallVec::new(),
             declared: SmallVec::new(),
             pending_end: false,
-            holds: Holds {
+            special_bytes: SpecialBytes {
                 references: true,
                 brackets: true,
             },
-            foreign: false,
+            depends_on_stream: false,
             root_prefix_used: false,
         }
     }
@@ -94,7 +97,7 @@ impl<'a> Scanner<'a> {
         self.depth
     }
 
-    /// The next token; `None` behind the end of the first element, where the input must end.
+    /// The next token, or `None` after the root element has ended. The input must end there too.
     pub fn next(&mut self) -> Result<Option<Token>, ParseError> {
         if self.pending_end {
             self.pending_end = false;
@@ -109,14 +112,14 @@ impl<'a> Scanner<'a> {
                 _ => return Err(ParseError::NotWellFormed("more than one element")),
             }
         }
-        let event = self.reader.read_event().map_err(refused)?;
+        let event = self.reader.read_event().map_err(convert_error)?;
         let whole = Span::new(start, self.position());
         let token = match event {
             Event::Start(tag) => self.start_tag(whole, &tag, false)?,
             Event::Empty(tag) => self.start_tag(whole, &tag, true)?,
             Event::End(_) => self.close(),
             Event::Text(text) => {
-                if self.holds.brackets && memmem::find(text.as_bytes(), b"]]>").is_some() {
+                if self.special_bytes.brackets && memmem::find(text.as_bytes(), b"]]>").is_some() {
                     return Err(ParseError::NotWellFormed("']]>' in text"));
                 }
                 Token::Text(whole)
@@ -142,7 +145,7 @@ impl<'a> Scanner<'a> {
         self.reader.buffer_position() as usize
     }
 
-    /// Where a part of an event is: events borrow from the input.
+    /// The position of `part`, which must be a slice of the input, as the parts of quick-xml's events are.
     fn span(&self, part: &str) -> Span {
         let start = part.as_ptr().addr() - self.input.as_ptr().addr();
         Span::new(start, start + part.len())
@@ -196,7 +199,7 @@ impl<'a> Scanner<'a> {
         }
         let ns = self.element_ns(qname, prefix)?;
         self.attribute_namespaces()?;
-        let name = qname.behind(prefix);
+        let name = qname.without_prefix(prefix);
         Ok(Token::Start(Start {
             start: whole.start as usize,
             end: whole.end as usize,
@@ -224,7 +227,7 @@ impl<'a> Scanner<'a> {
         if name.start == before {
             return Err(ParseError::NotWellFormed("no space before an attribute"));
         }
-        let references = self.holds.references && attribute.value.contains('&');
+        let references = self.special_bytes.references && attribute.value.contains('&');
         if references {
             text::check_references(&attribute.value)?;
         }
@@ -261,9 +264,9 @@ impl<'a> Scanner<'a> {
         }
         self.declared.push((prefix, value));
         let raw = value.of(self.input);
-        let plain = !references && raw.iter().all(|byte| *byte >= 0x20);
-        let meant = (!plain).then(|| normalise_attribute(value.str(self.input)));
-        let uri = meant.as_ref().map_or(raw, |meant| meant.as_bytes());
+        let is_literal = !references && raw.iter().all(|byte| *byte >= 0x20);
+        let decoded = (!is_literal).then(|| normalise_attribute(value.str(self.input)));
+        let uri = decoded.as_ref().map_or(raw, |decoded| decoded.as_bytes());
         let reserved = uri == ns::XMLNS.as_bytes()
             || (uri == ns::XML.as_bytes()) != (name == b"xml")
             || name == b"xmlns";
@@ -276,7 +279,7 @@ impl<'a> Scanner<'a> {
         } else if uri == self.context.content_ns.as_bytes() {
             self.declares_content(prefix);
             NsRef::Content
-        } else if plain {
+        } else if is_literal {
             NsRef::Span(value)
         } else {
             NsRef::Escaped(value)
@@ -289,8 +292,8 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    /// An explicit content namespace below the root: redundant where it is in force anyway, so
-    /// that it would change its meaning in a stream of another content namespace.
+    /// Handles a descendant that declares the content namespace as its default. If that is redundant, or is not `jabber:client`,
+    /// the element would mean something else on a stream with another content namespace.
     fn declares_content(&mut self, prefix: Span) {
         let depth = self.depth;
         if !prefix.is_empty() || depth == 1 {
@@ -303,7 +306,7 @@ impl<'a> Scanner<'a> {
             .find(|binding| binding.prefix.is_empty());
         let implied = outer.is_none_or(|binding| binding.ns == NsRef::Content);
         if implied || *self.context.content_ns != *ns::CLIENT {
-            self.foreign = true;
+            self.depends_on_stream = true;
         }
     }
 
@@ -318,7 +321,7 @@ impl<'a> Scanner<'a> {
         }
         let ns = self.resolve(qname, prefix)?;
         if ns == NsRef::Content {
-            self.foreign = true;
+            self.depends_on_stream = true;
         }
         Ok(ns)
     }
@@ -337,7 +340,7 @@ impl<'a> Scanner<'a> {
         }
         for (at, (declared, uri)) in self.context.prefixes.iter().enumerate() {
             if declared.as_bytes() == prefix {
-                self.foreign = true;
+                self.depends_on_stream = true;
                 if **uri == *self.context.content_ns {
                     return Ok(NsRef::Content);
                 }
@@ -347,7 +350,7 @@ impl<'a> Scanner<'a> {
         Err(ParseError::NotWellFormed("undeclared prefix"))
     }
 
-    /// Namespaces of prefixed attributes, then uniqueness by expanded name.
+    /// Resolves the namespaces of prefixed attributes, and rejects attributes with the same namespace and local name.
     fn attribute_namespaces(&mut self) -> Result<(), ParseError> {
         let mut prefixed = false;
         for at in 0..self.attrs.len() {
@@ -376,7 +379,7 @@ impl<'a> Scanner<'a> {
             && self.ns(one.ns) == self.ns(other.ns)
     }
 
-    /// The namespaces that the last start tag declares, by prefix; empty for the default one.
+    /// Each prefix that the last start tag declares, with its namespace. The default namespace has an empty prefix.
     pub fn declarations(&self) -> impl Iterator<Item = (&'a str, Cow<'a, str>)> {
         let input = self.input;
         let declared = self.declared.iter();
@@ -396,8 +399,8 @@ impl<'a> Scanner<'a> {
     }
 }
 
-/// What quick-xml found wrong.
-fn refused(error: Error) -> ParseError {
+/// Converts an error from quick-xml.
+fn convert_error(error: Error) -> ParseError {
     match error {
         Error::Syntax(
             SyntaxError::InvalidBangMarkup

@@ -20,15 +20,15 @@ pub(crate) fn is_space(byte: u8) -> bool {
 
 /// Which rare bytes occur in the input, so that checks for absent ones can be skipped.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Holds {
+pub(crate) struct SpecialBytes {
     /// `&`
     pub references: bool,
     /// `]`
     pub brackets: bool,
 }
 
-/// UTF-8, and only characters that XML 1.0 §2.2 allows.
-pub(crate) fn check_characters(input: &[u8]) -> Result<Holds, ParseError> {
+/// Checks that the input is UTF-8, and has only characters that XML 1.0 §2.2 allows.
+pub(crate) fn check_characters(input: &[u8]) -> Result<SpecialBytes, ParseError> {
     // Without early exit, so that it vectorises.
     let (mut seen, mut control, mut references, mut brackets) = (0, false, false, false);
     for &byte in input {
@@ -49,13 +49,13 @@ pub(crate) fn check_characters(input: &[u8]) -> Result<Holds, ParseError> {
     if control {
         return Err(ParseError::NotWellFormed("character not allowed"));
     }
-    Ok(Holds {
+    Ok(SpecialBytes {
         references,
         brackets,
     })
 }
 
-/// Every `&` starts one of the five predefined entities or a character reference.
+/// Checks that every `&` starts one of the five predefined entities or a character reference.
 pub(super) fn check_references(raw: &str) -> Result<(), ParseError> {
     resolve(raw).map(drop)
 }
@@ -74,8 +74,7 @@ fn resolve(raw: &str) -> Result<Cow<'_, str>, ParseError> {
     Ok(resolved)
 }
 
-/// The bytes of the prefix (0 for none) of what must be a name (production `QName` of Namespaces
-/// in XML 1.0).
+/// Validates a qualified name (`QName` in Namespaces in XML 1.0). Returns the length of its prefix, or 0 if it has none.
 pub(super) fn check_name(name: &str) -> Result<u16, ParseError> {
     let (prefix, local) = match name.split_once(':') {
         Some((prefix, local)) => (Some(prefix), local),
@@ -87,7 +86,7 @@ pub(super) fn check_name(name: &str) -> Result<u16, ParseError> {
     u16::try_from(prefix.map_or(0, str::len)).map_err(|_| ParseError::Limit("prefix_bytes"))
 }
 
-/// Production `NCName`.
+/// Whether this is a valid name without a colon (`NCName`).
 fn is_name(part: &str) -> bool {
     let mut characters = part.chars();
     characters.next().is_some_and(starts_name) && characters.all(is_in_name)
@@ -109,8 +108,8 @@ fn is_in_name(character: char) -> bool {
             | '\u{b7}' | '\u{300}'..='\u{36f}' | '\u{203f}'..='\u{2040}')
 }
 
-/// Character data as it is meant: references resolved, line ends as `\n` (XML 1.0 §2.11).
-/// `raw` is that of a checked [`Token::Text`](super::Token::Text).
+/// Decodes the raw text of a validated [`Token::Text`](super::Token::Text). It resolves a reference such as `&amp;`, and converts
+/// line endings to `\n` (XML 1.0 §2.11).
 pub(crate) fn normalise_text(raw: &str) -> Cow<'_, str> {
     if raw.starts_with('&') {
         return resolve(raw).unwrap_or(Cow::Borrowed(raw));
@@ -118,13 +117,12 @@ pub(crate) fn normalise_text(raw: &str) -> Cow<'_, str> {
     normalise_cdata(raw)
 }
 
-/// The inside of a CDATA section: line ends as `\n`.
+/// Converts the line endings in the content of a CDATA section to `\n`.
 pub(crate) fn normalise_cdata(raw: &str) -> Cow<'_, str> {
     BytesText::from_escaped(raw).xml10_content()
 }
 
-/// An attribute's value as it is meant: references resolved, white space as spaces
-/// (XML 1.0 §3.3.3). `raw` has been checked.
+/// Decodes a validated attribute value: resolves references, and converts tabs and line breaks to spaces (XML 1.0 §3.3.3).
 pub(crate) fn normalise_attribute(raw: &str) -> Cow<'_, str> {
     let attribute = Attribute {
         key: QName(""),
@@ -135,7 +133,7 @@ pub(crate) fn normalise_attribute(raw: &str) -> Cow<'_, str> {
         .unwrap_or(Cow::Borrowed(raw))
 }
 
-/// Appends `text` so that it reads back as character data. What XML 1.0 cannot represent becomes U+FFFD.
+/// Appends `text`, escaped for use as element content. Characters that XML 1.0 cannot represent become U+FFFD.
 pub fn escape_text(out: &mut String, text: &str) {
     escape(out, text, |byte| match byte {
         b'&' => Some("&amp;"),
@@ -146,7 +144,7 @@ pub fn escape_text(out: &mut String, text: &str) {
     });
 }
 
-/// Appends `text` so that it reads back as the value of an attribute in either quotes.
+/// Appends `text`, escaped for use as an attribute value in single or double quotes.
 pub fn escape_attribute(out: &mut String, text: &str) {
     escape(out, text, |byte| match byte {
         b'&' => Some("&amp;"),
@@ -180,9 +178,9 @@ fn escape(out: &mut String, text: &str, replacement: impl Fn(u8) -> Option<&'sta
     out.push_str(&text[from..]);
 }
 
-/// `text` as the value of an attribute; borrowed where nothing needs an escape.
+/// Escapes `text` as an attribute value. Does not allocate if nothing needs escaping.
 pub fn escaped_attribute(text: &str) -> Cow<'_, str> {
-    // No early exit: addresses and ids are short and rarely need one, and this vectorises.
+    // The loop has no early exit, so that it vectorises. Addresses and ids are short, and rarely need escaping.
     let special = text.bytes().fold(false, |special, byte| {
         special | (byte < 0x20) | matches!(byte, b'&' | b'<' | b'>' | b'"' | b'\'' | 0xef)
     });

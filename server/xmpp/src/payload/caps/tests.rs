@@ -118,7 +118,7 @@ fn forms_to_ignore() {
     assert_eq!(ver(&nameless, Hash::Sha1), expected);
 }
 
-/// A name that holds a `<` is not a name and a feature.
+/// An identity whose name contains `<` must not hash like an identity followed by a feature.
 #[test]
 fn parts_cannot_be_faked() {
     let honest = Info {

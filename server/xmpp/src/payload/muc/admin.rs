@@ -5,7 +5,7 @@ use crate::jid::Jid;
 use crate::ns;
 use crate::payload::muc::{Affiliation, Role};
 
-/// The most changes of one request.
+/// The maximum number of changes in one request.
 const ITEMS_MAX: usize = 1024;
 
 /// Which list is asked for.
@@ -17,23 +17,21 @@ pub enum List {
     Affiliation(Affiliation),
 }
 
-/// One change.
+/// A change of one role or affiliation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
-    /// §17.4, rule 5: by nick.
+    /// Changes the role of an occupant, who is identified by nickname (§17.4, rule 5).
     Role {
         /// The occupant's nickname.
         nick: String,
-        /// The new one.
         role: Role,
         /// The stated reason.
         reason: Option<String>,
     },
-    /// §17.4, rule 6: by JID.
+    /// Changes the affiliation of a user, who is identified by JID (§17.4, rule 6).
     Affiliation {
         /// The user's address.
         jid: Jid,
-        /// The new one.
         affiliation: Affiliation,
         /// The nickname to reserve; an empty one removes the reservation.
         nick: Option<String>,
@@ -116,18 +114,16 @@ fn change(item: &Element) -> Result<Change, Error> {
     }
 }
 
-/// An entry of a list as it is answered.
+/// An entry in a requested list of roles or affiliations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Entry<'a> {
     /// The user's address.
     pub jid: Option<&'a str>,
-    /// The affiliation.
     pub affiliation: Affiliation,
     /// The role, in lists of roles.
     pub role: Option<Role>,
-    /// The nick.
     pub nick: Option<&'a str>,
-    /// Why it was given.
+    /// The reason for the role or affiliation.
     pub reason: Option<&'a str>,
 }
 

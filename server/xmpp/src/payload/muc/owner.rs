@@ -5,18 +5,18 @@ use crate::ns;
 use crate::payload::data_forms::{Form, FormKind};
 use crate::payload::muc::user::Destroy;
 
-/// What an iq set of an owner asks for.
+/// A room owner's request of type `set`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
-    /// §10.1.2, §10.2: a filled-in form; an empty one takes what is set already.
+    /// §10.1.2, §10.2: a submitted configuration form. An empty form accepts the current settings.
     Submit(Form),
-    /// §10.2: no change, or no room where it has not been configured yet.
+    /// §10.2: cancels the configuration. A new room that was never configured is then destroyed.
     Cancel,
     /// §10.9.
     Destroy(Destroy),
 }
 
-/// The element is none of these: `bad-request`.
+/// The query is not a valid [`Request`]: `bad-request`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected a submitted form, a cancelled form or a request to destroy the room")]
 pub struct Error;
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_owners_ask_for() {
+    fn owner_requests_are_parsed() {
         let parse = |inner: &str| {
             let xml =
                 format!("<query xmlns='http://jabber.org/protocol/muc#owner'>{inner}</query>");

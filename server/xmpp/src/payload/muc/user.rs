@@ -10,13 +10,12 @@ use crate::xml::text::escape_text;
 /// Describes an occupant, or an account that is not in the room.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Item<'a> {
-    /// Its affiliation.
     pub affiliation: Affiliation,
-    /// Its role; `None` if it is not inside.
+    /// `Role::None` if the user is not in the room.
     pub role: Role,
-    /// The real JID, for who may see it.
+    /// The real JID, if the recipient may see it.
     pub jid: Option<&'a str>,
-    /// The nick it has from now on.
+    /// The nickname, for example the new one after a change.
     pub nick: Option<&'a str>,
     /// The nickname of the user who made the change.
     pub actor: Option<&'a str>,
@@ -27,16 +26,16 @@ pub struct Item<'a> {
 /// §10.9: why a room was destroyed, and its replacement.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Destroy {
-    /// Another room.
+    /// The address of the replacement room.
     pub jid: Option<String>,
-    /// Its password.
+    /// The password of the replacement room.
     pub password: Option<String>,
     /// The stated reason.
     pub reason: Option<String>,
 }
 
 impl Destroy {
-    /// Reads `<destroy/>` of either namespace it has.
+    /// Parses `<destroy/>` in the `muc#user` or the `muc#owner` namespace.
     pub fn parse(destroy: &Element) -> Destroy {
         let text = |name: &str| destroy.child_text(name, destroy.ns());
         Destroy {
@@ -70,7 +69,8 @@ fn write_text(out: &mut String, name: &str, text: Option<&str>) {
     }
 }
 
-/// `<x/>` of a presence or message of the room. Written by hand: there is one for each presence that anybody sees.
+/// Builds the `<x/>` of a presence or message from a room, with status `codes`. It is written directly as text for speed, because
+/// every presence in a room needs one.
 pub fn x(item: Option<&Item<'_>>, codes: &[u16], destroy: Option<&Destroy>) -> Fragment {
     let mut xml = String::with_capacity(192);
     xml.push_str("<x xmlns='http://jabber.org/protocol/muc#user'>");
@@ -108,27 +108,27 @@ pub fn x(item: Option<&Item<'_>>, codes: &[u16], destroy: Option<&Destroy>) -> F
     Fragment::written("x", ns::MUC_USER, xml)
 }
 
-/// What an invitation and a refusal have in common.
+/// The content of an `<invite/>` or a `<decline/>`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Letter {
-    /// Whom it is for, or from whom it came.
+    /// The recipient.
     pub jid: Jid,
     /// The stated reason.
     pub reason: Option<String>,
-    /// §7.9: the chat that goes on in the room, with its thread.
+    /// §7.9: `Some` if the room continues a one-to-one chat, with that chat's thread id if it has one.
     pub continues: Option<Option<String>>,
 }
 
-/// §7.8.2: what somebody asks the room to pass on.
+/// §7.8.2: a message that a user asks the room to forward.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
     /// Invitations.
     Invite(Vec<Letter>),
-    /// The answer to one.
+    /// The refusal of an invitation.
     Decline(Letter),
 }
 
-/// An address is missing or no JID: `jid-malformed`.
+/// An address is missing or not a valid JID: `jid-malformed`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("an invitation or a decline needs a valid JID in its to attribute")]
 pub struct Error;
@@ -166,7 +166,7 @@ impl Request {
 }
 
 impl Letter {
-    /// `<x/>` as the room sends it on: `name` is `invite` or `decline`, `from` who wrote it.
+    /// Builds the `<x/>` that the room forwards. `name` is `invite` or `decline`, and `from` is the original sender.
     pub fn to_element(&self, name: &'static str, from: &str, password: Option<&str>) -> Element {
         let text =
             |name: &'static str, text: &str| Element::new(name, ns::MUC_USER).with_text(text);

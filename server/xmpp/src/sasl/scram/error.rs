@@ -8,13 +8,13 @@ use crate::sasl::Failure;
 pub enum ScramError {
     /// The message breaks the grammar.
     InvalidEncoding,
-    /// A mandatory extension (`m=`) nobody here knows.
+    /// The client requires an unsupported extension (`m=`).
     ExtensionsNotSupported,
     /// Wrong password, or no such account.
     InvalidProof,
     /// The client is bound to another TLS channel than the server.
     ChannelBindingsDontMatch,
-    /// `y` although `-PLUS` was offered: somebody removed it on the way.
+    /// The client saw no `-PLUS` mechanism (flag `y`) although one was offered, which indicates a downgrade attack.
     ServerDoesSupportChannelBinding,
     /// `p=` within a mechanism without `-PLUS`.
     ChannelBindingNotSupported,

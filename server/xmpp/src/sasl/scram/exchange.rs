@@ -19,7 +19,7 @@ pub struct ChannelBindings {
 }
 
 impl ChannelBindings {
-    /// The types there is data for, strongest first.
+    /// The channel binding types that this connection supports, strongest first.
     pub fn kinds(&self) -> impl Iterator<Item = BindingKind> + '_ {
         let exporter = self.tls_exporter.as_ref().map(|_| BindingKind::TlsExporter);
         let end_point = self
@@ -60,9 +60,8 @@ pub struct ClientFirst {
 }
 
 impl ClientFirst {
-    /// Reads the first message of `SCRAM-<hash>` or, with `plus`, of its `-PLUS`
-    /// form. `plus_offered` says whether this stream's features named any `-PLUS`
-    /// mechanism: a client that then claims to have seen none (`y`) was lied to.
+    /// Parses the first message of `SCRAM-<hash>` or, with `plus`, of its `-PLUS` form. `plus_offered` says whether the stream
+    /// offered any `-PLUS` mechanism. If so, a client that saw none (flag `y`) is refused, because the offer was tampered with.
     ///
     /// # Errors
     /// The [`ScramError`] to answer with.
@@ -170,8 +169,7 @@ impl Challenged {
     /// Checks the proof and returns server-final-message (`v=...`).
     ///
     /// # Errors
-    /// The [`ScramError`] to answer with. A proof is looked at only after nonce
-    /// and binding fit, and compared in constant time.
+    /// The [`ScramError`] to answer with. The proof is checked in constant time, and only if the nonce and the binding match.
     pub fn finish(self, message: &[u8]) -> Result<String, ScramError> {
         self.identify(message).map(|(verifier, _)| verifier)
     }
@@ -181,7 +179,7 @@ impl Challenged {
     /// # Errors
     /// The [`ScramError`] to answer with.
     pub fn identify(mut self, message: &[u8]) -> Result<(String, Vec<u8>), ScramError> {
-        let client = message::finale(message)?;
+        let client = message::parse_final(message)?;
         let equal = |a: &[u8], b: &[u8]| constant_time::verify_slices_are_equal(a, b).is_ok();
         if !equal(client.nonce.as_bytes(), self.nonce.as_bytes()) {
             return Err(ScramError::OtherError);

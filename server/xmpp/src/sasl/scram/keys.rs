@@ -100,8 +100,7 @@ impl std::fmt::Debug for ScramKeys {
 }
 
 impl ScramKeys {
-    /// Derives the keys of one form of a password. Costs milliseconds: not for
-    /// an async worker thread.
+    /// Derives the keys for one form of a password. This takes milliseconds, so do not call it on an async worker thread.
     pub fn derive(hash: ScramHash, password: &str, salt: &[u8], iterations: NonZeroU32) -> Self {
         let mut salted = [0u8; 64];
         let salted = &mut salted[..hash.len_bytes()];
@@ -132,8 +131,8 @@ impl ScramKeys {
         }
     }
 
-    /// Derives the keys for every hash, each with a salt of its own: equal salts
-    /// would tell accounts from decoys. Costs milliseconds.
+    /// Derives the keys for every hash, which takes milliseconds. Each hash gets its own salt, as decoy keys do, so that real
+    /// accounts cannot be recognised by equal salts.
     pub fn derive_all(
         password: &Password,
         salts: [[u8; SALT_BYTES]; 3],
@@ -169,14 +168,13 @@ impl ScramKeys {
         self.stored_key.chunks_exact(length).zip(server)
     }
 
-    /// Whether a password is the one these keys were made from: any of its forms
-    /// fits any of theirs. Costs milliseconds.
+    /// Whether any form of the password matches any of the stored keys. This takes milliseconds.
     pub fn verify(&self, password: &Password) -> bool {
         let derive = |form: &str| Self::derive(self.hash, form, &self.salt, self.iterations);
         self.verify_by(derive, password)
     }
 
-    /// The same with a given derivation. Right and wrong passwords take equal work, so that timing does not reveal the result.
+    /// Like [`ScramKeys::verify`], with a given key derivation. All forms are derived, so that timing does not reveal the result.
     pub(super) fn verify_by(&self, derive: impl Fn(&str) -> Self, password: &Password) -> bool {
         let tried: Vec<Self> = password.forms().map(derive).collect();
         let fits = |one: &[u8], other| constant_time::verify_slices_are_equal(one, other).is_ok();
@@ -185,8 +183,8 @@ impl ScramKeys {
     }
 }
 
-/// The server's secret from which the keys of accounts that do not exist are
-/// made, so that their challenges look like any other and never change.
+/// The secret from which fake keys (decoys) for nonexistent accounts are derived. Their challenges look real and never change, so
+/// that a client cannot find out which accounts exist.
 pub struct DecoySecret(hmac::Key);
 
 impl std::fmt::Debug for DecoySecret {
@@ -196,7 +194,7 @@ impl std::fmt::Debug for DecoySecret {
 }
 
 impl DecoySecret {
-    /// From at least 32 random bytes kept over restarts.
+    /// `secret` must have at least 32 random bytes, and stay the same across restarts.
     pub fn new(secret: &[u8]) -> Self {
         DecoySecret(hmac::Key::new(hmac::HMAC_SHA256, secret))
     }
@@ -214,7 +212,7 @@ impl DecoySecret {
         }
     }
 
-    /// As many bytes as the hash gives, stable for its arguments.
+    /// Derives deterministic pseudo-random bytes, as many as the output of `hash` has.
     fn derive(&self, purpose: &str, hash: ScramHash, account: &str) -> Vec<u8> {
         let mut out = Vec::with_capacity(64);
         let mut counter = 0u8;

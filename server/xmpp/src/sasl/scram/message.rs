@@ -13,9 +13,9 @@ const MAX_MESSAGE_BYTES: usize = 4096;
 /// The channel binding flag of the GS2 header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BindingFlag<'a> {
-    /// `n`: the client cannot bind.
+    /// `n`: the client does not support channel binding.
     Unsupported,
-    /// `y`: the client could, but saw no offer.
+    /// `y`: the client supports channel binding, but did not see it offered.
     NotOffered,
     /// `p=`: the client binds with this type.
     Used(&'a str),
@@ -78,7 +78,7 @@ pub fn first(message: &[u8]) -> Result<First<'_>, ScramError> {
 }
 
 /// Parses client-final-message.
-pub fn finale(message: &[u8]) -> Result<Final<'_>, ScramError> {
+pub fn parse_final(message: &[u8]) -> Result<Final<'_>, ScramError> {
     let message = text(message)?;
     let (without_proof, proof) = message
         .rsplit_once(',')
@@ -110,8 +110,8 @@ fn text(message: &[u8]) -> Result<&str, ScramError> {
 /// `p=` and a name of letters, digits, dots and hyphens.
 fn binding_name(flag: &str) -> Result<&str, ScramError> {
     let name = attribute(flag, 'p')?;
-    let plain = |b: u8| b.is_ascii_alphanumeric() || b == b'.' || b == b'-';
-    if name.bytes().all(plain) {
+    let is_allowed = |b: u8| b.is_ascii_alphanumeric() || b == b'.' || b == b'-';
+    if name.bytes().all(is_allowed) {
         Ok(name)
     } else {
         Err(ScramError::InvalidEncoding)
@@ -126,7 +126,7 @@ fn attribute(part: &str, name: char) -> Result<&str, ScramError> {
         .ok_or(ScramError::InvalidEncoding)
 }
 
-/// Optional attributes are ignored where well formed; `m=` may not come late.
+/// Checks the syntax of optional attributes, which are otherwise ignored. A mandatory extension (`m=`) is refused.
 fn extensions<'a>(parts: impl Iterator<Item = &'a str>) -> Result<(), ScramError> {
     for part in parts {
         let name = part.chars().next().filter(char::is_ascii_alphabetic);

@@ -75,7 +75,7 @@ fn client_final(hash: ScramHash, server_first: &str, bare: &str, binding: &[u8])
     final_of(hash, server_first, bare, binding, "secret")
 }
 
-/// A client of its own: proof over what was really sent.
+/// Computes client-final-message as a client would, from the messages that were exchanged.
 fn final_of(
     hash: ScramHash,
     server_first: &str,
@@ -338,7 +338,7 @@ fn passwords_are_verified_against_stored_keys() {
 fn a_right_password_is_as_much_work_as_a_wrong_one() {
     let (hash, salt, iterations) = (ScramHash::Sha256, [1; 16], iterations(3));
     let keys = ScramKeys::derive(hash, "secret", &salt, iterations);
-    // The first of its two forms fits, or none does.
+    // Each password has two forms. Both must be derived, even if the first one matches.
     for (typed, fits) in [("ｓecret", true), ("ｗrong", false)] {
         let derived = Cell::new(0);
         let derive = |form: &str| {
