@@ -1,8 +1,9 @@
 //! Starts, runs and stops a cluster member.
 //!
 //! A member has the same core as a single server (`server.rs`). This module connects that core to the cluster: it joins the Raft
-//! store, takes and releases slots, and forwards streams and requests to the responsible member. `docs/internals/cluster.md`
-//! describes the design.
+//! store, takes and releases *slots* (groups of accounts, rooms or domains), and forwards streams and requests to the member that
+//! serves them, their *home*. One member, the *keeper*, also runs components and maintenance. A *run* is one process of a member.
+//! `docs/internals/cluster.md` describes the design.
 
 mod autoscaling;
 pub(crate) mod certificate_store;
@@ -55,11 +56,11 @@ use self::commands::MemberCommands;
 use self::duties::{FORWARDED_CHANNEL, PEER_CHANNEL};
 use self::failed_logins::FAILED_LOGINS;
 use self::joining::join;
-use self::requests::{AtHome, BOSH, COMMAND, OtherMembers, REGISTRATION, Registrations};
+use self::requests::{BOSH, COMMAND, MemberForwarder, OtherMembers, REGISTRATION, Registrations};
 use self::server_streams::{COMPONENT, SERVER, SERVER_HANDED};
 use crate::server::core::Core;
 use crate::server::keys::secret;
-use crate::server::{self, Begun, Error, certificates, listeners};
+use crate::server::{self, Error, Setup, certificates, listeners};
 
 /// The exit code of a member that has been, or will be, declared dead. Its service manager should restart it.
 pub const EXIT_FENCED: i32 = 75;
@@ -73,22 +74,22 @@ const KEEPER_UNREACHABLE: &str =
 const PEER_ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a stopping leader waits for another member to take over the Raft leadership.
 const LEADERSHIP_TIMEOUT: Duration = Duration::from_secs(5);
-/// Passing the only vote on takes about ten round trips.
+/// The timeout for handing the cluster's only Raft vote to another member, which takes about ten round trips.
 const PASS_VOTE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The state of a running member, shared by its listeners and by the cluster's callbacks.
 struct Member {
-    pub begun: Begun,
+    pub setup: Setup,
     pub storage: Arc<dyn Storage>,
     pub files: Option<Arc<Files>>,
     /// The main runtime. The cluster's own tasks run on a separate one, so that load does not delay their heartbeats.
-    pub clients: Handle,
+    pub main_runtime: Handle,
     pub election: Arc<OnceCell<Arc<KeeperElection>>>,
     pub peers: Peers,
     /// Whether this member is the keeper.
-    pub keeps: watch::Sender<bool>,
+    pub is_keeper: watch::Sender<bool>,
     /// Held while this member becomes the keeper or takes slots.
-    pub begins: tokio::sync::Mutex<()>,
+    pub takeover_lock: tokio::sync::Mutex<()>,
     /// `None` once the shutdown has taken the core.
     core: Arc<Mutex<Option<Core>>>,
     tls: Arc<TlsContext>,
@@ -96,22 +97,22 @@ struct Member {
     /// The ACME records, and the lock that selects the member that orders certificates.
     records: Arc<SharedRecords>,
     listeners: Vec<String>,
-    operating: Arc<MemberCommands>,
+    cluster_commands: Arc<MemberCommands>,
     pub store: Store,
     /// The earliest time at which the next client of a failed home may be disconnected.
-    pub cuts: Mutex<Instant>,
+    pub next_disconnect: Mutex<Instant>,
     pub redirects: Redirects,
     bosh: OnceCell<Arc<Bosh>>,
 }
 
 /// Runs a member until it is told to stop.
-pub(crate) async fn run(begun: Begun) -> Result<(), Error> {
-    let config = begun.reloader.current();
-    let Some((members, joined)) = join(&begun).await? else {
+pub(crate) async fn run(setup: Setup) -> Result<(), Error> {
+    let config = setup.reloader.current();
+    let Some((members, joined)) = join(&setup).await? else {
         return Ok(());
     };
-    let (member, streams, bound) = compose(begun, &joined).await?;
-    member.answer();
+    let (member, streams, bound) = compose(setup, &joined).await?;
+    member.serve_commands();
     record::keep(&member, &members, &streams);
     let fencing = unsupported::fence(joined.store.clone(), members.clone(), joined.run);
     tasks::spawn(streams.stop.clone().run_until_cancelled_owned(fencing));
@@ -123,145 +124,148 @@ pub(crate) async fn run(begun: Begun) -> Result<(), Error> {
         (election.clone(), Rebalancer::start(election, home))
     };
     let started = joined.runtime.spawn(started).await;
-    let (election, spread) = started.map_err(|e| Error::system("the cluster")(e.into()))?;
-    let _ = member.operating.spread.set(spread.clone());
-    end_with_the_lease(&joined.runtime, &member, joined.store.clone(), joined.fatal);
+    let (election, rebalancer) = started.map_err(|e| Error::system("the cluster")(e.into()))?;
+    let _ = member.cluster_commands.rebalancer.set(rebalancer.clone());
+    exit_on_lease_loss(&joined.runtime, &member, joined.store.clone(), joined.fatal);
 
-    let begun = &member.begun;
+    let setup = &member.setup;
     // The other members could not notify this one while it was starting.
-    eider_admin::hosts::refresh(&*member.storage, &begun.reloader).await;
+    eider_admin::hosts::refresh(&*member.storage, &setup.reloader).await;
     let serving = member.clone();
     let serve = move |authenticated| serving.clone().serve(authenticated);
     let open = watch::Sender::new(true);
-    let (lifecycle, others) = (&begun.lifecycle, Arc::new(OtherMembers(election.clone())));
+    let (lifecycle, others) = (&setup.lifecycle, Arc::new(OtherMembers(election.clone())));
     let bosh = listeners::bosh(&streams, lifecycle, serve.clone(), Some(others));
     let bosh = member.bosh.get_or_init(async || bosh).await.clone();
     let extensions = member.core().map(|core| core.extensions);
     let extensions = extensions.expect("only the shutdown takes the core");
-    let router = begun.pages(&streams, extensions, member.files.as_ref(), bosh);
+    let router = setup.pages(&streams, extensions, member.files.as_ref(), bosh);
     let watched = open.subscribe();
-    let meeting = member.clone();
-    let meet = move |connection, kind| {
-        let member = meeting.clone();
-        async move { _ = member.meet(connection, kind).await }
+    let accepting = member.clone();
+    let accept_stream = move |connection, kind| {
+        let member = accepting.clone();
+        async move { _ = member.accept_stream(connection, kind).await }
     };
     listeners::accept(
         bound,
         &watched,
         &streams,
-        &begun.lifecycle,
+        &setup.lifecycle,
         router,
-        (serve, meet),
+        (serve, accept_stream),
     );
-    begun.lifecycle.set_readiness(Readiness::Ready);
-    tasks::spawn(member.clone().show_readiness(election.clone(), open));
-    tasks::spawn(failed_logins::tell(
+    setup.lifecycle.set_readiness(Readiness::Ready);
+    tasks::spawn(member.clone().update_readiness(election.clone(), open));
+    tasks::spawn(failed_logins::share(
         election.clone(),
         member.attempts.clone(),
     ));
-    server::announce(&config, &member.listeners, &begun.program, member.core()).await;
+    server::announce(&config, &member.listeners, &setup.program, member.core()).await;
     let writing = member.clone();
-    lifecycle::tell_systemd_ready(&begun.lifecycle, "serving", move || writing.beats());
-    let ready_ms = begun.started.elapsed().as_millis() as u64;
+    lifecycle::tell_systemd_ready(&setup.lifecycle, "serving", move || writing.beats());
+    let ready_ms = setup.started.elapsed().as_millis() as u64;
     tracing::info!(ready_ms, "ready");
 
-    let operating: Arc<dyn ClusterCommands> = member.operating.clone();
-    let machine = Machine::follow(&config.cluster, operating, &begun.lifecycle);
-    begun.lifecycle.soft_stop().cancelled().await;
-    lifecycle::patiently(member.leave(&election, &spread, joined.store)).await;
-    machine.let_go().await;
+    let cluster_commands: Arc<dyn ClusterCommands> = member.cluster_commands.clone();
+    let machine = Machine::follow(&config.cluster, cluster_commands, &setup.lifecycle);
+    setup.lifecycle.soft_stop().cancelled().await;
+    lifecycle::patiently(member.leave(&election, &rebalancer, joined.store)).await;
+    machine.complete_termination().await;
     Ok(())
 }
 
 /// Builds the parts of a member, before it has any slots or knows the keeper.
 async fn compose(
-    begun: Begun,
+    setup: Setup,
     joined: &eider_cluster::Joined,
 ) -> Result<(Arc<Member>, Arc<StreamParts>, Vec<listener::Bound>), Error> {
-    let config = begun.reloader.current();
-    let storage = server::database::open_for(&begun.reloader, joined.run).await?;
+    let config = setup.reloader.current();
+    let storage = server::database::open_for(&setup.reloader, joined.run).await?;
     local_ca::share(storage.as_ref(), &config, clock::now()).await?;
-    server::follow_hosts(&begun, &storage).await?;
-    let (tls, policy) = server::follow(&begun.reloader)?;
-    server::watch_certificates(&begun.reloader, &tls, &begun.lifecycle);
-    let records = certificates::share(&joined.store, &begun.reloader, &tls, &begun.lifecycle).await;
+    server::follow_hosts(&setup, &storage).await?;
+    let (tls, policy) = server::follow(&setup.reloader)?;
+    server::watch_certificates(&setup.reloader, &tls, &setup.lifecycle);
+    let records = certificates::share(&joined.store, &setup.reloader, &tls, &setup.lifecycle).await;
     let (bound, mut listeners) = listeners::bind(&config)?;
-    listeners.extend(listeners::start_relay(&begun, &*storage, &tls).await?);
-    listeners.extend(begun.probes.clone());
+    listeners.extend(listeners::start_relay(&setup, &*storage, &tls).await?);
+    listeners.extend(setup.probes.clone());
     let revocations = Arc::<Revocations>::default();
     let election = Arc::new(OnceCell::new());
-    let peers = duties::peers(&begun, joined.run, &election);
-    let files = open_files(&begun, &storage).await;
-    let (shown, ended, uploads) = ((&tls, &policy), revocations.clone(), files.as_ref());
-    let built = server::build(&begun, &storage, uploads, shown, ended, peers.clone());
+    let peers = duties::peers(&setup, joined.run, &election);
+    let files = open_files(&setup, &storage).await;
+    let (auth, revoked, uploads) = ((&tls, &policy), revocations.clone(), files.as_ref());
+    let built = server::build(&setup, &storage, uploads, auth, revoked, peers.clone());
     let core = built.await?;
-    listeners.extend(listeners::start_file_proxy(&begun, &core)?);
-    core.look_after().await;
+    listeners.extend(listeners::start_file_proxy(&setup, &core)?);
+    core.start_background_tasks().await;
     core.parts.router.pubsub().start();
     let mirrors = core.dispatcher.mirrors.clone();
-    let operating = operating(&begun, joined, (&election, &peers), mirrors);
+    let cluster_commands = cluster_commands(&setup, joined, (&election, &peers), mirrors);
     let invitations = core.extensions.invitations.clone();
     let sourced = core.extensions.sourced.clone();
     let core = Arc::new(Mutex::new(Some(core)));
     let local = core.clone();
     let registrations = Arc::new(Registrations {
-        config: begun.reloader.watch(),
+        config: setup.reloader.watch(),
         policy: policy.clone(),
         election: election.clone(),
         local: Arc::new(move || registration(&local)),
     });
     let keys = login_keys(storage.as_ref(), &config).await?;
-    let held = eider_cluster::Held::new(joined.store.lease());
-    let (shown, signup) = ((tls, policy), (registrations as _, invitations));
-    let mut streams = begun.streams(shown, storage.clone(), revocations, keys, signup, sourced);
+    let held = eider_cluster::LeaseCheck::new(joined.store.lease());
+    let (auth, signup) = ((tls, policy), (registrations as _, invitations));
+    let mut streams = setup.streams(auth, storage.clone(), revocations, keys, signup, sourced);
     streams.may_speak = Some(Arc::new(move || held.is_held()));
     let streams = Arc::new(streams);
-    begun.internal.open(&streams);
+    setup.internal.open(&streams);
     let member = Arc::new(Member {
         storage,
         files,
         election,
         peers,
-        clients: Handle::current(),
-        keeps: watch::Sender::default(),
+        main_runtime: Handle::current(),
+        is_keeper: watch::Sender::default(),
         redirects: Redirects::default(),
-        begins: tokio::sync::Mutex::default(),
+        takeover_lock: tokio::sync::Mutex::default(),
         core,
         tls: streams.tls.clone(),
         attempts: streams.attempts.clone(),
         records,
         listeners,
-        operating,
+        cluster_commands,
         store: joined.store.clone(),
-        cuts: Mutex::new(Instant::now()),
+        next_disconnect: Mutex::new(Instant::now()),
         bosh: OnceCell::new(),
-        begun,
+        setup,
     });
     Ok((member, streams, bound))
 }
 
-fn operating(
-    begun: &Begun,
+fn cluster_commands(
+    setup: &Setup,
     joined: &eider_cluster::Joined,
     (election, peers): (&Arc<OnceCell<Arc<KeeperElection>>>, &Peers),
     mirrors: Arc<Mirrors>,
 ) -> Arc<MemberCommands> {
-    let operating = Arc::new(MemberCommands {
+    let cluster_commands = Arc::new(MemberCommands {
         store: joined.store.clone(),
         election: election.clone(),
-        spread: OnceCell::new(),
+        rebalancer: OnceCell::new(),
         peers: peers.clone(),
         mirrors,
-        data_directory: begun.reloader.current().data_directory.clone(),
+        data_directory: setup.reloader.current().data_directory.clone(),
     });
-    operating.show(&begun.metrics);
-    operating
+    cluster_commands.show(&setup.metrics);
+    cluster_commands
 }
 
-async fn open_files(begun: &Begun, storage: &Arc<dyn Storage>) -> Option<Arc<Files>> {
-    let files = server::open_files(&begun.reloader.current(), storage, &begun.lifecycle).await;
+async fn open_files(setup: &Setup, storage: &Arc<dyn Storage>) -> Option<Arc<Files>> {
+    let files = server::open_files(&setup.reloader.current(), storage, &setup.lifecycle).await;
     match &files {
-        Some(files) => drop(tasks::spawn(need(files.trouble(), begun.lifecycle.clone()))),
+        Some(files) => drop(tasks::spawn(require_upload_store(
+            files.trouble(),
+            setup.lifecycle.clone(),
+        ))),
         None => tracing::info!(
             "uploads are disabled: [uploads] names neither a bucket nor a directory that all members share"
         ),
@@ -270,13 +274,13 @@ async fn open_files(begun: &Begun, storage: &Arc<dyn Storage>) -> Option<Arc<Fil
 }
 
 /// Exits if this run loses its lease or is fenced. It then owns nothing, and must not send anything more.
-fn end_with_the_lease(
+fn exit_on_lease_loss(
     runtime: &Runtime,
     member: &Arc<Member>,
     store: Store,
     mut fatal: FatalWatch,
 ) {
-    let stop = member.begun.lifecycle.soft_stop().clone();
+    let stop = member.setup.lifecycle.soft_stop().clone();
     let storage = member.storage.clone();
     runtime.spawn(async move {
         let lease = store.lease();
@@ -298,14 +302,14 @@ fn end_with_the_lease(
 
 /// Marks the member as not ready while it cannot read files that were uploaded through other members. A store that worked before
 /// and stops answering does not count: a bucket outage affects all members, and clients would find none that is ready.
-async fn need(mut trouble: watch::Receiver<Option<Trouble>>, lifecycle: Lifecycle) {
+async fn require_upload_store(mut trouble: watch::Receiver<Option<Trouble>>, lifecycle: Lifecycle) {
     let mut has_served = false;
     loop {
         let found = trouble.borrow_and_update().clone();
         has_served |= found.is_none();
-        let lacks = found.filter(|found| !(has_served && found.is_away));
+        let problem = found.filter(|found| !(has_served && found.is_away));
         lifecycle
-            .obstruct(lacks.map(|found| format!("uploaded files are not served: {}", found.why)));
+            .obstruct(problem.map(|found| format!("uploaded files are not served: {}", found.why)));
         if trouble.changed().await.is_err() {
             return;
         }
@@ -325,7 +329,9 @@ async fn login_keys(
 /// The handler for in-band registration, if this member is the keeper.
 fn registration(core: &Mutex<Option<Core>>) -> Option<Arc<dyn BeforeLogin>> {
     let core = core.lock();
-    let core = core.as_ref().filter(|core| core.hosts().is_some());
+    let core = core
+        .as_ref()
+        .filter(|core| core.stream_handlers().is_some());
     Some(core?.extensions.registration.clone())
 }
 
@@ -343,18 +349,18 @@ impl Member {
 
     /// Updates readiness until this member becomes the keeper, when `health::watch` takes over. Logins need the database and the
     /// keeper. While the keeper is unreachable, the listeners are closed so that clients try another member.
-    async fn show_readiness(
+    async fn update_readiness(
         self: Arc<Self>,
         election: Arc<KeeperElection>,
         open: watch::Sender<bool>,
     ) {
-        let lifecycle = &self.begun.lifecycle;
-        let mut keeps = self.keeps.subscribe();
+        let lifecycle = &self.setup.lifecycle;
+        let mut is_keeper = self.is_keeper.subscribe();
         let mut found = Instant::now();
         loop {
             tokio::select! {
                 () = tokio::time::sleep(READINESS_INTERVAL) => {}
-                _ = keeps.wait_for(|keeps| *keeps) => {
+                _ = is_keeper.wait_for(|is_keeper| *is_keeper) => {
                     open.send_replace(true);
                     lifecycle.set_readiness(Readiness::Ready);
                     return;
@@ -375,7 +381,7 @@ impl Member {
             let Some(pulse) = self.core().map(|core| core.parts.writer.pulse()) else {
                 return;
             };
-            let trouble = health::check(&*self.storage, &pulse, &self.begun.metrics).await;
+            let trouble = health::check(&*self.storage, &pulse, &self.setup.metrics).await;
             lifecycle.set_readiness(match trouble {
                 _ if !is_served => Readiness::Closed(KEEPER_UNREACHABLE.to_owned()),
                 None => Readiness::Ready,
@@ -385,29 +391,29 @@ impl Member {
     }
 
     /// Starts serving the control socket. Commands about accounts are forwarded to the keeper.
-    pub fn answer(&self) {
+    pub fn serve_commands(&self) {
         let Some(core) = self.core() else { return };
-        let home = AtHome {
-            config: self.begun.reloader.watch(),
-            members: self.operating.clone(),
+        let home = MemberForwarder {
+            config: self.setup.reloader.watch(),
+            members: self.cluster_commands.clone(),
             election: self.election.clone(),
             peers: self.peers.clone(),
-            keeps: core.hosts().is_some(),
+            is_keeper: core.stream_handlers().is_some(),
         };
-        self.begun.answer(
+        self.setup.serve_commands(
             &self.storage,
             &core,
             Some(Arc::new(home)),
             (&self.tls, &self.attempts, self.files.as_ref()),
             &self.listeners,
-            (core.hosts(), Some(self.operating.clone())),
+            (core.stream_handlers(), Some(self.cluster_commands.clone())),
         );
     }
 
     /// Shuts down gracefully. Slots move to other members if possible. The sessions of the remaining slots are saved before
     /// another member takes them.
-    async fn leave(&self, election: &KeeperElection, spread: &Rebalancer, store: Store) {
-        let (begun, config) = (&self.begun, self.begun.reloader.current());
+    async fn leave(&self, election: &KeeperElection, rebalancer: &Rebalancer, store: Store) {
+        let (setup, config) = (&self.setup, self.setup.reloader.current());
         let grace = Duration::from_secs(config.shutdown.grace_seconds.into());
         // If all members stop at once, the last ones have no majority, and every write would run into its timeout.
         let no_majority = CancellationToken::new();
@@ -419,38 +425,38 @@ impl Member {
         });
         let leaving = async {
             let announce = async {
-                spread.leave(grace / 2).await;
+                rebalancer.leave(grace / 2).await;
                 election.leave().await;
             };
             no_majority.run_until_cancelled(announce).await;
             // Wait for slots that are just being taken, because their sessions must be saved too.
-            self.begins.lock().await
+            self.takeover_lock.lock().await
         };
-        let begins = begun
+        let takeover_lock = setup
             .lifecycle
             .hard_stop()
             .run_until_cancelled(leaving)
             .await;
-        begun.commands.send_replace(Answers::Nothing);
+        setup.commands.send_replace(Answers::Nothing);
         let core = self.core.lock().take();
-        drop(begins);
+        drop(takeover_lock);
         if let Some(core) = core {
             let mut drain = pin!(server::drain(
                 &config,
-                &begun.lifecycle,
+                &setup.lifecycle,
                 core,
                 &*self.storage
             ));
             tokio::select! {
                 () = &mut drain => {}
-                () = self.abandon_peers(spread, &no_majority) => drain.await,
+                () = self.abandon_peers(rebalancer, &no_majority) => drain.await,
             }
         }
         let hand_over = async {
             election.give_away().await;
-            spread.end().await;
+            rebalancer.end().await;
             self.records.leave().await;
-            self.pass_vote(spread).await;
+            self.pass_vote(rebalancer).await;
             if let Err(error) = store
                 .drain(tokio::time::Instant::now() + LEADERSHIP_TIMEOUT)
                 .await
@@ -466,8 +472,8 @@ impl Member {
     }
 
     /// Passes this member's vote on. A cluster of two has one voter, and without that vote the other member would lose its lease.
-    async fn pass_vote(&self, spread: &Rebalancer) {
-        let mut candidates = spread.staying();
+    async fn pass_vote(&self, rebalancer: &Rebalancer) {
+        let mut candidates = rebalancer.staying();
         candidates.retain(|member| {
             let part = record::of(&self.store, *member).and_then(|about| about.part);
             part.is_some_and(|part| part.takes_vote)
@@ -481,44 +487,45 @@ impl Member {
     }
 
     /// Once no member is left to take over, sessions stop waiting for answers from other homes.
-    async fn abandon_peers(&self, spread: &Rebalancer, no_majority: &CancellationToken) {
+    async fn abandon_peers(&self, rebalancer: &Rebalancer, no_majority: &CancellationToken) {
         loop {
             tokio::time::sleep(PEER_ANSWER_TIMEOUT).await;
-            if no_majority.is_cancelled() || spread.staying().is_empty() {
+            if no_majority.is_cancelled() || rebalancer.staying().is_empty() {
                 return self.peers.abandon();
             }
         }
     }
 
     /// Serves a wire that another member has opened for anything other than a client's stream.
-    pub async fn serve_wire(&self, kind: u8, payload: Bytes, asker: WireEnd) {
+    pub async fn serve_wire(&self, kind: u8, payload: Bytes, requester: WireEnd) {
         match kind {
             REGISTRATION => {
                 if let Some(registration) = registration(&self.core) {
-                    requests::register(&*registration, &payload, asker).await;
+                    requests::register(&*registration, &payload, requester).await;
                 }
             }
             COMMAND => {
-                let commands = self.begun.commands.subscribe();
-                socket::connection(asker, Caller::MEMBER, commands, &self.begun.lifecycle).await;
+                let commands = self.setup.commands.subscribe();
+                socket::connection(requester, Caller::MEMBER, commands, &self.setup.lifecycle)
+                    .await;
             }
             FAILED_LOGINS => {
-                let config = self.begun.reloader.watch();
-                failed_logins::learn(&self.attempts, &config, asker).await;
+                let config = self.setup.reloader.watch();
+                failed_logins::learn(&self.attempts, &config, requester).await;
             }
             BOSH => {
                 if let Some(bosh) = self.bosh.get() {
-                    requests::bosh(bosh, &payload, asker).await;
+                    requests::bosh(bosh, &payload, requester).await;
                 }
             }
             SERVER | SERVER_HANDED | COMPONENT => {
-                _ = self.meet_relayed(kind, &payload, asker).await
+                _ = self.accept_relayed(kind, &payload, requester).await
             }
-            FORWARDED_CHANNEL => _ = self.forward(payload, asker).await,
+            FORWARDED_CHANNEL => _ = self.forward(payload, requester).await,
             PEER_CHANNEL => {
                 if let Some(run) = payload.first_chunk() {
                     self.peers
-                        .read(u64::from_be_bytes(*run), Box::new(asker))
+                        .read(u64::from_be_bytes(*run), Box::new(requester))
                         .await;
                 }
             }

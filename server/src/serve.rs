@@ -14,10 +14,10 @@ use crate::server;
 /// The name that `logging.modules` uses. Filters match by prefix, so `eider::serve` would also select `eider::server`.
 const LOG_TARGET: &str = "eider::cli::serve";
 
-/// Serves with the configuration.
+/// Loads the configuration and runs the server.
 ///
 /// # Errors
-/// Why it cannot start or had to stop.
+/// If the server cannot start, or has to stop because of an error.
 pub fn run(global: &Global) -> Result<(), Failure> {
     // After an upgrade has replaced the file, the system no longer reports its path.
     let binary = std::env::current_exe();

@@ -53,10 +53,10 @@ pub(crate) use self::certificates::{follow, watch_certificates};
 use self::core::{Core, Ground};
 pub use self::error::Error;
 use crate::member;
-use crate::member::server_streams::Hosts;
+use crate::member::server_streams::StreamHandlers;
 
 /// Locks the data directory for this process.
-fn take(path: &std::path::Path) -> Result<DataDirectory, Error> {
+fn lock_directory(path: &std::path::Path) -> Result<DataDirectory, Error> {
     DataDirectory::take(path).map_err(|e| match e.kind() {
         std::io::ErrorKind::WouldBlock => Error::InUse(path.display().to_string()),
         _ => Error::system(path.display().to_string())(e),
@@ -99,7 +99,7 @@ pub struct Start {
 }
 
 /// The state that single servers and cluster members both set up before they open the database.
-pub(crate) struct Begun {
+pub(crate) struct Setup {
     pub(crate) reloader: Arc<Reloader>,
     pub(crate) lifecycle: Lifecycle,
     pub(crate) metrics: Arc<Metrics>,
@@ -125,21 +125,21 @@ pub(crate) struct Begun {
 /// If the server cannot start, or another server takes over its database.
 pub async fn run(start: Start) -> Result<(), Error> {
     let is_member = start.config.cluster.is_on();
-    let begun = begin(start).await?;
+    let setup = begin(start).await?;
     if is_member {
-        Box::pin(member::run(begun)).await
+        Box::pin(member::run(setup)).await
     } else {
-        Box::pin(run_standalone(begun)).await
+        Box::pin(run_standalone(setup)).await
     }
 }
 
-async fn begin(start: Start) -> Result<Begun, Error> {
+async fn begin(start: Start) -> Result<Setup, Error> {
     let started = Instant::now();
     let (config, log) = (start.config, start.log);
     let lifecycle = Lifecycle::new();
     let reloader = Arc::new(Reloader::new(start.sources, config.clone(), log.clone()));
     watch_signals(&lifecycle, &reloader)?;
-    let directory = take(&config.data_directory)?;
+    let directory = lock_directory(&config.data_directory)?;
     let metrics = Arc::new(Metrics::new());
     let (commands, waiting) = watch::channel(Answers::Nothing);
     tasks::spawn(alerts::run(
@@ -151,7 +151,7 @@ async fn begin(start: Start) -> Result<Begun, Error> {
     // Open these before the database, so that probes can report that the server is starting.
     let internal = Internal::new(reloader.watch(), commands.subscribe(), lifecycle.clone());
     let probes = probes::serve(&config, &internal, &metrics, &lifecycle).await?;
-    Ok(Begun {
+    Ok(Setup {
         reloader,
         lifecycle,
         metrics,
@@ -170,30 +170,30 @@ async fn begin(start: Start) -> Result<Begun, Error> {
 }
 
 /// Runs a server that is not part of a cluster.
-async fn run_standalone(begun: Begun) -> Result<(), Error> {
-    let (lifecycle, reloader) = (&begun.lifecycle, &begun.reloader);
+async fn run_standalone(setup: Setup) -> Result<(), Error> {
+    let (lifecycle, reloader) = (&setup.lifecycle, &setup.reloader);
     let Some(storage) = database::open(reloader, lifecycle).await? else {
         return Ok(());
     };
-    follow_hosts(&begun, &storage).await?;
+    follow_hosts(&setup, &storage).await?;
     let (tls, policy) = follow(reloader)?;
     watch_certificates(reloader, &tls, lifecycle);
     let config = reloader.current();
     let seal = own_seal(&config.data_directory)?;
     let vault = Vault::new(Arc::new(Rows::new(storage.clone())), seal);
-    certificates::show(&vault, reloader, &tls).await;
+    certificates::serve_stored(&vault, reloader, &tls).await;
     // Bind before saved sessions are removed from the database: they would be lost if a port in use aborted the start.
     let (bound, mut listeners) = listeners::bind(&config)?;
-    listeners.extend(listeners::start_relay(&begun, &*storage, &tls).await?);
+    listeners.extend(listeners::start_relay(&setup, &*storage, &tls).await?);
     let files = open_files(&config, &storage, lifecycle).await;
-    let (shown, ended, peers) = ((&tls, &policy), Arc::default(), Peers::default());
-    let core = build(&begun, &storage, files.as_ref(), shown, ended, peers).await?;
-    listeners.extend(listeners::start_file_proxy(&begun, &core)?);
+    let (auth, revoked, peers) = ((&tls, &policy), Arc::default(), Peers::default());
+    let core = build(&setup, &storage, files.as_ref(), auth, revoked, peers).await?;
+    listeners.extend(listeners::start_file_proxy(&setup, &core)?);
     let hosts = core.open_outbound().await?;
     restore_sessions(&core, lifecycle).await?;
     let keys = stream::LoginKeys::in_directory(&config.data_directory, &SystemRandom::new())
         .map_err(Error::system(config.data_directory.display().to_string()))?;
-    let streams = Arc::new(begun.streams(
+    let streams = Arc::new(setup.streams(
         (tls, policy),
         storage.clone(),
         core.parts.sessions.revocations.clone(),
@@ -204,52 +204,52 @@ async fn run_standalone(begun: Begun) -> Result<(), Error> {
         ),
         core.extensions.sourced.clone(),
     ));
-    begun.internal.open(&streams);
+    setup.internal.open(&streams);
     let parts = core.parts.clone();
     let serve = move |authenticated| bind::serve(parts.clone(), authenticated);
     let always_open = watch::Sender::new(true);
     let bosh = listeners::bosh(&streams, lifecycle, serve.clone(), None);
-    let router = begun.pages(&streams, core.extensions.clone(), files.as_ref(), bosh);
+    let router = setup.pages(&streams, core.extensions.clone(), files.as_ref(), bosh);
     let open = always_open.subscribe();
-    let meet = hosts.clone().meet();
-    listeners::accept(bound, &open, &streams, lifecycle, router, (serve, meet));
-    listeners.extend(begun.probes.clone());
+    let handlers = (serve, hosts.clone().accept_stream());
+    listeners::accept(bound, &open, &streams, lifecycle, router, handlers);
+    listeners.extend(setup.probes.clone());
     let seen = (&streams.tls, &streams.attempts, files.as_ref());
     let others = Some(hosts);
-    begun.answer(&storage, &core, None, seen, &listeners, (others, None));
+    setup.serve_commands(&storage, &core, None, seen, &listeners, (others, None));
     start_maintenance(reloader, &core, files.as_ref(), lifecycle);
     certificates::order(vault, reloader, lifecycle, None);
 
     lifecycle.set_readiness(Readiness::Ready);
-    announce(&config, &listeners, &begun.program, Some(core.clone())).await;
+    announce(&config, &listeners, &setup.program, Some(core.clone())).await;
     let writer = core.parts.writer.pulse();
     let beats = move || writer.beats(tokio::time::Instant::now());
     lifecycle::tell_systemd_ready(lifecycle, "serving", beats);
     tracing::info!(
-        ready_ms = begun.started.elapsed().as_millis() as u64,
+        ready_ms = setup.started.elapsed().as_millis() as u64,
         "ready"
     );
 
     let stopped = until_stopped(&*storage, lifecycle).await;
     // Drop the command handler, so that only commands in progress keep the core alive.
-    begun.commands.send_replace(Answers::Nothing);
+    setup.commands.send_replace(Answers::Nothing);
     lifecycle::patiently(drain(&reloader.current(), lifecycle, core, &*storage)).await;
     stopped
 }
 
-/// Loads the hosts that were added by command, and keeps them up to date. Certificates and access rules depend on them.
-/// Does the same for the mechanisms that each host withholds, and for the list of erased accounts.
-pub(crate) async fn follow_hosts(begun: &Begun, storage: &Arc<dyn Storage>) -> Result<(), Error> {
-    eider_admin::hosts::load(&**storage, &begun.reloader).await?;
-    let polling = eider_admin::hosts::poll(storage.clone(), begun.reloader.clone());
-    let stop = begun.lifecycle.soft_stop().clone();
+/// Loads the hosts that were added by command, and keeps them up to date. Certificates and access rules depend on them. Does the
+/// same for the SASL mechanisms that each host does not offer, and for the list of erased accounts.
+pub(crate) async fn follow_hosts(setup: &Setup, storage: &Arc<dyn Storage>) -> Result<(), Error> {
+    eider_admin::hosts::load(&**storage, &setup.reloader).await?;
+    let polling = eider_admin::hosts::poll(storage.clone(), setup.reloader.clone());
+    let stop = setup.lifecycle.soft_stop().clone();
     tasks::spawn(stop.clone().run_until_cancelled_owned(polling));
-    let config = begun.reloader.current();
+    let config = setup.reloader.current();
     lifecycle::patiently(erasure::disable_returned(&**storage, &config)).await;
     let copying = erasure::keep_copy(storage.clone(), config.data_directory.clone());
     tasks::spawn(stop.clone().run_until_cancelled_owned(copying));
-    let withheld = begun.withheld.clone();
-    let polling = withheld.follow(storage.clone(), begun.reloader.watch());
+    let withheld = setup.withheld.clone();
+    let polling = withheld.follow(storage.clone(), setup.reloader.watch());
     tasks::spawn(stop.run_until_cancelled_owned(polling.await?));
     Ok(())
 }
@@ -267,43 +267,43 @@ async fn until_stopped(storage: &dyn Storage, lifecycle: &Lifecycle) -> Result<(
 
 /// Builds the core and registers its metrics. Saved sessions are not restored yet.
 pub(crate) async fn build(
-    begun: &Begun,
+    setup: &Setup,
     storage: &Arc<dyn Storage>,
     files: Option<&Arc<Files>>,
     (tls, policy): (&Arc<TlsContext>, &Arc<Policy>),
     revocations: Arc<Revocations>,
     peers: Peers,
 ) -> Result<Core, Error> {
-    components::load_added(&**storage, &begun.reloader).await?;
+    components::load_added(&**storage, &setup.reloader).await?;
     let ground = Ground {
-        config: begun.reloader.watch(),
-        reloader: Some(begun.reloader.clone()),
-        answers: begun.commands.subscribe(),
+        config: setup.reloader.watch(),
+        reloader: Some(setup.reloader.clone()),
+        answers: setup.commands.subscribe(),
         storage: storage.clone(),
         files: files.cloned(),
-        calls: begun.calls.clone(),
-        metrics: begun.metrics.clone(),
-        tracer: begun.tracer.clone(),
+        calls: setup.calls.clone(),
+        metrics: setup.metrics.clone(),
+        tracer: setup.tracer.clone(),
         tls: tls.clone(),
         policy: policy.clone(),
         revocations,
         peers,
     };
     let core = Core::build(ground).await?;
-    measuring::start(begun, &core, tls);
+    measuring::start(setup, &core, tls);
     Ok(core)
 }
 
-impl Begun {
+impl Setup {
     /// Starts serving all commands on the control socket. In a cluster, `home` forwards commands to the responsible member.
-    pub(crate) fn answer(
+    pub(crate) fn serve_commands(
         &self,
         storage: &Arc<dyn Storage>,
         core: &Core,
         home: Option<Arc<dyn CommandForwarder>>,
         (tls, attempts, files): (&Arc<TlsContext>, &Arc<Attempts>, Option<&Arc<Files>>),
         listeners: &[String],
-        (hosts, cluster): (Option<Hosts>, Option<Arc<dyn ClusterCommands>>),
+        (hosts, cluster): (Option<StreamHandlers>, Option<Arc<dyn ClusterCommands>>),
     ) {
         let (federation, components) = match hosts {
             Some(hosts) => (Some(hosts.servers), Some(hosts.components)),
@@ -363,11 +363,11 @@ pub(crate) fn start_maintenance(
         core.parts.metrics.clone(),
         lifecycle.clone(),
     ));
-    let (rows, changes) = (storage.clone(), core.extensions.changes.clone());
-    let (of_reload, stop) = (reloader.clone(), lifecycle.soft_stop().clone());
+    let (database, changes) = (storage.clone(), core.extensions.changes.clone());
+    let (own_reloader, stop) = (reloader.clone(), lifecycle.soft_stop().clone());
     tasks::spawn(async move {
         tokio::select! {
-            () = first_account::make(&*rows, &changes, &of_reload) => {}
+            () = first_account::make(&*database, &changes, &own_reloader) => {}
             () = stop.cancelled() => {}
         }
     });

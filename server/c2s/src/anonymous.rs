@@ -1,4 +1,4 @@
-//! Holds anonymous sessions while their slot moves to another home.
+//! Holds anonymous sessions while their slot (a group of accounts) moves from one cluster member, its home, to another.
 //!
 //! They have no account, so they cannot be saved in the database, and the next home is not known yet. Every member therefore
 //! keeps them in memory for a while.
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 const RETENTION: Duration = Duration::from_secs(90);
 
 /// The anonymous sessions from a slot's latest move.
-struct Parted {
+struct MovedSessions {
     run: Run,
     epoch: u64,
     until: Instant,
@@ -24,19 +24,19 @@ struct Parted {
 
 /// The anonymous sessions that are waiting for the next home of their slot.
 #[derive(Default)]
-pub struct Anonymous(Mutex<HashMap<Slot, Parted>>);
+pub struct Anonymous(Mutex<HashMap<Slot, MovedSessions>>);
 
 impl Anonymous {
-    /// Keeps a session whose slot `run` is handing over.
+    /// Keeps a session whose slot is being handed over by `run`, the process of its old home.
     pub fn keep(&self, run: Run, session: Moving) {
         let (mut all, now) = (self.0.lock(), Instant::now());
         let (slot, epoch) = (session.slot, session.epoch);
         if all.get(&slot).is_none_or(|known| known.epoch < epoch) {
-            all.retain(|_, parted| now < parted.until);
+            all.retain(|_, moved| now < moved.until);
             let (until, sessions) = (now + RETENTION, Vec::new());
             all.insert(
                 slot,
-                Parted {
+                MovedSessions {
                     run,
                     epoch,
                     until,
@@ -44,16 +44,16 @@ impl Anonymous {
                 },
             );
         }
-        if let Some(parted) = all.get_mut(&slot).filter(|known| known.epoch == epoch) {
-            parted.sessions.push(session);
+        if let Some(moved) = all.get_mut(&slot).filter(|known| known.epoch == epoch) {
+            moved.sessions.push(session);
         }
     }
 
-    /// Removes and returns the sessions whose slots have moved here from the run that sent them.
-    pub fn take(&self, has_come: impl Fn(Slot, Run) -> bool) -> Vec<Moving> {
+    /// Removes and returns the sessions for which `has_moved_here` is true, given their slot and the process that sent them.
+    pub fn take(&self, has_moved_here: impl Fn(Slot, Run) -> bool) -> Vec<Moving> {
         let (mut all, now) = (self.0.lock(), Instant::now());
-        let taken = all.extract_if(|slot, parted| has_come(*slot, parted.run));
-        let lately = taken.filter(|(_, parted)| now < parted.until);
-        lately.flat_map(|(_, parted)| parted.sessions).collect()
+        let taken = all.extract_if(|slot, moved| has_moved_here(*slot, moved.run));
+        let unexpired = taken.filter(|(_, moved)| now < moved.until);
+        unexpired.flat_map(|(_, moved)| moved.sessions).collect()
     }
 }

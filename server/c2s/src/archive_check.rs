@@ -1,5 +1,6 @@
-//! After a failover, compares the queue of a device with push notifications with the end of its account's archive. The failed
-//! home may have committed a message without sending it, or its carbon copy, to the session's mirror.
+//! Checks whether a session restored after a failover has missed messages, by comparing its queue with the newest messages in the
+//! account's archive. The failed cluster member may have committed a message without sending it, or its carbon copy, to the
+//! session's mirror (its backup on another member). Only devices with push notifications are checked.
 
 use std::sync::Arc;
 
@@ -26,7 +27,7 @@ const NEWEST: PageRequest = PageRequest {
     count_max: 0,
 };
 
-/// A failover restores thousands of sessions, whose checks must leave the database to other work.
+/// Limits concurrent checks. A failover restores thousands of sessions, and their checks must not overload the database.
 static RUNNING: Semaphore = Semaphore::const_new(2);
 
 /// A check in progress.
@@ -62,6 +63,7 @@ impl ArchiveCheck {
     }
 }
 
+/// Whether every recent message for this session is either in its `queue` or can still be delivered from storage.
 async fn is_complete(
     parts: &SessionParts,
     handle: &SessionHandle,
@@ -100,7 +102,8 @@ fn is_for(handle: &SessionHandle, row: &ArchivedRow) -> bool {
     is_addressed || (handle.carbons() && copies.received)
 }
 
-/// Keeps a debt for this session, even if another one reads it first. Returns false if that has already happened.
+/// Reserves the undelivered message at `position` for this session, so that it gets the message even if another session reads it
+/// first. Returns false if another client has already acknowledged it.
 fn reserve(parts: &SessionParts, handle: &SessionHandle, position: i64) -> bool {
     parts.sessions.with(handle.bare.as_str(), |entry| {
         let Some(entry) = entry.filter(|entry| !entry.ledger.is_paid(position)) else {

@@ -124,7 +124,7 @@ async fn end(binding: Binding, error: Option<StreamError>) {
     let Some(mut wire) = binding.wire else { return };
     wire.end(error.as_ref());
     let Some(error) = error else {
-        return close_in_turn(wire).await;
+        return close_after_client(wire).await;
     };
     binding.parts.metrics.stream_error(&error);
     close_and_drain(wire).await;
@@ -153,7 +153,7 @@ pub(crate) async fn close_and_drain(mut wire: Wire) {
 
 /// Like `flush_and_close`, for a client that closed its stream first and should therefore close the connection (RFC 6120 §4.4).
 /// Some clients miss the server's closing tag if the connection closes right after it.
-pub(crate) async fn close_in_turn(mut wire: Wire) {
+pub(crate) async fn close_after_client(mut wire: Wire) {
     let closing = async {
         std::future::poll_fn(|cx| wire.poll_write(cx)).await?;
         drain(&mut wire).await;
@@ -165,17 +165,17 @@ pub(crate) async fn close_in_turn(mut wire: Wire) {
 
 /// Discards input until the client disconnects, up to `CLOSE_BYTES`.
 async fn drain(wire: &mut Wire) {
-    let mut forgotten = 0;
-    while forgotten < CLOSE_BYTES {
+    let mut discarded = 0;
+    while discarded < CLOSE_BYTES {
         match std::future::poll_fn(|cx| wire.poll_read(cx)).await {
-            Read::Some(bytes) => forgotten += bytes,
+            Read::Some(bytes) => discarded += bytes,
             Read::End | Read::Broken(_) => break,
         }
         wire.forget();
     }
 }
 
-/// Creates the wire for an authenticated stream. Its framer already has the limits after login.
+/// Wraps an authenticated stream in a `Wire`, the session's buffered connection. The limits after login already apply.
 pub fn wire(authenticated: Authenticated) -> Wire {
     let Authenticated {
         transport,
@@ -202,7 +202,8 @@ pub(crate) async fn superseded(mut wire: Wire) {
     flush_and_close(wire).await;
 }
 
-/// Handles a stream whose session ended before the stream could resume it. A client that asked for that can bind a resource.
+/// Handles a stream whose session ended before the stream could resume it. A client that sent `<resume/>` can bind a new resource
+/// instead. A stream that was moved here from another cluster member is closed.
 pub(crate) async fn resume_failed((mut wire, resume): (Wire, Resume)) {
     match resume {
         Resume::Asked { failed, .. } => drop(failed.send(wire)),
@@ -218,8 +219,10 @@ pub(crate) fn failed(condition: StanzaCondition) -> Element {
     Element::new("failed", ns::SM).with_child(Element::new(condition.as_str(), ns::STANZA_ERRORS))
 }
 
+/// How the negotiation ended.
 enum Outcome {
     Bound(Arc<SessionHandle>),
+    /// The stream was passed to the existing session that it resumes.
     HandedOver,
     /// The server is shutting down. The connection closes silently, because the client may have a session to resume, and would
     /// discard it after an error or a closing tag.
@@ -227,15 +230,19 @@ enum Outcome {
     Ended(Option<StreamError>),
 }
 
+/// An authenticated stream that has no session yet.
 struct Binding {
     parts: Arc<SessionParts>,
     identity: Identity,
+    /// The credentials of the login, for checking whether they were revoked since.
     grounds: LoginBasis,
     stored: Acknowledged,
     account: Option<eider_storage::AccountId>,
     tls: (ProtocolVersion, &'static str),
+    /// The session that the client failed to resume, and its predecessors. The client may resend their messages.
     failed: Lineage,
     wire: Option<Wire>,
+    /// Set if the stream is following its session from another cluster member.
     goes_on: Option<Box<GoesOn>>,
     /// The requests of a SASL2 login, until `<success/>` is sent.
     inline: Option<Box<Inline>>,
@@ -292,11 +299,11 @@ impl Binding {
     }
 
     async fn negotiate(&mut self) -> Outcome {
-        if let Some(how) = self.goes_on.take() {
-            let id = how.session.clone();
+        if let Some(transfer) = self.goes_on.take() {
+            let id = transfer.session.clone();
             // If the session has not arrived here, disconnect silently. The client reacts as to a network failure.
             return self
-                .hand_over(&id, Resume::Carried(*how))
+                .hand_over(&id, Resume::Carried(*transfer))
                 .unwrap_or(Outcome::Unfinished);
         }
         if let Some(outcome) = self.answer_inline().await {
@@ -404,11 +411,11 @@ impl Binding {
     }
 
     async fn bind(&mut self, bind: &Element) -> Result<Arc<SessionHandle>, StanzaError> {
-        let wished = bind
+        let requested = bind
             .child_text("resource", ns::BIND)
             .filter(|resource| !resource.is_empty());
         let account = self.identity.account.clone();
-        let mut full = match &wished {
+        let mut full = match &requested {
             Some(resource) => prepare_resource(resource)
                 .and_then(|resource| account.with_resource(&resource))
                 .map_err(|_| {
@@ -449,7 +456,7 @@ impl Binding {
             limit,
         ));
         let max = config.limits.sessions_per_account as usize;
-        find_place(&self.parts.sessions, &handle, &self.stored, max).await?;
+        insert_session(&self.parts.sessions, &handle, &self.stored, max).await?;
         if let Some(account) = self.account {
             let failed = std::mem::take(&mut self.failed);
             let time = eider_base::clock::timestamp();
@@ -530,7 +537,7 @@ impl Binding {
 }
 
 /// Adds a session to its account, which may have `max` sessions. A session that is in the way is told to end, and awaited.
-async fn find_place(
+async fn insert_session(
     sessions: &Sessions,
     handle: &Arc<SessionHandle>,
     stored: &Acknowledged,
@@ -538,22 +545,22 @@ async fn find_place(
 ) -> Result<(), StanzaError> {
     let deadline = Instant::now() + REPLACE_TIMEOUT;
     while Instant::now() < deadline {
-        let (holder, order) = match sessions.insert(handle, stored.clone(), max) {
+        let (holder, command) = match sessions.insert(handle, stored.clone(), max) {
             Ok(()) => return Ok(()),
             Err(NoPlace::Taken(holder)) => (holder, Control::Replaced),
-            Err(NoPlace::Full(Some(away))) => (away, Control::GiveWay),
+            Err(NoPlace::Full(Some(disconnected))) => (disconnected, Control::GiveWay),
             Err(NoPlace::Full(None)) => {
                 return Err(StanzaError::over("sessions_per_account").kind(ErrorType::Wait));
             }
         };
-        let _ = holder.mailbox.control(order);
+        let _ = holder.mailbox.control(command);
         // A session whose client has just reconnected does not give way, but another one might.
         let _ = tokio::time::timeout(REPLACE_POLL_INTERVAL, holder.ended().cancelled()).await;
     }
     Err(StanzaError::new(StanzaCondition::Conflict))
 }
 
-/// Converts a stored watermark to the ledger's form.
+/// Converts the stored record of which messages an account has acknowledged to its in-memory form.
 pub fn acknowledged(watermark: &eider_storage::Watermark) -> Acknowledged {
     let ranges = watermark.acked_above.iter();
     Acknowledged {

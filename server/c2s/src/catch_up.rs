@@ -1,4 +1,5 @@
-//! XEP-0160: reads the messages that are owed to an account from storage, page by page, for a session that is catching up.
+//! XEP-0160: reads offline messages from storage, page by page. A stored message is *owed* to an account (a *debt*) until one of
+//! its clients acknowledges it. A session *catches up* by reading all owed messages.
 
 use std::sync::Arc;
 
@@ -29,9 +30,9 @@ pub struct Owed {
 pub struct OwedPage {
     /// The messages, except those that cannot be parsed.
     pub messages: Vec<Owed>,
-    /// Everything owed up to here was read.
+    /// The archive position up to which all owed messages have been read.
     pub up_to: i64,
-    /// Nothing more is owed.
+    /// Whether there are no more owed messages.
     pub ends: bool,
 }
 
@@ -41,7 +42,7 @@ pub type Page = Result<OwedPage, eider_storage::Error>;
 /// A session's progress in reading its owed messages.
 #[derive(Default)]
 pub struct CatchUp {
-    /// Everything up to here was read.
+    /// The archive position up to which the session has read.
     pub cursor: i64,
     /// The value of [`eider_core::sessions::ledger::Ledger::drops`] when the catch-up started.
     pub drops: u64,
@@ -49,9 +50,9 @@ pub struct CatchUp {
     pub reading: Option<BoxFuture<'static, Page>>,
     /// A page that waits until the mailbox has been emptied.
     pub page: Option<Page>,
-    /// Whether another session has released debts meanwhile, which may precede the cursor.
+    /// Whether to start over at the end, because another session gave up messages that may precede the cursor.
     pub again: bool,
-    /// Whether the session's active list has left messages in storage. Reading again would not reduce their number.
+    /// Whether the session's active privacy list denied messages. They stay in storage, so reading again would not help.
     pub has_denied: bool,
     /// Until when a Bind 2 client has time to fetch the messages from the archive itself.
     pub fetch_until: Option<tokio::time::Instant>,
@@ -65,7 +66,7 @@ pub struct OwedMessages {
 }
 
 impl OwedMessages {
-    /// Reads from `storage`; `delivery` gives the stanza-ids, `cache` counts what is owed.
+    /// `delivery` adds the stanza-ids, and `cache` holds each account's count of owed messages.
     pub fn new(
         storage: Arc<dyn Storage>,
         delivery: Arc<LocalDelivery>,
@@ -78,10 +79,10 @@ impl OwedMessages {
         }
     }
 
-    /// The account has left, and everything it was owed is paid.
+    /// Records in the cache that the account's last session has ended with no messages owed.
     pub fn settled(&self, bare: &str) {
-        if let Some(Some(cache)) = self.cache.cached(bare) {
-            cache.owed.settle(tokio::time::Instant::now());
+        if let Some(Some(cached)) = self.cache.cached(bare) {
+            cached.owed.settle(tokio::time::Instant::now());
         }
     }
 
@@ -106,8 +107,8 @@ impl OwedMessages {
         bare: String,
         cursor: i64,
     ) -> BoxFuture<'static, Page> {
-        if let Some(Some(cache)) = self.cache.cached(&bare) {
-            cache.owed.forget();
+        if let Some(Some(cached)) = self.cache.cached(&bare) {
+            cached.owed.forget();
         }
         let this = self.clone();
         Box::pin(async move {

@@ -15,7 +15,7 @@ const HELD_MAX_BYTES: usize = 64 * 1024;
 
 /// What to do with a stanza for an inactive client.
 #[derive(Debug, PartialEq, Eq)]
-enum Weight {
+enum Urgency {
     /// Written at once, after everything held back.
     Important,
     /// Held back; the latest per sender is enough.
@@ -23,7 +23,7 @@ enum Weight {
     /// Held back, and never replaced by a later stanza.
     Deferrable,
     /// Dropped: it has no meaning later.
-    Fleeting,
+    Discardable,
 }
 
 /// State of one session. Lost with its stream (XEP-0352 §5).
@@ -37,7 +37,7 @@ pub struct ClientState {
 #[derive(Debug, Default)]
 struct Held {
     /// Oldest first.
-    stanzas: Vec<(Weight, Delivery)>,
+    stanzas: Vec<(Urgency, Delivery)>,
     bytes: usize,
 }
 
@@ -88,10 +88,10 @@ impl ClientState {
         if !self.inactive {
             return vec![delivery];
         }
-        match weight(&delivery.stanza) {
-            Weight::Fleeting if delivery.debt.is_none() => Vec::new(),
-            weight @ (Weight::Presence | Weight::Deferrable) if self.can_hold(&delivery) => {
-                self.hold(weight, delivery);
+        match urgency(&delivery.stanza) {
+            Urgency::Discardable if delivery.debt.is_none() => Vec::new(),
+            urgency @ (Urgency::Presence | Urgency::Deferrable) if self.can_hold(&delivery) => {
+                self.hold(urgency, delivery);
                 Vec::new()
             }
             _ => {
@@ -111,75 +111,75 @@ impl ClientState {
             && self.held_bytes() + delivery.cost_bytes() <= HELD_MAX_BYTES
     }
 
-    fn hold(&mut self, weight: Weight, delivery: Delivery) {
+    fn hold(&mut self, urgency: Urgency, delivery: Delivery) {
         let held = self.held.get_or_insert_default();
-        let is_replaced = |old: &(Weight, Delivery)| {
-            old.0 == Weight::Presence && old.1.stanza.from() == delivery.stanza.from()
+        let is_replaced = |old: &(Urgency, Delivery)| {
+            old.0 == Urgency::Presence && old.1.stanza.from() == delivery.stanza.from()
         };
-        if weight == Weight::Presence
+        if urgency == Urgency::Presence
             && let Some(index) = held.stanzas.iter().position(is_replaced)
         {
             let (_, replaced) = held.stanzas.remove(index);
             held.bytes -= replaced.cost_bytes();
         }
         held.bytes += delivery.cost_bytes();
-        held.stanzas.push((weight, delivery));
+        held.stanzas.push((urgency, delivery));
     }
 }
 
-fn weight(stanza: &Stanza) -> Weight {
+fn urgency(stanza: &Stanza) -> Urgency {
     if stanza.is_error() || visible(stanza).is_some() || is_retraction(stanza) {
-        return Weight::Important;
+        return Urgency::Important;
     }
     match (stanza.kind(), stanza.from()) {
-        (Kind::Presence, Some(_)) => presence_weight(stanza),
-        (Kind::Message, Some(from)) => message_weight(stanza, from),
-        _ => Weight::Important,
+        (Kind::Presence, Some(_)) => presence_urgency(stanza),
+        (Kind::Message, Some(from)) => message_urgency(stanza, from),
+        _ => Urgency::Important,
     }
 }
 
-fn presence_weight(presence: &Stanza) -> Weight {
+fn presence_urgency(presence: &Stanza) -> Urgency {
     if !matches!(
         presence.presence_type(),
         Ok(PresenceType::Available | PresenceType::Unavailable)
     ) {
-        return Weight::Important;
+        return Urgency::Important;
     }
     let Some(x) = presence.child("x", ns::MUC_USER) else {
-        return Weight::Presence;
+        return Urgency::Presence;
     };
     let concerns_user =
         |child: &Element| child.attr("code") == Some("110") || child.name() == "destroy";
     if x.children().any(concerns_user) {
-        Weight::Important
+        Urgency::Important
     } else if x.has("status", ns::MUC_USER) {
         // For example a kick or a new nickname, which the occupant's next presence does not show.
-        Weight::Deferrable
+        Urgency::Deferrable
     } else {
-        Weight::Presence
+        Urgency::Presence
     }
 }
 
-fn message_weight(message: &Stanza, from: &Jid) -> Weight {
+fn message_urgency(message: &Stanza, from: &Jid) -> Urgency {
     if only_chat_state(message) {
-        return Weight::Fleeting;
+        return Urgency::Discardable;
     }
     // The user's own read markers and PEP events remove notifications, so they must not wait.
     if message.to().map(Jid::bare_str) == Some(from.bare_str()) {
         let copied = received_carbon(message);
-        return copied.map_or(Weight::Important, |copied| weight(&copied));
+        return copied.map_or(Urgency::Important, |copied| urgency(&copied));
     }
     let can_wait = message.children().any(|child| match child.ns.as_ref() {
         ns::MARKERS => child.name != "markable",
         ns::RECEIPTS => child.name == "received",
-        // PEP. The events of a pubsub service can be what the app is for.
+        // Only PEP events can wait. Events from a pubsub service may be the app's main purpose.
         ns::PUBSUB_EVENT => from.localpart().is_some(),
         _ => false,
     });
     if can_wait {
-        Weight::Deferrable
+        Urgency::Deferrable
     } else {
-        Weight::Important
+        Urgency::Important
     }
 }
 
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_held_back_is_bounded_in_bytes_and_counted() {
+    fn held_stanzas_are_counted_and_limited_in_bytes() {
         let mut state = ClientState::default();
         state.deactivate();
         for _ in 0..3 {

@@ -136,8 +136,8 @@ impl Inbox {
             };
             match entry.state {
                 State::Unread => {
-                    let may = first || entry.stanza.kind() == Kind::Message;
-                    return may.then_some((entry, turn));
+                    let may_start = first || entry.stanza.kind() == Kind::Message;
+                    return may_start.then_some((entry, turn));
                 }
                 State::Filtering(_) | State::Running(_) => return None,
                 State::Committing(_) => turn = Turn::AfterCommits,

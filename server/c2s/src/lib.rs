@@ -1,4 +1,4 @@
-//! Client sessions: resource binding, stream management, client state indication and delivery of owed messages.
+//! Client sessions: resource binding, stanza routing, stream management, client state indication and offline messages.
 
 pub mod anonymous;
 mod archive_check;

@@ -1,7 +1,7 @@
-//! The mirrors that this member holds of other members' sessions.
+//! Holds mirrors: backup copies of the resumable sessions on other cluster members.
 //!
-//! A session's mirror is on the member that would take over its slot. If the session's home fails, the session is restored here
-//! from the mirror, and its client can resume.
+//! A session's mirror is on the member that would take over its account. If the member that serves the session fails, the session
+//! is restored here, and its client can resume. Mirrors are grouped by *run*: one process of a member.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -28,7 +28,9 @@ struct Mirror {
     /// When the newest acknowledged stanza arrived here, in microseconds.
     acknowledged_to: i64,
     queue: VecDeque<SavedDelivery>,
+    /// For each joined room, by its index in `state`: the position of the last message that the session received.
     heard: Vec<(u32, i64)>,
+    /// The archive positions that the account has acknowledged: all up to the first number, plus the ranges.
     paid: (i64, Vec<(i64, i64)>),
 }
 
@@ -39,8 +41,11 @@ impl Mirror {
             (self.id, self.account, self.state) = (id.into(), account, state.into());
             self.heard = Vec::new();
         }
-        let newly = news.acknowledged.wrapping_sub(self.acknowledged) as usize;
-        let newest = self.queue.drain(..newly.min(self.queue.len())).next_back();
+        let newly_acknowledged = news.acknowledged.wrapping_sub(self.acknowledged) as usize;
+        let newest = self
+            .queue
+            .drain(..newly_acknowledged.min(self.queue.len()))
+            .next_back();
         self.acknowledged_to = newest
             .and_then(|one| one.at)
             .unwrap_or(self.acknowledged_to);
@@ -83,12 +88,12 @@ impl Mirror {
 
 /// The mirrors from one run of another member.
 #[derive(Default)]
-struct OfRun {
+struct RunMirrors {
     by_key: HashMap<u64, Box<Mirror>, RandomState>,
     repeats: Repeats,
 }
 
-impl OfRun {
+impl RunMirrors {
     fn take(&mut self, news: MirrorNews) -> bool {
         if news.is_whole {
             self.by_key.insert(news.key, Box::default());
@@ -100,7 +105,7 @@ impl OfRun {
 
 /// All mirrors on this member, grouped by the run that has the real sessions.
 #[derive(Default)]
-pub struct Mirrors(Mutex<HashMap<Run, OfRun>>);
+pub struct Mirrors(Mutex<HashMap<Run, RunMirrors>>);
 
 impl Mirrors {
     /// Applies an update to a session of that run. Returns false if it is a partial update for an unknown mirror.
@@ -108,7 +113,8 @@ impl Mirrors {
         self.0.lock().entry(run).or_default().take(news)
     }
 
-    /// Like [`Mirrors::take`]. An update that repeats an unknown stanza removes its mirror, which would be incomplete.
+    /// Like [`Mirrors::take`], for an update that may refer to stanzas of earlier updates. If such a stanza is unknown, the
+    /// mirror would be incomplete and is removed.
     pub fn take_shared(&self, run: Run, shared: MirrorShared) -> bool {
         let (mut all, key) = (self.0.lock(), shared.news.key);
         let mirrors = all.entry(run).or_default();

@@ -1,4 +1,5 @@
-//! The messages of remote rooms are not stored here, so nothing shows whether a failed member had any in transit.
+//! Handles a failover for sessions in rooms on remote servers. The messages of those rooms are not stored here, so there is no
+//! way to check whether the failed cluster member lost any.
 
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::mailbox::Gap;

@@ -1,4 +1,5 @@
-//! Routes each stanza to its [`Destination`]. No other module decides where a stanza goes.
+//! Routes each stanza to its [`Destination`]. No other module decides where a stanza goes. In a cluster, each address belongs to
+//! a *slot*, which is served by one member, its *home*. A `Stay` is a guard that keeps a slot from moving to another member.
 
 mod blocked;
 mod cross_member;
@@ -85,7 +86,7 @@ pub enum Step {
 
 impl Step {
     /// Keeps the addressee's slot on this member until an IQ `set` has completed.
-    fn staying(self, request: &Stanza, stay: Stay) -> Step {
+    fn holding_slot(self, request: &Stanza, stay: Stay) -> Step {
         match self {
             Step::Run(run) if stay.matters() && request_kind(request) == Some(true) => {
                 Step::Run(Box::pin(run.inspect(move |_| drop(stay))))
@@ -122,7 +123,7 @@ pub struct Router {
     metrics: Arc<Metrics>,
     policy: Arc<Policy>,
     remote_domains: Arc<RemoteDomains>,
-    asks: PendingRequests,
+    pending_requests: PendingRequests,
     reports: ReceivedReports,
     write_order: Arc<write_order::WriteOrder>,
 }
@@ -194,7 +195,7 @@ impl Router {
             metrics: parts.metrics,
             policy: parts.policy,
             remote_domains: parts.remote_domains,
-            asks: PendingRequests::default(),
+            pending_requests: PendingRequests::default(),
             reports: ReceivedReports::new(parts.storage),
         }
     }
@@ -248,16 +249,16 @@ impl Router {
                 Ok(_) if stanza.kind() != Kind::Iq => self.to_pubsub(from, stanza),
                 Ok(stay) => self
                     .iq(&config, from, &to, destination, stanza)
-                    .staying(stanza, stay),
+                    .holding_slot(stanza, stay),
             };
         }
         if self.rooms.ban_lists().takes(&to, stanza) {
             return Step::Done;
         }
         if decides_on_subscription(from, stanza) {
-            return self.decision(from, stanza);
+            return self.subscription_decision(from, stanza);
         }
-        // For an admitted stanza, the member that read it has done this.
+        // With `Turn::Admitted`, the member that first received the stanza has already created a missing recipient.
         if matches!(destination, Destination::Account(host) if host.source.kind.is_some())
             && turn != Turn::Admitted
             && let Some(step) = self.new_recipient(&config, from, stanza)
@@ -292,7 +293,7 @@ impl Router {
     }
 
     /// XEP-0060 §8.6: an account approves or denies a subscription to one of its PEP nodes.
-    fn decision(&self, from: &Arc<SessionHandle>, stanza: &Stanza) -> Step {
+    fn subscription_decision(&self, from: &Arc<SessionHandle>, stanza: &Stanza) -> Step {
         let (pep, from, stanza) = (self.pep.clone(), from.clone(), stanza.clone());
         Step::Run(Box::pin(async move {
             pep.authorization(&from, &stanza).await;
@@ -312,7 +313,7 @@ impl Router {
         // The slot stays on this member until the writer or the room has the message.
         let stay = match turn.holds_slot(from, to) {
             true => Ok(Stay::default()),
-            false if self.may_be_half_done(from, stanza, destination) => {
+            false if self.may_be_partly_stored(from, stanza, destination) => {
                 Err(self.post.slot(to, destination))
             }
             false => self.post.enter(to, destination),
@@ -353,15 +354,15 @@ impl Router {
         remote_slot: Option<Slot>,
     ) -> Step {
         // Duplicates of a groupchat message are found in the room's archive, and those of a private message in the account's.
-        let is_to_all = message.stanza.message_type() == MessageType::Groupchat;
-        if !is_to_all && let Some(step) = self.sent_before(from, stanza, &message) {
+        let is_groupchat = message.stanza.message_type() == MessageType::Groupchat;
+        if !is_groupchat && let Some(step) = self.check_duplicate(from, stanza, &message) {
             return step;
         }
         if let Some(slot) = remote_slot {
             return self.send_to_room_home(from, slot, &message);
         }
-        let failed = is_to_all
-            .then(|| self.said_before(from, &message))
+        let failed = is_groupchat
+            .then(|| self.resend_suspects(from, &message))
             .flatten();
         match self.rooms.message(from, message, failed) {
             Ok(answer) => Step::Committing(answer),
@@ -377,7 +378,7 @@ impl Router {
 
     /// Submits a message to the writer, unless it is a duplicate.
     fn commit(&self, from: &Arc<SessionHandle>, stanza: &Stanza, message: Message) -> Step {
-        if let Some(step) = self.sent_before(from, stanza, &message) {
+        if let Some(step) = self.check_duplicate(from, stanza, &message) {
             return step;
         }
         match message.rows.first().filter(|_| from.account.is_none()) {
@@ -474,7 +475,7 @@ impl Router {
 
     /// Reports the requests that wait for an answer, and the tables of the rooms.
     pub fn measure(&self, metrics: &Metrics) {
-        self.asks.measure(metrics);
+        self.pending_requests.measure(metrics);
         self.rooms.measure(metrics);
     }
 }

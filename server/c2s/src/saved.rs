@@ -1,4 +1,6 @@
-//! The saved form of a session, from which it is restored after a restart, a slot move or a failover (XEP-0198 §5).
+//! The saved form of a session, from which it is restored after a restart, a move to another cluster member or a failover
+//! (XEP-0198 §5). A *debt* is the archive position of a message that the account has not acknowledged. A session's *home* is the
+//! member that serves it, and its *mirror* is a backup on another member.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -23,7 +25,7 @@ use crate::stream_management::{Sent, StreamManagement};
 const VERSION: u32 = 1;
 /// The format of a session with a privacy list or invisibility. An older release ends such a session, instead of revealing it.
 const VERSION_WITH_PRIVACY: u32 = 2;
-/// The format of a session with a gap. An older release ends such a session, instead of resuming it.
+/// The format of a session that has missed stanzas (a gap). An older release ends such a session, instead of resuming it.
 const VERSION_WITH_GAP: u32 = 3;
 
 /// One session as stored.
@@ -54,6 +56,7 @@ pub struct Saved {
     #[serde(default)]
     pub(crate) left: Vec<(i64, bool)>,
     pub(crate) queue: Vec<SavedDelivery>,
+    /// The rooms that the session has joined, each with the last message received from it.
     #[serde(default)]
     pub(crate) seats: Seats,
     /// Set if this is a mirror whose home has failed: the debts that the account had acknowledged.
@@ -80,7 +83,7 @@ pub struct Saved {
     /// Set if it has missed stanzas, and must not be resumed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     gap: Option<Gap>,
-    /// For a device with push notifications: its client has everything that was queued until then, in microseconds.
+    /// For a device with push notifications: the time, in microseconds, up to which it has acknowledged all queued stanzas.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) acknowledged_to: Option<i64>,
 }
@@ -131,7 +134,7 @@ pub(crate) struct SavedDelivery {
     pub at: Option<i64>,
 }
 
-/// What a restored session starts from.
+/// A session as parsed from its saved form.
 pub struct Restored {
     /// The handle, with presence and flags as they were.
     pub handle: Arc<SessionHandle>,
@@ -143,7 +146,7 @@ pub struct Restored {
     pub debts: Vec<i64>,
     /// Bytes and stanzas its client has sent.
     pub sent: (u64, u64),
-    /// Debts that it had no room for, and whether another client has them.
+    /// The messages that stayed in storage because the queue was full, each with whether another client has received it.
     pub left: Vec<(i64, bool)>,
     /// The debts that its account had acknowledged, if it is restored from a mirror.
     pub mirrored: Option<Acknowledged>,
@@ -163,7 +166,7 @@ pub struct Orphaned {
 }
 
 impl Saved {
-    /// A session with the bytes and stanzas its client has `sent` and the debts it has `left`.
+    /// Captures a session with its queue. `sent` and `left` are described at the fields of the same names.
     pub fn whole(
         handle: &SessionHandle,
         sm: &StreamManagement,
@@ -351,7 +354,7 @@ pub(crate) fn delivery(sent: &Sent) -> SavedDelivery {
     }
 }
 
-/// The same with the time written into the stanza, because an update of a mirror has no field for it.
+/// Like `delivery`, but writes the time into the stanza as `<delay/>`, because a mirror update has no field for it.
 pub(crate) fn delayed_delivery(sent: &Sent, host: &str) -> SavedDelivery {
     let mut saved = delivery(sent);
     if let Some(delayed) = sent.delayed(host) {

@@ -1,4 +1,4 @@
-//! Saves sessions in batches during a graceful shutdown or a slot move (XEP-0198 §5).
+//! Saves sessions in batches during a graceful shutdown, or when they move to another cluster member (XEP-0198 §5).
 //!
 //! Thousands of sessions stop at once, and one transaction for each would overflow the database's queue. They wait here instead,
 //! and those that have accumulated are written together.
@@ -15,7 +15,7 @@ const GROUP_SESSIONS_MAX: usize = 256;
 /// The most bytes in one transaction, unless a single session is larger.
 const GROUP_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// The number of attempts for a batch, because the database may be about to recover.
-const TRIES: u32 = 3;
+const MAX_ATTEMPTS: u32 = 3;
 /// The pause between attempts.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
@@ -36,7 +36,7 @@ impl Saver {
         Saver(sender)
     }
 
-    /// Returns once the session is durable, or false where storage failed, which is logged.
+    /// Returns true once the session is committed, or false if the database failed. The failure is logged.
     pub async fn save(&self, session: SavedSession) -> bool {
         let (done, saved) = oneshot::channel();
         self.0.send(Job { session, done }).await.is_ok() && saved.await.unwrap_or(false)
@@ -79,7 +79,7 @@ async fn run(storage: Arc<dyn Storage>, mut jobs: mpsc::Receiver<Job>) {
 }
 
 async fn write(storage: &dyn Storage, sessions: &[SavedSession]) -> bool {
-    for attempt in 1..=TRIES {
+    for attempt in 1..=MAX_ATTEMPTS {
         // Saving is idempotent, so an attempt with an unknown outcome can be repeated.
         match storage.sessions_save(sessions).await {
             Ok(()) => return true,
@@ -90,7 +90,7 @@ async fn write(storage: &dyn Storage, sessions: &[SavedSession]) -> bool {
                 "cannot save sessions to the database for later resumption"
             ),
         }
-        if attempt < TRIES {
+        if attempt < MAX_ATTEMPTS {
             tokio::time::sleep(RETRY_AFTER).await;
         }
     }

@@ -1,7 +1,9 @@
 //! A client session: a bound resource, its state, and the task that owns both.
 //!
 //! With stream management, the task outlives its stream. All its events are polled in one place, `Session::poll`, so that reading
-//! from the client and writing to it never block each other.
+//! from the client and writing to it never block each other. A stored message is *owed* to the account (a *debt*) until a client
+//! acknowledges it, which *pays* the debt. In a cluster, the account belongs to a *slot*, which is served by one member, its
+//! *home*.
 
 mod carried;
 mod deliver;
@@ -105,7 +107,7 @@ pub struct Session {
     paid_when_written: VecDeque<(u64, i64)>,
     /// The `h` at which an `<a/>` is due, because an `<r/>` arrived while stanzas were pending.
     acknowledge_at: Option<u32>,
-    /// While that `<r/>` is unanswered: when it gets the current count instead.
+    /// The deadline for answering that `<r/>` with the current count, even if stanzas are still pending.
     acknowledge_by: Option<Instant>,
     pending_resume: Option<Box<(Wire, Resume)>>,
     /// An `<a/>` is in the write buffer.
@@ -118,7 +120,7 @@ pub struct Session {
     orphaned: Option<Orphaned>,
     gaps: gaps::Gaps,
     /// Set while the session is disconnected and its device has push notifications.
-    sleep: Option<hibernation::Woken>,
+    sleep: Option<hibernation::WakeReasons>,
     detached_at: Option<Instant>,
     /// How long a hibernating session had been disconnected when it was restored.
     waited: Duration,
@@ -128,7 +130,7 @@ pub struct Session {
     /// When the unanswered `<r/>` was sent.
     requested_at: Option<Instant>,
     /// Stanzas started since the client's last acknowledgement, while its unacknowledged answers exceeded the limit.
-    begun_over_bound: usize,
+    started_over_limit: usize,
     probed_at: Option<Instant>,
     /// The traffic meter of the last stream, kept while the session is disconnected.
     meter: Option<Box<Meter>>,
@@ -268,7 +270,7 @@ impl Session {
             paused_until: None,
             request_at: None,
             requested_at: None,
-            begun_over_bound: 0,
+            started_over_limit: 0,
             probed_at: None,
             meter: None,
             limits,
@@ -308,11 +310,11 @@ impl Session {
         }
         loop {
             if std::task::ready!(self.poll_mirror(cx))
-                && let Move::End(end) = self.write(cx)
+                && let Progress::End(end) = self.write(cx)
             {
                 return Poll::Ready(end);
             }
-            let mut moved = false;
+            let mut progressed = false;
             // Each step feeds the later ones, so most stanzas need only one round.
             for step in [
                 Session::poll_read,
@@ -323,18 +325,18 @@ impl Session {
                 Session::poll_write,
             ] {
                 match step(self, cx) {
-                    Move::None => {}
-                    Move::Some => moved = true,
-                    Move::End(end) => return Poll::Ready(end),
+                    Progress::None => {}
+                    Progress::Some => progressed = true,
+                    Progress::End(end) => return Poll::Ready(end),
                 }
             }
-            if moved {
+            if progressed {
                 continue;
             }
             match self.poll_timer(cx) {
-                Move::None => return Poll::Pending,
-                Move::Some => {}
-                Move::End(end) => return Poll::Ready(end),
+                Progress::None => return Poll::Pending,
+                Progress::Some => {}
+                Progress::End(end) => return Poll::Ready(end),
             }
         }
     }
@@ -363,7 +365,7 @@ impl Session {
     }
 
     /// Empties the mailbox. Catch-up commands are handled first, then stanzas, then the other commands.
-    fn poll_mail(&mut self, cx: &mut Context<'_>) -> Move {
+    fn poll_mail(&mut self, cx: &mut Context<'_>) -> Progress {
         let held = self.all_held_bytes();
         // If the slot moves, a slow client gets its remaining stanzas from the next home.
         let is_at_rest = self.parting.is_some() && self.inbox.is_empty();
@@ -372,18 +374,18 @@ impl Session {
             return self.poll_controls(cx, held);
         }
         let Poll::Ready(mail) = self.handle.mailbox.poll_take(cx, held) else {
-            return Move::None;
+            return Progress::None;
         };
         let (owed, controls): (Vec<_>, Vec<_>) = mail
             .controls
             .into_iter()
             .partition(|control| matches!(control, Control::CatchUp));
         // Start the catch-up first, so that live stanzas queued after the command follow the owed messages.
-        self.obey_all(owed);
+        self.handle_controls(owed);
         for queued in mail.stanzas {
             match queued {
                 Queued::Stanza(delivery) => self.deliver(delivery),
-                Queued::Owed(position) => self.left_owed(position),
+                Queued::Owed(position) => self.on_left_in_storage(position),
             }
         }
         let metrics = &self.parts.metrics;
@@ -393,57 +395,61 @@ impl Session {
             self.parts.presence.make_good(&self.handle, mail.missed);
             self.handle.changed();
         }
-        self.obey_all(controls)
+        self.handle_controls(controls)
     }
 
-    fn poll_controls(&mut self, cx: &mut Context<'_>, held_bytes: usize) -> Move {
+    fn poll_controls(&mut self, cx: &mut Context<'_>, held_bytes: usize) -> Progress {
         match self.handle.mailbox.poll_controls(cx, held_bytes) {
-            Poll::Ready(controls) => self.obey_all(controls),
-            Poll::Pending => Move::None,
+            Poll::Ready(controls) => self.handle_controls(controls),
+            Poll::Pending => Progress::None,
         }
     }
 
     /// Handles all commands, even after one that ends the session, so that a stream waiting to resume gets its answer.
-    fn obey_all(&mut self, controls: Vec<Control>) -> Move {
-        let obeyed = controls.into_iter().map(|control| self.obey(control));
-        obeyed.fold(Move::Some, |first, next| match first {
-            Move::End(_) => first,
+    fn handle_controls(&mut self, controls: Vec<Control>) -> Progress {
+        let obeyed = controls
+            .into_iter()
+            .map(|control| self.handle_control(control));
+        obeyed.fold(Progress::Some, |first, next| match first {
+            Progress::End(_) => first,
             _ => next,
         })
     }
 
-    fn obey(&mut self, control: Control) -> Move {
+    fn handle_control(&mut self, control: Control) -> Progress {
         match control {
-            Control::Replaced => return Move::End(SessionEnd::Replaced),
+            Control::Replaced => return Progress::End(SessionEnd::Replaced),
             Control::GiveWay if self.wire.is_none() && self.pending_resume.is_none() => {
-                return Move::End(SessionEnd::GaveWay);
+                return Progress::End(SessionEnd::GaveWay);
             }
             Control::GiveWay => {}
-            Control::Kick(kick) => return Move::End(SessionEnd::Kicked(kick)),
-            Control::Overflow => return Move::End(SessionEnd::Overflow),
+            Control::Kick(kick) => return Progress::End(SessionEnd::Kicked(kick)),
+            Control::Overflow => return Progress::End(SessionEnd::Overflow),
             Control::Resume(resume) => {
                 if let Some(earlier) = self.pending_resume.replace(resume) {
                     tasks::spawn(bind::superseded(earlier.0));
                 }
             }
-            Control::Reconfigured if !self.is_served() => return Move::End(SessionEnd::HostGone),
+            Control::Reconfigured if !self.is_served() => {
+                return Progress::End(SessionEnd::HostGone);
+            }
             Control::Reconfigured => self.follow_config(),
             Control::CatchUp => self.restart_catch_up(),
             Control::Drain => self.draining = true,
             Control::Part(parting) => self.parting = Some(parting),
             Control::Stay => self.parting = None,
         }
-        Move::Some
+        Progress::Some
     }
 
     /// Ends the session with a stream error that the client caused.
-    fn violated(&self, error: StreamError) -> Move {
-        Move::End(SessionEnd::Violated(error))
+    fn violated(&self, error: StreamError) -> Progress {
+        Progress::End(SessionEnd::Violated(error))
     }
 }
 
 /// The result of one step of [`Session::poll`].
-enum Move {
+enum Progress {
     /// Nothing to do until woken.
     None,
     /// The step made progress, so all steps must run again.

@@ -25,7 +25,7 @@ pub struct HandledTooHigh {
 pub struct Sent {
     /// The stanza as it was written.
     pub bytes: Bytes,
-    /// The position of the delivery debt that acknowledging this stanza clears, if any.
+    /// The archive position of the stored message that counts as delivered once this stanza is acknowledged, if any.
     pub debt: Option<i64>,
     /// Why the stanza was sent, which decides how it is counted and whether it bounces.
     pub origin: Origin,
@@ -85,7 +85,7 @@ impl From<Delivery> for Sent {
 /// State of one enabled session.
 #[derive(Debug)]
 pub struct StreamManagement {
-    /// The id for resumption; `None` where the client did not ask for it.
+    /// The id for resumption; `None` if the client did not ask for it.
     pub id: Option<String>,
     /// How long the session waits for its client.
     pub resume: Duration,
@@ -97,7 +97,7 @@ pub struct StreamManagement {
     pub acknowledged: u32,
     /// When the newest acknowledged stanza was queued.
     pub acknowledged_to: Timestamp,
-    /// The same from before the session was restored, if that is known. A mirror's estimate can be slightly too late.
+    /// The value of `acknowledged_to` before the session was restored, if known. After a failover it can be slightly too late.
     pub restored_acknowledged_to: Option<Timestamp>,
     /// When the client last resumed.
     pub resumed_at: Timestamp,
@@ -107,7 +107,7 @@ pub struct StreamManagement {
     /// Sent since the last request for an acknowledgement.
     unrequested: u32,
     unrequested_bytes: usize,
-    /// A request is under way.
+    /// Whether an `<r/>` is unanswered.
     pub requested: bool,
 }
 
@@ -132,7 +132,7 @@ impl StreamManagement {
         }
     }
 
-    /// Counters and queue of a session saved by an earlier run.
+    /// Restores the counters and the queue of a saved session.
     pub fn restored(
         id: String,
         resume: Duration,
@@ -170,10 +170,10 @@ impl StreamManagement {
         }
     }
 
-    /// Removes the stanzas that the client's count `h` newly acknowledges, and returns the debts that this pays.
+    /// Removes the stanzas that the client's count `h` newly acknowledges, and returns their [`Sent::debt`] positions.
     ///
     /// # Errors
-    /// [`HandledTooHigh`]; a smaller `h` than before counts as one, modulo 2³².
+    /// [`HandledTooHigh`] if `h` exceeds the stanzas sent. Counters wrap, so a smaller `h` than before is too high as well.
     pub fn acknowledge(&mut self, h: u32) -> Result<Vec<i64>, HandledTooHigh> {
         let newly = h.wrapping_sub(self.acknowledged);
         if newly as usize > self.queue.len() {
@@ -220,7 +220,7 @@ impl StreamManagement {
         std::mem::take(&mut self.queue)
     }
 
-    /// Whether a request for an acknowledgement is due after `stanzas` or `bytes` unrequested ones.
+    /// Whether to send `<r/>` now: none is pending, and at least `stanzas` stanzas or `bytes` bytes were sent since the last.
     pub(crate) fn request_due(&self, stanzas: u32, bytes: usize) -> bool {
         !self.requested && (self.unrequested >= stanzas || self.unrequested_bytes >= bytes)
     }

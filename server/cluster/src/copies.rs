@@ -1,4 +1,4 @@
-//! Checks that keep a member started from a copy, of the database or of a data directory, out of a running cluster.
+//! Keeps a server out of a running cluster if it was started with a copy of the database or of a member's data directory.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
@@ -17,7 +17,7 @@ const SHARED_DATABASE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Round trips to the database that a starting member needs until it holds its lock, with a margin.
 const START_ROUND_TRIPS: u32 = 100;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// For a connection of this process to itself to show up at its own port.
+/// How long to wait for a connection from this process to arrive at its own port.
 const ACCEPT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Refuses to start if another process with this member's certificate answers at the member's last address. Must run before
@@ -55,16 +55,17 @@ pub(crate) async fn check_directory(
     }
 }
 
-/// Waits until a member that started earlier is seen on this member's database, or none of them is running. Each of those
-/// passed this check, so one is enough. Their connections hold locks, and a copy of a database has none of its locks.
+/// Checks that this member uses the same database as the running members, whose connections hold locks that a copy would not
+/// have. Waits until one member that started earlier is seen there, or none is running. One is enough, because each of them has
+/// passed this check too.
 pub(crate) async fn check_database(
     store: &Store,
     members: &Members,
     own: Run,
 ) -> Result<(), Error> {
-    let from_now =
+    let new_deadline =
         || Instant::now() + SHARED_DATABASE_TIMEOUT + members.timeout_extension(START_ROUND_TRIPS);
-    let mut deadline = from_now();
+    let mut deadline = new_deadline();
     loop {
         match unseen(store, members, own).await {
             Ok(unseen) if unseen.is_empty() => return Ok(()),
@@ -74,7 +75,7 @@ pub(crate) async fn check_database(
             Ok(_) => {}
             // Nobody is connected to a database that is down.
             Err(Error::Database(error)) if error.is_transient() => {
-                deadline = from_now();
+                deadline = new_deadline();
             }
             Err(error) => return Err(error),
         }
@@ -87,7 +88,7 @@ async fn unseen(store: &Store, members: &Members, own: Run) -> Result<Vec<String
     let mut addresses = Vec::new();
     for MemberStatus {
         run,
-        addresses: theirs,
+        addresses: member_addresses,
         ..
     } in store.status()?.members
     {
@@ -100,7 +101,7 @@ async fn unseen(store: &Store, members: &Members, own: Run) -> Result<Vec<String
         if members.silence(run).await?.is_some() {
             return Ok(Vec::new());
         }
-        addresses.extend(theirs);
+        addresses.extend(member_addresses);
     }
     let running = join_all(addresses.into_iter().map(unless_exited)).await;
     Ok(running.into_iter().flatten().collect())

@@ -1,4 +1,5 @@
-//! Elects the keeper: the one run that serves components, runs maintenance, and has all unspread slots.
+//! Elects the keeper: the one run (a process of a cluster member) that serves components, does maintenance, and serves all slots
+//! that have not been spread over the members. To *fence* a run is to make the database refuse it.
 //!
 //! Every member follows the keeper record in the Raft store. If there is no keeper, the live runs try to take over one after the
 //! other (`order.rs`), and the previous keeper is fenced first (`takeover.rs`). The election also keeps a link to every other run
@@ -64,6 +65,7 @@ pub struct KeeperElection {
     pub(crate) own: Incarnation,
     cluster: [u8; 16],
     pub(crate) place: watch::Sender<KeeperLocation>,
+    /// The other members that are up, each with its run.
     up: watch::Sender<BTreeMap<MemberId, Incarnation>>,
     links: watch::Sender<BTreeMap<MemberId, Arc<Link>>>,
     /// Notifies two tasks of the `Rebalancer` when one of the three fields above changes. They do not subscribe directly: the
@@ -74,7 +76,7 @@ pub struct KeeperElection {
     /// Live runs without a link, each with its member and the time since which it has had none.
     unlinked: Mutex<BTreeMap<Incarnation, (MemberId, Instant)>>,
     /// How long each home has been silent on the database.
-    unheard: Mutex<BTreeMap<Incarnation, takeover::Unheard>>,
+    unheard: Mutex<BTreeMap<Incarnation, takeover::Silence>>,
     /// This run has started to act as the keeper.
     begun: AtomicBool,
     /// This run is shutting down, and takes over neither slots nor the keeper's role.
@@ -117,7 +119,7 @@ impl KeeperElection {
             begun: AtomicBool::new(false),
             leaving: AtomicBool::new(false),
         });
-        spawn_essential(&home, election.clone().know_peers(home.clone()));
+        spawn_essential(&home, election.clone().follow_membership(home.clone()));
         spawn_essential(&home, election.clone().follow(home.clone()));
         election
     }
@@ -161,7 +163,7 @@ impl KeeperElection {
         record.is_some_and(|record| record.run.0 == run && record.state == State::Ends)
     }
 
-    pub(crate) fn take_nothing(&self) {
+    pub(crate) fn set_leaving(&self) {
         self.leaving.store(true, Ordering::SeqCst);
     }
 
@@ -172,7 +174,7 @@ impl KeeperElection {
     /// Announces that this run is shutting down and will not become the keeper. If it is the keeper, it remains so for now, and
     /// logins on other members wait for the next one.
     pub async fn leave(&self) {
-        self.take_nothing();
+        self.set_leaving();
         self.write_state(State::Ends, Instant::now() + TURN).await;
     }
 
@@ -234,11 +236,11 @@ impl KeeperElection {
             return;
         };
         let (mut up, mut links) = (self.up.subscribe(), self.links.subscribe());
-        let mut free = None;
+        let mut vacant_since = None;
         loop {
             up.mark_unchanged();
             links.mark_unchanged();
-            let (place, recheck) = self.locate(&home, &mut free).await;
+            let (place, recheck) = self.locate(&home, &mut vacant_since).await;
             self.set_location(place);
             tokio::select! {
                 biased;
@@ -286,11 +288,11 @@ impl KeeperElection {
     }
 
     /// Determines the keeper's location and how long to wait before checking again, and takes over if it is this run's turn.
-    /// `free` is the time since which there has been no keeper.
+    /// `vacant_since` is the time since which there has been no keeper.
     async fn locate(
         &self,
         home: &Arc<dyn Home>,
-        free: &mut Option<Instant>,
+        vacant_since: &mut Option<Instant>,
     ) -> (KeeperLocation, Duration) {
         let (Some((record, revision)), Some(up)) = (self.record(), self.live()) else {
             return (self.place.borrow().clone(), RETRY);
@@ -300,7 +302,7 @@ impl KeeperElection {
         let serving = serving.map(|record| record.run);
         let leaving = self.leaving.load(Ordering::SeqCst);
         if serving == Some(self.own) {
-            *free = None;
+            *vacant_since = None;
             if !leaving && !self.begun.swap(true, Ordering::SeqCst) {
                 home.clone().begin().await;
             }
@@ -315,7 +317,7 @@ impl KeeperElection {
             if let Some(link) = link
                 && !self.is_cut_off(*run).await
             {
-                *free = None;
+                *vacant_since = None;
                 let place = if ends {
                     KeeperLocation::Nowhere
                 } else {
@@ -333,14 +335,14 @@ impl KeeperElection {
         if leaving {
             return (KeeperLocation::Nowhere, STORE_TIMEOUT);
         }
-        let since = *free.get_or_insert_with(Instant::now);
+        let since = *vacant_since.get_or_insert_with(Instant::now);
         let others = up.into_iter().filter(|(_, run)| Some(*run) != serving);
         let others = others.map(|(member, run)| (home.version(member), run));
-        let waits = TURN * order::before(self.own, &others.collect::<Vec<_>>());
-        let waits = waits.saturating_sub(since.elapsed());
-        if waits.is_zero() && self.take(record, revision).await {
+        let delay = TURN * order::before(self.own, &others.collect::<Vec<_>>());
+        let delay = delay.saturating_sub(since.elapsed());
+        if delay.is_zero() && self.take(record, revision).await {
             return (KeeperLocation::Nowhere, Duration::ZERO);
         }
-        (KeeperLocation::Nowhere, waits.max(RETRY))
+        (KeeperLocation::Nowhere, delay.max(RETRY))
     }
 }

@@ -1,4 +1,4 @@
-//! The record in the Raft store that names the keeper's run and its state.
+//! The record in the Raft store that names the keeper: the process (*run*) with the cluster's singleton services.
 //!
 //! The format, with sizes in bytes, is `[version 1][first slot 2][run 8][state 1]`. The first slot is always 0; the homes of
 //! slots are in `slot_table.rs`.
@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn is_read_as_it_was_written() {
+    fn encoding_round_trips() {
         for state in [State::Over, State::Serves, State::Ends] {
             let record = Record {
                 run: Incarnation(77),

@@ -1,4 +1,4 @@
-//! A cheap check that this run still holds its lease.
+//! A cheap check that this process still holds its lease: its right to serve, which it must keep renewing in the Raft store.
 //!
 //! A process that was frozen can wake up after other members have taken over its slots. It must not write to anyone then.
 
@@ -8,7 +8,7 @@ use raft_store::clock::{Clock, SystemClock};
 use raft_store::{Lease, LeaseWatch};
 
 /// This run's lease, cached for callers that check it before every write.
-pub struct Held {
+pub struct LeaseCheck {
     lease: LeaseWatch,
     /// The clock time, in microseconds, until which the lease is certainly held.
     until: AtomicU64,
@@ -18,10 +18,10 @@ fn micros(time: std::time::Duration) -> u64 {
     u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 
-impl Held {
+impl LeaseCheck {
     /// Follows the lease that the store reports.
-    pub fn new(lease: LeaseWatch) -> Held {
-        Held {
+    pub fn new(lease: LeaseWatch) -> LeaseCheck {
+        LeaseCheck {
             lease,
             until: AtomicU64::new(0),
         }

@@ -38,9 +38,9 @@ mod wire_frame;
 
 pub use keeper::{Home, KeeperElection, Version};
 pub use keeper_record::KeeperLocation;
-pub use lease::Held;
+pub use lease::LeaseCheck;
 pub use link::Link;
-pub use placement::{Sight, Standing};
+pub use placement::{ClusterSnapshot, Standing};
 pub use rebalancer::{Rebalancer, Serving};
 pub use relay::relay;
 pub use store::{Error, Joined, MEMBER, Opened, Record, address, directory, open};

@@ -1,4 +1,4 @@
-//! A link: the connection between this run and another one, which carries all their wires.
+//! A link: the connection between the processes (*runs*) of two cluster members. It carries many byte streams, called *wires*.
 //!
 //! A link's reader never blocks, because each wire has room for everything that its peer may send. A link survives a broken TCP
 //! connection (see [`Carrier`]). When the link itself is given up, all its wires break, like the socket of a client that has lost
@@ -19,12 +19,12 @@ use raft_store::ids::Incarnation;
 use tokio::sync::mpsc;
 
 use crate::wire::{Ending, Wire, WireEnd};
-use crate::wire_frame::{Frame, Name};
+use crate::wire_frame::{Frame, WireId};
 
 /// The maximum number of open wires on a link. Beyond it, the peer's new wires are refused.
 const WIRES_MAX: usize = 200_000;
 
-type Wires = Mutex<HashMap<Name, Arc<Wire>, RandomState>>;
+type Wires = Mutex<HashMap<WireId, Arc<Wire>, RandomState>>;
 
 /// An item in a link's send queue.
 enum Queued {
@@ -36,20 +36,20 @@ enum Queued {
     Flush,
 }
 
-/// A link's send queue and its open wires. The queue is bounded by the credit of the wires.
+/// A link's send queue and its open wires. The wires' flow control limits the size of the queue.
 #[derive(Clone)]
-pub struct Outbox {
+pub struct SendQueue {
     frames: mpsc::UnboundedSender<Queued>,
     wires: Arc<Wires>,
 }
 
-impl Outbox {
+impl SendQueue {
     /// Queues a frame. If the link is gone, the frame is dropped; its wire is broken anyway.
     pub fn send(&self, frame: Frame) {
         let _ = self.frames.send(Queued::Now(frame));
     }
 
-    /// Like [`Outbox::send`], for a frame that no delivery is waiting for. It may be held back briefly, but is not overtaken.
+    /// Like [`SendQueue::send`], for a frame that no delivery is waiting for. It may be held back briefly, but is not overtaken.
     pub fn send_soon(&self, frame: Frame) {
         let _ = self.frames.send(Queued::Soon(frame));
     }
@@ -59,16 +59,16 @@ impl Outbox {
         let _ = self.frames.send(Queued::Flush);
     }
 
-    /// Removes a wire whose local end was dropped. If `tell` is set, the peer is notified.
-    pub fn forget(&self, name: Name, tell: bool) {
-        if self.wires.lock().remove(&name).is_some() && tell {
-            self.send(Frame::Break(name));
+    /// Removes a wire whose local end was dropped. If `notify_peer` is set, the peer is notified.
+    pub fn forget(&self, id: WireId, notify_peer: bool) {
+        if self.wires.lock().remove(&id).is_some() && notify_peer {
+            self.send(Frame::Break(id));
         }
     }
 
     /// Removes a wire, and reports it as broken to its local end.
-    fn lose(&self, name: Name) {
-        let wire = self.wires.lock().remove(&name);
+    fn lose(&self, id: WireId) {
+        let wire = self.wires.lock().remove(&id);
         if let Some(wire) = wire {
             wire.ended(Ending::Broken);
         }
@@ -85,7 +85,7 @@ impl Outbox {
 pub struct Link {
     /// The run at the other end.
     pub peer: Incarnation,
-    outbox: Outbox,
+    send_queue: SendQueue,
     last_number: AtomicU32,
 }
 
@@ -95,7 +95,7 @@ impl Link {
         let (frames, waiting) = mpsc::unbounded_channel();
         let link = Link {
             peer,
-            outbox: Outbox {
+            send_queue: SendQueue {
                 frames,
                 wires: Arc::default(),
             },
@@ -106,62 +106,63 @@ impl Link {
 
     /// Opens a wire. The peer chooses its handler by `purpose`.
     pub fn open(&self, purpose: Bytes) -> WireEnd {
-        let name = Name {
+        let id = WireId {
             ours: true,
             number: self.last_number.fetch_add(1, Ordering::Relaxed),
         };
-        let wire = Wire::new(name, self.outbox.clone());
-        self.outbox.wires.lock().insert(name, wire.clone());
-        self.outbox.send(Frame::Open(name, purpose));
-        if self.outbox.frames.is_closed() {
+        let wire = Wire::new(id, self.send_queue.clone());
+        self.send_queue.wires.lock().insert(id, wire.clone());
+        self.send_queue.send(Frame::Open(id, purpose));
+        if self.send_queue.frames.is_closed() {
             wire.ended(Ending::Broken);
         }
         WireEnd::of(wire)
     }
 }
 
-fn arrived(frame: Frame, outbox: &Outbox, opened: &dyn Fn(Bytes, WireEnd)) {
-    let find = |name: &Name| outbox.wires.lock().get(name).cloned();
+/// Passes a received frame to its wire. `opened` is called for each wire that the peer opens.
+fn arrived(frame: Frame, send_queue: &SendQueue, opened: &dyn Fn(Bytes, WireEnd)) {
+    let find = |id: &WireId| send_queue.wires.lock().get(id).cloned();
     match frame {
-        Frame::Open(name, purpose) => {
-            let wire = Wire::new(name, outbox.clone());
-            let mut wires = outbox.wires.lock();
-            if wires.len() < WIRES_MAX && !wires.contains_key(&name) {
-                wires.insert(name, wire.clone());
+        Frame::Open(id, purpose) => {
+            let wire = Wire::new(id, send_queue.clone());
+            let mut wires = send_queue.wires.lock();
+            if wires.len() < WIRES_MAX && !wires.contains_key(&id) {
+                wires.insert(id, wire.clone());
                 drop(wires);
                 opened(purpose, WireEnd::of(wire));
             } else {
                 drop(wires);
-                outbox.send(Frame::Break(name));
+                send_queue.send(Frame::Break(id));
             }
         }
-        Frame::Bytes(name, bytes) => {
-            if let Some(wire) = find(&name)
+        Frame::Bytes(id, bytes) => {
+            if let Some(wire) = find(&id)
                 && !wire.arrived(&bytes)
             {
                 tracing::error!("closing a stream from a member that exceeded its window");
-                outbox.lose(name);
-                outbox.send(Frame::Break(name));
+                send_queue.lose(id);
+                send_queue.send(Frame::Break(id));
             }
         }
-        Frame::Credit(name, bytes) => {
-            if let Some(wire) = find(&name) {
+        Frame::Credit(id, bytes) => {
+            if let Some(wire) = find(&id) {
                 wire.credited(bytes as usize);
             }
         }
-        Frame::Close(name) => {
-            if let Some(wire) = find(&name) {
+        Frame::Close(id) => {
+            if let Some(wire) = find(&id) {
                 wire.ended(Ending::Closed);
             }
         }
-        Frame::Back(name) => {
-            if let Some(wire) = find(&name) {
+        Frame::Back(id) => {
+            if let Some(wire) = find(&id) {
                 wire.given_back();
             }
         }
-        Frame::Break(name) => outbox.lose(name),
-        Frame::Relax(name) | Frame::Hurry(name) => {
-            if let Some(wire) = find(&name) {
+        Frame::Break(id) => send_queue.lose(id),
+        Frame::Relax(id) | Frame::Hurry(id) => {
+            if let Some(wire) = find(&id) {
                 wire.relaxed(matches!(frame, Frame::Relax(_)));
             }
         }

@@ -1,4 +1,6 @@
-//! Computes the current home, the desired home and the successor of each slot.
+//! Computes which cluster member serves each slot (a group of accounts, rooms or domains). A slot has a current *home*, a desired
+//! home, and a successor (*heir*) for a failover. A *run* is one process of a member. The *keeper* is the run that serves all
+//! slots that are not spread over the members.
 //!
 //! These are pure functions of the state in the Raft store, so all members reach the same result without coordination.
 
@@ -15,18 +17,18 @@ pub enum Standing {
     /// It has not published a record yet.
     Unknown,
     /// It has `cluster.spread` off, so the keeper must have all slots.
-    Together,
+    SpreadOff,
     /// It cannot reach another member, so it gets slots only if no connected member can take them.
     Partitioned,
     /// It is not ready for its share yet, for example because it has just started.
-    Waits,
+    NotReady,
     /// It takes its share of the slots.
-    Takes,
+    Ready,
 }
 
 /// What placement needs to know about a live run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Living {
+pub struct LiveRun {
     pub member: u64,
     pub standing: Standing,
     pub version: Version,
@@ -34,21 +36,21 @@ pub struct Living {
 
 /// A snapshot of the slot table, the keeper and the live runs, as one member sees them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Sight {
+pub struct ClusterSnapshot {
     /// The revision of the newest change to the slot table or the keeper record.
     pub revision: u64,
     pub table: Table,
     /// The keeper's run, or [`NOBODY`] while there is none.
     pub keeper: Run,
     /// Runs that have not been declared dead.
-    pub living: BTreeMap<Run, Living>,
+    pub living: BTreeMap<Run, LiveRun>,
 }
 
-impl Sight {
+impl ClusterSnapshot {
     /// Whether slots are spread, which requires that no member has it turned off.
     pub fn is_spread(&self) -> bool {
-        let is_against = |one: &Living| one.standing == Standing::Together;
-        !self.living.values().any(is_against)
+        let has_spread_off = |one: &LiveRun| one.standing == Standing::SpreadOff;
+        !self.living.values().any(has_spread_off)
     }
 
     /// The run that serves a slot.
@@ -61,18 +63,18 @@ impl Sight {
     }
 
     /// Collects the runs that are candidates for slots.
-    pub fn choice(&self) -> Choice<'_> {
-        let may = |(run, one): &(&Run, &Living)| {
+    pub fn candidates(&self) -> Candidates<'_> {
+        let is_eligible = |(run, one): &(&Run, &LiveRun)| {
             let is_willing = matches!(
                 one.standing,
-                Standing::Partitioned | Standing::Waits | Standing::Takes
+                Standing::Partitioned | Standing::NotReady | Standing::Ready
             );
             is_willing && !self.table.leaving.contains(run)
         };
-        let willing = self.living.iter().filter(may);
+        let willing = self.living.iter().filter(is_eligible);
         let willing = willing.map(|(run, one)| (*run, one.member, one.standing));
-        Choice {
-            sight: self,
+        Candidates {
+            snapshot: self,
             is_spread: self.is_spread(),
             willing: willing.collect(),
         }
@@ -84,21 +86,23 @@ impl Sight {
         // The next keeper, in the same order as in `keeper/order.rs`.
         let next = others.max_by_key(|(run, one)| (&one.version, **run));
         let next = next.map_or(NOBODY, |(run, _)| *run);
-        let knows = |one: &Living| one.standing != Standing::Unknown;
-        let runs = self.living.iter().filter(|(_, one)| knows(one));
-        let choice = self.choice();
+        let has_record = |one: &LiveRun| one.standing != Standing::Unknown;
+        let runs = self.living.iter().filter(|(_, one)| has_record(one));
+        let candidates = self.candidates();
         View {
             revision: self.revision,
             homes: Slot::all().map(|slot| self.home(slot)).collect(),
-            heirs: Slot::all().map(|slot| choice.heir(slot, next)).collect(),
+            heirs: Slot::all()
+                .map(|slot| candidates.heir(slot, next))
+                .collect(),
             runs: runs.map(|(run, _)| *run).chain([own]).collect(),
         }
     }
 }
 
-/// Assigns slots to the candidates of one [`Sight`].
-pub struct Choice<'a> {
-    sight: &'a Sight,
+/// Assigns slots to the candidates of one [`ClusterSnapshot`].
+pub struct Candidates<'a> {
+    snapshot: &'a ClusterSnapshot,
     is_spread: bool,
     /// The candidate runs, each with its member and its standing.
     willing: Vec<(Run, u64, Standing)>,
@@ -108,24 +112,29 @@ pub struct Choice<'a> {
 /// hashing) makes a new member take slots evenly from all others, while nothing else moves.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
-    /// It reaches all other members. Clients of any member can be passed to it, which matters more than a pin.
+    /// Whether it reaches all other members. This outranks an operator's pin, because any member must be able to forward clients.
     is_connected: bool,
     is_pinned: bool,
-    takes: bool,
+    is_ready: bool,
     hash: u64,
     run: Run,
 }
 
-impl Choice<'_> {
-    fn ranks(&self, slot: Slot, but: Run) -> impl Iterator<Item = Rank> {
-        let pinned = self.sight.table.pins.get(&slot).map(|(member, _)| *member);
-        let of_slot = mixed(slot.index() as u64 + 1);
-        let others = self.willing.iter().filter(move |(run, ..)| *run != but);
+impl Candidates<'_> {
+    fn ranks(&self, slot: Slot, except: Run) -> impl Iterator<Item = Rank> {
+        let pinned = self
+            .snapshot
+            .table
+            .pins
+            .get(&slot)
+            .map(|(member, _)| *member);
+        let slot_hash = mixed(slot.index() as u64 + 1);
+        let others = self.willing.iter().filter(move |(run, ..)| *run != except);
         others.map(move |&(run, member, standing)| Rank {
             is_connected: standing != Standing::Partitioned,
             is_pinned: pinned == Some(member),
-            takes: standing == Standing::Takes,
-            hash: mixed(member ^ of_slot),
+            is_ready: standing == Standing::Ready,
+            hash: mixed(member ^ slot_hash),
             run,
         })
     }
@@ -135,10 +144,10 @@ impl Choice<'_> {
         self.willing.iter().any(|(one, ..)| *one == run)
     }
 
-    /// How many candidates for a slot rank above `run`, not counting `but`. `None` if `run` is not a candidate.
-    pub fn position(&self, slot: Slot, run: Run, but: Run) -> Option<usize> {
-        let own = self.ranks(slot, but).find(|rank| rank.run == run)?;
-        Some(self.ranks(slot, but).filter(|rank| *rank > own).count())
+    /// How many candidates for a slot rank above `run`, not counting `except`. `None` if `run` is not a candidate.
+    pub fn position(&self, slot: Slot, run: Run, except: Run) -> Option<usize> {
+        let own = self.ranks(slot, except).find(|rank| rank.run == run)?;
+        Some(self.ranks(slot, except).filter(|rank| *rank > own).count())
     }
 
     /// The desired table entry for a slot whose home is alive.
@@ -146,16 +155,16 @@ impl Choice<'_> {
         if !self.is_spread {
             return KEEPERS;
         }
-        let table = &self.sight.table;
+        let table = &self.snapshot.table;
         let is_partitioned = || {
-            let home = self.sight.living.get(&self.sight.home(slot));
+            let home = self.snapshot.living.get(&self.snapshot.home(slot));
             home.is_some_and(|home| home.standing == Standing::Partitioned)
         };
         let moves = |first: &Rank| {
-            first.takes
+            first.is_ready
                 || (first.is_connected && is_partitioned())
                 || table.pins.contains_key(&slot)
-                || table.leaving.contains(&self.sight.home(slot))
+                || table.leaving.contains(&self.snapshot.home(slot))
         };
         let first = self.ranks(slot, NOBODY).max().filter(moves);
         first.map_or(table.entry(slot), |first| first.run)
@@ -163,11 +172,11 @@ impl Choice<'_> {
 
     /// The run that takes over a slot if its home fails.
     fn heir(&self, slot: Slot, next_keeper: Run) -> Run {
-        let home = self.sight.table.entry(slot);
+        let home = self.snapshot.table.entry(slot);
         match (home == KEEPERS, self.is_spread) {
             (true, _) => next_keeper,
             (false, true) => self.ranks(slot, home).max().map_or(NOBODY, |one| one.run),
-            (false, false) => self.sight.keeper,
+            (false, false) => self.snapshot.keeper,
         }
     }
 }
@@ -178,33 +187,33 @@ mod tests {
 
     use super::*;
 
-    /// Runs 1, 2, … of which the first is the keeper, and each slot where it should be.
-    fn settled(standings: &[Standing]) -> Sight {
+    /// A cluster of runs 1, 2, … with run 1 as the keeper, and every slot at its desired home.
+    fn settled(standings: &[Standing]) -> ClusterSnapshot {
         let living = standings.iter().zip(1..).map(|(standing, run)| {
-            let living = Living {
+            let living = LiveRun {
                 member: mixed(run),
                 standing: *standing,
                 version: Version::default(),
             };
             (run, living)
         });
-        let mut sight = Sight {
+        let mut snapshot = ClusterSnapshot {
             revision: 1,
             table: Table::default(),
             keeper: 1,
             living: living.collect(),
         };
         for slot in Slot::movable() {
-            sight.table.homes[slot.index()] = sight.choice().wanted(slot);
+            snapshot.table.homes[slot.index()] = snapshot.candidates().wanted(slot);
         }
-        sight
+        snapshot
     }
 
     #[test]
     fn shares_are_even_and_a_new_member_takes_from_all() {
         for members in 2..=9 {
-            let before = settled(&vec![Standing::Takes; members - 1]);
-            let now = settled(&vec![Standing::Takes; members]);
+            let before = settled(&vec![Standing::Ready; members - 1]);
+            let now = settled(&vec![Standing::Ready; members]);
             for run in 1..=members as Run {
                 let share = Slot::of_names()
                     .filter(|slot| now.home(*slot) == run)
@@ -218,9 +227,9 @@ mod tests {
     }
 
     #[test]
-    fn the_heir_is_who_should_have_the_slot_once_its_home_is_gone() {
-        let three = settled(&[Standing::Takes; 3]);
-        let (view, two) = (three.view(1), settled(&[Standing::Takes; 2]));
+    fn the_successor_is_the_desired_home_after_a_failure() {
+        let three = settled(&[Standing::Ready; 3]);
+        let (view, two) = (three.view(1), settled(&[Standing::Ready; 2]));
         let of_third = Slot::of_names().filter(|slot| three.home(*slot) == 3);
         assert!(
             of_third
@@ -231,27 +240,29 @@ mod tests {
 
     #[test]
     fn all_slots_leave_partitioned_members_if_another_is_connected() {
-        let mut sight = settled(&[Standing::Takes; 3]);
+        let mut snapshot = settled(&[Standing::Ready; 3]);
         let hot = Slot::of(1, "hot@example.org");
-        sight.table.pins.insert(hot, (mixed(2), String::new()));
-        sight.table.homes[hot.index()] = 2;
-        for one in sight.living.values_mut() {
+        snapshot.table.pins.insert(hot, (mixed(2), String::new()));
+        snapshot.table.homes[hot.index()] = 2;
+        for one in snapshot.living.values_mut() {
             one.standing = Standing::Partitioned;
         }
-        assert!(Slot::movable().all(|slot| sight.choice().wanted(slot) == sight.home(slot)));
-        sight.living.get_mut(&1).expect("it lives").standing = Standing::Waits;
-        assert!(Slot::movable().all(|slot| sight.choice().wanted(slot) == 1));
+        assert!(
+            Slot::movable().all(|slot| snapshot.candidates().wanted(slot) == snapshot.home(slot))
+        );
+        snapshot.living.get_mut(&1).expect("it lives").standing = Standing::NotReady;
+        assert!(Slot::movable().all(|slot| snapshot.candidates().wanted(slot) == 1));
     }
 
     #[test]
-    fn who_waits_gets_only_what_is_pinned_or_left() {
-        let mut sight = settled(&[Standing::Takes, Standing::Waits]);
-        assert!(Slot::of_names().all(|slot| sight.home(slot) == 1));
+    fn an_unready_member_gets_only_pinned_or_abandoned_slots() {
+        let mut snapshot = settled(&[Standing::Ready, Standing::NotReady]);
+        assert!(Slot::of_names().all(|slot| snapshot.home(slot) == 1));
         let hot = Slot::of(1, "hot@example.org");
-        sight.table.pins.insert(hot, (mixed(2), String::new()));
-        let moved = Slot::of_names().filter(|slot| sight.choice().wanted(*slot) == 2);
+        snapshot.table.pins.insert(hot, (mixed(2), String::new()));
+        let moved = Slot::of_names().filter(|slot| snapshot.candidates().wanted(*slot) == 2);
         assert_eq!(moved.collect::<Vec<_>>(), [hot]);
-        sight.table.leaving.insert(1);
-        assert!(Slot::of_names().all(|slot| sight.choice().wanted(slot) == 2));
+        snapshot.table.leaving.insert(1);
+        assert!(Slot::of_names().all(|slot| snapshot.candidates().wanted(slot) == 2));
     }
 }

@@ -1,4 +1,5 @@
-//! Keeps the slots where placement wants them.
+//! Moves slots (groups of accounts, rooms or domains) to the members that `placement.rs` chooses. A *run* is one process of a
+//! member, and a slot's *home* is the run that serves it. A failed run is *fenced* first: the database refuses its writes.
 //!
 //! Each member runs three tasks. One opens the slots that the slot table assigns to this run, one takes over the slots of failed
 //! runs, and one gives away slots that another member should have. Every change is a compare-and-set on the slot table.
@@ -19,7 +20,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::keeper::{Home, KeeperElection, RETRY, STORE_TIMEOUT, TURN, spawn_essential};
 use crate::keeper_record::{KeeperLocation, State};
-use crate::placement::{Living, Sight, Standing};
+use crate::placement::{ClusterSnapshot, LiveRun, Standing};
 use crate::slot_table::{KEEPERS, KEY, Table};
 
 /// The number of slots that move together. Their clients pause until the sessions of the whole batch are saved and restored.
@@ -27,8 +28,9 @@ const BATCH_SLOTS: usize = 256;
 /// How long a batch waits for its busiest slot to become idle: the initial time, and the maximum after attempts that moved
 /// nothing.
 const CLOSE_TIMEOUTS: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(8)];
-/// The number of turns for which only a slot's successor may take it over.
-const HEIRS_TURNS: usize = 3;
+/// For this many turns (periods of `TURN`) after a failure, only a slot's successor may take it over. Each later turn admits one
+/// more candidate.
+const SUCCESSOR_TURNS: usize = 3;
 
 /// The callbacks through which the rebalancer opens and closes a member's slots. `member/` implements them.
 pub trait Serving: Home {
@@ -49,20 +51,20 @@ pub trait Serving: Home {
 
 /// The slots and the view of this run. One lock protects them, so that opening and giving away do not interleave.
 #[derive(Default)]
-struct Own {
+struct LocalState {
     /// Slots that are served here or are being given away.
     served: Slots,
     view: View,
     /// The snapshot from which the view was computed.
-    seen: Option<Sight>,
+    seen: Option<ClusterSnapshot>,
 }
 
 /// The state of the task that gives slots away.
-struct Giving {
+struct HandoverState {
     /// How long the next batch may take to become idle.
     time_limit: Duration,
     /// The last snapshot in which there was nothing to give away.
-    settled: Option<Sight>,
+    settled: Option<ClusterSnapshot>,
     /// Slots that were too busy to move with their batch. They are tried last, or every batch would wait for them again.
     busy: Slots,
 }
@@ -72,14 +74,14 @@ pub struct Rebalancer {
     election: Arc<KeeperElection>,
     serving: Arc<dyn Serving>,
     run: Run,
-    own: tokio::sync::Mutex<Own>,
-    giving: tokio::sync::Mutex<Giving>,
+    own: tokio::sync::Mutex<LocalState>,
+    giving: tokio::sync::Mutex<HandoverState>,
     /// The slot table as last read, so that it is decoded once per revision.
     table: Mutex<(Table, Revision)>,
     /// The keepers seen so far, in order. All but the last are fenced.
     keepers: Mutex<Vec<Run>>,
     /// For each dead run that has slots, the time from which the turns for taking them are counted.
-    free: Mutex<BTreeMap<Run, Instant>>,
+    failed_since: Mutex<BTreeMap<Run, Instant>>,
     /// Each slot's successor as of the last contact with its home. That run has the mirrors.
     heirs: Mutex<Vec<Run>>,
     /// Wakes the task that follows the table (0), and the task that gives slots away (1).
@@ -94,26 +96,26 @@ impl Rebalancer {
             election,
             serving: serving.clone(),
             own: tokio::sync::Mutex::default(),
-            giving: tokio::sync::Mutex::new(Giving {
+            giving: tokio::sync::Mutex::new(HandoverState {
                 time_limit: CLOSE_TIMEOUTS[0],
                 settled: None,
                 busy: Slots::new(),
             }),
             table: Mutex::new((Table::default(), Revision(0))),
             keepers: Mutex::default(),
-            free: Mutex::default(),
+            failed_since: Mutex::default(),
             heirs: Mutex::new(View::default().heirs),
             news: Default::default(),
         });
         let home: Arc<dyn Home> = serving;
         spawn_essential(&home, rebalancer.clone().follow());
-        spawn_essential(&home, rebalancer.clone().inherit());
+        spawn_essential(&home, rebalancer.clone().take_over_failed());
         spawn_essential(&home, rebalancer.clone().balance());
         rebalancer
     }
 
     /// A consistent snapshot, with the revision of its slot table. `None` if the store cannot answer.
-    fn see(&self) -> Option<(Sight, Revision)> {
+    fn read_snapshot(&self) -> Option<(ClusterSnapshot, Revision)> {
         let store = &self.election.store;
         let (found, record, up) = loop {
             let (found, at) = store.get(KEY).ok()?;
@@ -134,22 +136,22 @@ impl Rebalancer {
             keepers.push(now.run.0);
         }
         let former = keepers.split_last().map_or(&[][..], |(_, former)| former);
-        let lives = |run: &Run| !table.fenced.contains(run) && !former.contains(run);
-        let living = up.into_iter().filter(|(_, run)| lives(&run.0));
+        let is_alive = |run: &Run| !table.fenced.contains(run) && !former.contains(run);
+        let living = up.into_iter().filter(|(_, run)| is_alive(&run.0));
         let living: BTreeMap<_, _> = living.map(|one| self.living(one)).collect();
         let keeper = record.0.filter(|record| record.state != State::Over);
         let keeper = keeper.map(|record| record.run.0);
-        let sight = Sight {
+        let snapshot = ClusterSnapshot {
             revision: revision.0.max(record.1.0),
             keeper: (keeper.filter(|run| living.contains_key(run))).unwrap_or(NOBODY),
             table,
             living,
         };
-        Some((sight, revision))
+        Some((snapshot, revision))
     }
 
-    fn living(&self, (member, run): (MemberId, Incarnation)) -> (Run, Living) {
-        let living = Living {
+    fn living(&self, (member, run): (MemberId, Incarnation)) -> (Run, LiveRun) {
+        let living = LiveRun {
             member: member.0,
             standing: self.serving.standing(member),
             version: self.serving.version(member),
@@ -158,23 +160,23 @@ impl Rebalancer {
     }
 
     /// The current snapshot. `None` if the store cannot answer.
-    pub fn sight(&self) -> Option<Sight> {
-        self.see().map(|(sight, _)| sight)
+    pub fn snapshot(&self) -> Option<ClusterSnapshot> {
+        self.read_snapshot().map(|(snapshot, _)| snapshot)
     }
 
     /// Replaces the table if it is still at this revision. Returns false if the write failed or its outcome is unknown.
-    async fn write(&self, mut sight: Sight, revision: Revision) -> bool {
+    async fn write(&self, mut snapshot: ClusterSnapshot, revision: Revision) -> bool {
         if let Some(up) = self.election.live() {
             let is_up = |run: &Run| up.values().any(|up| up.0 == *run);
-            sight.table.fenced.retain(is_up);
-            sight.table.leaving.retain(is_up);
+            snapshot.table.fenced.retain(is_up);
+            snapshot.table.leaving.retain(is_up);
         }
         let expect = match revision {
             Revision(0) => Expect::Absent,
             revision => Expect::Revision(revision),
         };
         let (store, deadline) = (&self.election.store, Instant::now() + STORE_TIMEOUT);
-        let put = store.put_if(KEY, sight.table.encode(), expect, None, deadline);
+        let put = store.put_if(KEY, snapshot.table.encode(), expect, None, deadline);
         let outcome = put.await;
         // The barrier makes the next snapshot at least as new as this write.
         let _ = store.read_barrier(deadline).await;
@@ -187,9 +189,9 @@ impl Rebalancer {
     /// Changes the table, retrying on conflicts. Returns false if that does not succeed within the time limit.
     pub async fn change(&self, time_limit: Duration, change: impl Fn(&mut Table)) -> bool {
         let changing = async {
-            while let Some((mut sight, revision)) = self.see() {
-                change(&mut sight.table);
-                if self.write(sight, revision).await {
+            while let Some((mut snapshot, revision)) = self.read_snapshot() {
+                change(&mut snapshot.table);
+                if self.write(snapshot, revision).await {
                     return true;
                 }
             }
@@ -227,8 +229,10 @@ impl Rebalancer {
 
     async fn refresh(&self) {
         let mut own = self.own.lock().await;
-        let Some(sight) = self.sight() else { return };
-        if !sight.living.contains_key(&self.run) {
+        let Some(snapshot) = self.snapshot() else {
+            return;
+        };
+        if !snapshot.living.contains_key(&self.run) {
             if !own.served.is_empty() && !self.election.is_leaving() {
                 let why = "other members declared it dead and took over its slots";
                 self.serving.end(why);
@@ -236,18 +240,18 @@ impl Rebalancer {
             return;
         }
         // A new keeper must finish starting its other duties before it opens slots.
-        if sight.keeper == self.run
+        if snapshot.keeper == self.run
             && !matches!(*self.election.place.borrow(), KeeperLocation::Here)
         {
             return;
         }
-        if own.seen.as_ref() == Some(&sight) {
+        if own.seen.as_ref() == Some(&snapshot) {
             return self.note_heirs(&own.view);
         }
-        let mut view = sight.view(self.run);
+        let mut view = snapshot.view(self.run);
         // A member's record can be missing for a moment. Only the death of its run may close its channel.
-        let lives = |run: &&Run| sight.living.contains_key(run);
-        view.runs.extend(own.view.runs.iter().filter(lives));
+        let is_alive = |run: &&Run| snapshot.living.contains_key(run);
+        view.runs.extend(own.view.runs.iter().filter(is_alive));
         self.note_heirs(&view);
         let is_new = |slot: &Slot| view.home(*slot) == self.run && !own.served.contains(slot);
         let mut opened: Slots = Slot::all().filter(is_new).collect();
@@ -262,12 +266,12 @@ impl Rebalancer {
             self.serving.clone().follow(view.clone(), opened).await;
             own.view = view;
         }
-        own.seen = self.close_lost(&mut own).await.then_some(sight);
+        own.seen = self.close_lost(&mut own).await.then_some(snapshot);
     }
 
-    /// Closes the domain slots that the table no longer assigns to this run, and returns whether all of them are closed. A member
-    /// without domain slots hands them all to the keeper when it writes the table, without asking their homes.
-    async fn close_lost(&self, own: &mut Own) -> bool {
+    /// Closes the domain slots that the table no longer assigns to this run, and returns whether all of them are closed. An older
+    /// version that does not know domain slots assigns them all to the keeper when it writes the table.
+    async fn close_lost(&self, own: &mut LocalState) -> bool {
         let is_lost = |slot: &Slot| ![self.run, NOBODY].contains(&own.view.home(*slot));
         let served = Slot::of_domains().filter(|slot| own.served.contains(slot));
         let lost: Slots = served.filter(is_lost).collect();
@@ -287,25 +291,27 @@ impl Rebalancer {
     /// no longer moves its mirrors.
     fn note_heirs(&self, view: &View) {
         let links = self.election.links();
-        let heard: Vec<Run> = links.iter().map(|link| link.peer.0).collect();
+        let linked: Vec<Run> = links.iter().map(|link| link.peer.0).collect();
         let mut known = self.heirs.lock();
         for ((known, home), heir) in known.iter_mut().zip(&view.homes).zip(&view.heirs) {
-            if *home == self.run || heard.contains(home) {
+            if *home == self.run || linked.contains(home) {
                 *known = *heir;
             }
         }
     }
 
     /// Takes over the slots of failed runs.
-    async fn inherit(self: Arc<Self>) {
+    async fn take_over_failed(self: Arc<Self>) {
         loop {
             let mut pause = TURN;
-            if let Some(sight) = self.sight().filter(|_| !self.election.is_leaving()) {
-                let homes = sight.table.runs();
-                self.free.lock().retain(|run, _| homes.contains(run));
+            if let Some(snapshot) = self.snapshot().filter(|_| !self.election.is_leaving()) {
+                let homes = snapshot.table.runs();
+                self.failed_since
+                    .lock()
+                    .retain(|run, _| homes.contains(run));
                 for run in homes {
-                    let is_suspect =
-                        ![KEEPERS, self.run].contains(&run) && self.check_home(&sight, run).await;
+                    let is_suspect = ![KEEPERS, self.run].contains(&run)
+                        && self.check_home(&snapshot, run).await;
                     pause = if is_suspect { RETRY / 2 } else { pause };
                 }
             }
@@ -315,8 +321,8 @@ impl Rebalancer {
 
     /// `Some(true)` if a run has failed, `Some(false)` if it is unreachable or cut off but may be alive, and `None` if it is
     /// healthy.
-    async fn has_ended(&self, sight: &Sight, run: Run) -> Option<bool> {
-        if !sight.living.contains_key(&run) {
+    async fn has_ended(&self, snapshot: &ClusterSnapshot, run: Run) -> Option<bool> {
+        if !snapshot.living.contains_key(&run) {
             return Some(true);
         }
         let run = Incarnation(run);
@@ -326,16 +332,20 @@ impl Rebalancer {
         Some(self.election.has_ended(run).await)
     }
 
-    /// If a home has failed, fences it and takes the slots that are due to this run. Returns false if the home is healthy.
-    async fn check_home(&self, sight: &Sight, run: Run) -> bool {
-        let has_ended = self.has_ended(sight, run).await;
+    /// If a home has failed, fences it and takes those of its slots that this run may take. Returns false if it is healthy.
+    async fn check_home(&self, snapshot: &ClusterSnapshot, run: Run) -> bool {
+        let has_ended = self.has_ended(snapshot, run).await;
         if has_ended != Some(true) {
-            self.free.lock().remove(&run);
+            self.failed_since.lock().remove(&run);
             return has_ended.is_some();
         }
-        let since = *self.free.lock().entry(run).or_insert_with(Instant::now);
+        let since = *self
+            .failed_since
+            .lock()
+            .entry(run)
+            .or_insert_with(Instant::now);
         let turns = (since.elapsed().as_millis() / TURN.as_millis()) as usize;
-        if self.due(sight, run, turns).is_empty() {
+        if self.claimable(snapshot, run, turns).is_empty() {
             return true;
         }
         let began = Instant::now();
@@ -355,61 +365,68 @@ impl Rebalancer {
         if let Err(error) = fenced {
             tracing::warn!("cannot take over the slots of a failed member yet; retrying: {error}");
             // The successors cannot have fenced it either, so restart their turns.
-            self.free.lock().remove(&run);
+            self.failed_since.lock().remove(&run);
             return true;
         }
-        while let Some((mut sight, revision)) = self.see() {
-            let slots = self.due(&sight, run, turns);
-            let entry = if sight.is_spread() { self.run } else { KEEPERS };
+        while let Some((mut snapshot, revision)) = self.read_snapshot() {
+            let slots = self.claimable(&snapshot, run, turns);
+            let entry = if snapshot.is_spread() {
+                self.run
+            } else {
+                KEEPERS
+            };
             for slot in &slots {
-                sight.table.homes[slot.index()] = entry;
+                snapshot.table.homes[slot.index()] = entry;
             }
-            sight.table.fenced.insert(run);
-            if slots.is_empty() || self.write(sight, revision).await {
+            snapshot.table.fenced.insert(run);
+            if slots.is_empty() || self.write(snapshot, revision).await {
                 let slots = slots.len();
                 tracing::info!(slots, run, "took over slots from a failed member");
                 break;
             }
         }
-        if turns < HEIRS_TURNS {
-            // The other successors need as long as this one did, and as long again if their write has lost against ours. On a
-            // slow network that is more than their turns, and their mirrors would go unused.
+        if turns < SUCCESSOR_TURNS {
+            // Give the other successors more time: they need as long as this one did, or twice that after a conflict with our
+            // write. On a slow network they would otherwise lose their slots to members without the mirrors.
             let allowance = began.elapsed().min(2 * STORE_TIMEOUT);
-            self.free.lock().insert(run, Instant::now() + allowance);
+            self.failed_since
+                .lock()
+                .insert(run, Instant::now() + allowance);
         }
         true
     }
 
     /// The slots of a dead run that this run may take after `turns` turns. Successors come first, even before the next run of the
     /// same member, which can be back at once.
-    fn due(&self, sight: &Sight, run: Run, turns: usize) -> Slots {
+    fn claimable(&self, snapshot: &ClusterSnapshot, run: Run, turns: usize) -> Slots {
         let heirs = self.heirs.lock();
-        let has_survivors = (sight.table.runs().iter()).any(|home| sight.living.contains_key(home));
-        let choice = sight.choice();
+        let has_survivors =
+            (snapshot.table.runs().iter()).any(|home| snapshot.living.contains_key(home));
+        let candidates = snapshot.candidates();
         let is_due = |slot: &Slot| {
             let heir = heirs[slot.index()];
             let has_heir =
-                (heir == NOBODY && has_survivors) || (heir != run && choice.is_candidate(heir));
-            let allowed = (turns + 1).saturating_sub(if has_heir { HEIRS_TURNS } else { 0 });
+                (heir == NOBODY && has_survivors) || (heir != run && candidates.is_candidate(heir));
+            let allowed = (turns + 1).saturating_sub(if has_heir { SUCCESSOR_TURNS } else { 0 });
             let is_next = || {
-                choice
+                candidates
                     .position(*slot, self.run, run)
                     .is_some_and(|at| at < allowed)
             };
-            if sight.is_spread() {
+            if snapshot.is_spread() {
                 heir == self.run || (allowed > 0 && is_next())
             } else {
-                sight.keeper == self.run
+                snapshot.keeper == self.run
             }
         };
-        let slots = Slot::movable().filter(|slot| sight.table.entry(*slot) == run);
+        let slots = Slot::movable().filter(|slot| snapshot.table.entry(*slot) == run);
         slots.filter(is_due).collect()
     }
 
     /// Gives away misplaced slots whenever there are any.
     async fn balance(self: Arc<Self>) {
         while !self.election.is_leaving() {
-            if self.give().await != Some(true) {
+            if self.give_batch().await != Some(true) {
                 self.news[1].notified().await;
             }
         }
@@ -418,14 +435,14 @@ impl Rebalancer {
     /// Prepares for shutdown: this run takes no more slots, and gives away those that other members can take.
     pub async fn leave(&self, time_limit: Duration) {
         let deadline = Instant::now() + time_limit;
-        self.election.take_nothing();
+        self.election.set_leaving();
         let giving = async {
-            let sight = self.sight().filter(Sight::is_spread);
+            let snapshot = self.snapshot().filter(ClusterSnapshot::is_spread);
             let leaves = |table: &mut Table| _ = table.leaving.insert(self.run);
-            if sight.is_some_and(|sight| sight.living.len() > 1)
+            if snapshot.is_some_and(|snapshot| snapshot.living.len() > 1)
                 && self.change(STORE_TIMEOUT, leaves).await
             {
-                while Instant::now() < deadline && self.give().await.is_some() {}
+                while Instant::now() < deadline && self.give_batch().await.is_some() {}
             }
             drop(self.giving.lock().await);
         };
@@ -440,56 +457,60 @@ impl Rebalancer {
 
     /// The ids of the other live members that are not shutting down.
     pub fn staying(&self) -> Vec<MemberId> {
-        let Some(sight) = self.sight() else {
+        let Some(snapshot) = self.snapshot() else {
             return Vec::new();
         };
-        let stays = |run: &Run| *run != self.run && !sight.table.leaving.contains(run);
-        let staying = sight.living.iter().filter(|(run, _)| stays(run));
+        let stays = |run: &Run| *run != self.run && !snapshot.table.leaving.contains(run);
+        let staying = snapshot.living.iter().filter(|(run, _)| stays(run));
         staying.map(|(_, one)| MemberId(one.member)).collect()
     }
 
     /// Marks this run as gone in the table, so that peer messages sent to it are repeated without waiting for its lease to
     /// expire.
     pub async fn end(&self) {
-        let has_left = |sight: Sight| sight.table.leaving.contains(&self.run);
-        if self.sight().is_some_and(has_left) {
+        let has_left = |snapshot: ClusterSnapshot| snapshot.table.leaving.contains(&self.run);
+        if self.snapshot().is_some_and(has_left) {
             let ends = |table: &mut Table| _ = table.fenced.insert(self.run);
             self.change(TURN, ends).await;
         }
     }
 
     /// Gives away one batch of slots, and returns whether that made progress. `None` if there is nothing to give away.
-    async fn give(&self) -> Option<bool> {
-        let Giving {
+    async fn give_batch(&self) -> Option<bool> {
+        let HandoverState {
             time_limit,
             settled,
             busy,
         } = &mut *self.giving.lock().await;
-        let sight = self
-            .sight()
-            .filter(|sight| settled.as_ref() != Some(sight))?;
-        let mut misplaced = self.misplaced(&sight);
+        let snapshot = self
+            .snapshot()
+            .filter(|snapshot| settled.as_ref() != Some(snapshot))?;
+        let mut misplaced = self.misplaced(&snapshot);
         misplaced.sort_by_key(|(slot, _)| busy.contains(slot));
-        *settled = misplaced.is_empty().then(|| sight.clone());
-        let (stay, go) = self.movable(&sight, misplaced, &self.own.lock().await.served);
+        *settled = misplaced.is_empty().then(|| snapshot.clone());
+        let (stay, moving) = self.movable(&snapshot, misplaced, &self.own.lock().await.served);
         if !stay.is_empty() {
             // Only the entry changes, between `KEEPERS` and the keeper's own run, so the slots need not close.
-            return Some(self.hand(&stay, &Slots::new()).await);
+            return Some(self.reassign(&stay, &Slots::new()).await);
         }
-        if go.is_empty() {
+        if moving.is_empty() {
             return None;
         }
         let began = Instant::now();
-        let closed = self.serving.clone().close(go.clone(), *time_limit).await;
+        let closed = self
+            .serving
+            .clone()
+            .close(moving.clone(), *time_limit)
+            .await;
         let mut own = self.own.lock().await;
-        // Write even if no slot moves, because the new revision reopens the gates.
-        while !self.hand(&go, &closed).await {}
-        own.served.retain(|slot| !go.contains(slot));
+        // Write even if no slot moves, because closed slots accept work again only at a new revision.
+        while !self.reassign(&moving, &closed).await {}
+        own.served.retain(|slot| !moving.contains(slot));
         own.seen = None;
         drop(own);
         self.news[0].notify_one();
-        *busy = &(&*busy | &go) - &closed;
-        let (slots, busy) = (closed.len(), go.len() - closed.len());
+        *busy = &(&*busy | &moving) - &closed;
+        let (slots, busy) = (closed.len(), moving.len() - closed.len());
         let ms = began.elapsed().as_millis() as u64;
         if closed.is_empty() {
             tracing::warn!(busy, ms, "slots are too busy to move; retrying later");
@@ -503,59 +524,66 @@ impl Rebalancer {
     }
 
     /// The run that a table entry stands for, if it is alive and reachable.
-    fn target(&self, sight: &Sight, entry: Run) -> Option<Run> {
+    fn target(&self, snapshot: &ClusterSnapshot, entry: Run) -> Option<Run> {
         let target = match entry {
-            KEEPERS => sight.keeper,
+            KEEPERS => snapshot.keeper,
             run => run,
         };
         let is_reached = target == self.run || self.election.link(target).is_some();
-        (is_reached && sight.living.contains_key(&target)).then_some(target)
+        (is_reached && snapshot.living.contains_key(&target)).then_some(target)
     }
 
     /// This run's slots whose table entry should change, each with the desired entry.
-    fn misplaced(&self, sight: &Sight) -> Vec<(Slot, Run)> {
-        let choice = sight.choice();
-        let own = Slot::movable().filter(|slot| sight.home(*slot) == self.run);
-        let wanted = own.map(|slot| (slot, choice.wanted(slot)));
-        let wrong = wanted.filter(|(slot, wanted)| *wanted != sight.table.entry(*slot));
+    fn misplaced(&self, snapshot: &ClusterSnapshot) -> Vec<(Slot, Run)> {
+        let candidates = snapshot.candidates();
+        let own = Slot::movable().filter(|slot| snapshot.home(*slot) == self.run);
+        let wanted = own.map(|slot| (slot, candidates.wanted(slot)));
+        let wrong = wanted.filter(|(slot, wanted)| *wanted != snapshot.table.entry(*slot));
         wrong.collect()
     }
 
     /// Selects the changes that are possible now: the slots that stay here under a new entry, and one batch of slots that move.
-    fn movable(&self, sight: &Sight, wanted: Vec<(Slot, Run)>, served: &Slots) -> (Slots, Slots) {
-        let (mut stay, mut go) = (Slots::new(), Slots::new());
+    fn movable(
+        &self,
+        snapshot: &ClusterSnapshot,
+        wanted: Vec<(Slot, Run)>,
+        served: &Slots,
+    ) -> (Slots, Slots) {
+        let (mut stay, mut moving) = (Slots::new(), Slots::new());
         for (slot, entry) in wanted.into_iter().filter(|(slot, _)| served.contains(slot)) {
-            let is_alike = |other: &Slot| other.is_of_domains() == slot.is_of_domains();
-            match self.target(sight, entry) {
+            let is_same_kind = |other: &Slot| other.is_of_domains() == slot.is_of_domains();
+            match self.target(snapshot, entry) {
                 Some(target) if target == self.run => _ = stay.insert(slot),
-                Some(_) if go.len() < BATCH_SLOTS && go.first().is_none_or(is_alike) => {
-                    go.insert(slot);
+                Some(_)
+                    if moving.len() < BATCH_SLOTS && moving.first().is_none_or(is_same_kind) =>
+                {
+                    moving.insert(slot);
                 }
                 _ => {}
             }
         }
-        (stay, go)
+        (stay, moving)
     }
 
     /// Writes the desired entries for these slots. Only closed slots get another home. Returns false if the write may have
     /// failed.
-    async fn hand(&self, slots: &Slots, closed: &Slots) -> bool {
-        let Some((mut sight, revision)) = self.see() else {
+    async fn reassign(&self, slots: &Slots, closed: &Slots) -> bool {
+        let Some((mut snapshot, revision)) = self.read_snapshot() else {
             sleep(RETRY).await;
             return false;
         };
         let may_go = |(slot, entry): &(Slot, Run)| {
-            let target = self.target(&sight, *entry);
+            let target = self.target(&snapshot, *entry);
             let is_allowed =
                 target.is_some_and(|target| closed.contains(slot) || target == self.run);
-            sight.home(*slot) == self.run && is_allowed
+            snapshot.home(*slot) == self.run && is_allowed
         };
-        let choice = sight.choice();
-        let wanted = slots.iter().map(|slot| (*slot, choice.wanted(*slot)));
+        let candidates = snapshot.candidates();
+        let wanted = slots.iter().map(|slot| (*slot, candidates.wanted(*slot)));
         let wanted: Vec<_> = wanted.filter(may_go).collect();
         for (slot, entry) in wanted {
-            sight.table.homes[slot.index()] = entry;
+            snapshot.table.homes[slot.index()] = entry;
         }
-        self.write(sight, revision).await
+        self.write(snapshot, revision).await
     }
 }

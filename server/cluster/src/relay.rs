@@ -1,4 +1,5 @@
-//! Relays bytes between a client's socket on this member and the wire to its session on another member.
+//! Relays bytes between a client's socket on this cluster member and its session on another, the *home*. They travel over a
+//! *wire*: a byte stream between two members.
 
 use std::cell::RefCell;
 use std::io;
@@ -16,8 +17,8 @@ thread_local! {
 }
 
 /// Relays in both directions until both are closed or either breaks. If the wire breaks, the socket is closed without a closing
-/// tag, so the client sees a lost connection and reconnects. If the home gives the client back, returns the data that the home
-/// sent after that.
+/// tag, so the client sees a lost connection and reconnects. If the session moves, the home *gives the client back*; this then
+/// returns the stream's state, which the caller forwards to the next home.
 pub async fn relay<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: WireEnd) -> Option<Bytes> {
     // The session acknowledges the client's data, so flushes towards the home need not wait.
     home.relax();
@@ -28,11 +29,11 @@ pub async fn relay<T: AsyncRead + AsyncWrite + Unpin>(client: T, home: WireEnd) 
         unflushed: 0,
         client_ended: false,
         home_ended: false,
-        is_back: false,
+        is_given_back: false,
     };
     // Errors need no report: the other side notices that its connection has closed.
     std::future::poll_fn(|cx| relay.poll(cx)).await.ok()?;
-    if !relay.is_back {
+    if !relay.is_given_back {
         return None;
     }
     // If the client does not read, the home eventually breaks the wire, which ends this wait.
@@ -56,13 +57,13 @@ struct Relay<T> {
     unflushed: usize,
     client_ended: bool,
     home_ended: bool,
-    is_back: bool,
+    is_given_back: bool,
 }
 
 impl<T: AsyncRead + AsyncWrite + Unpin> Relay<T> {
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let to_client = self.poll_to_client(cx)?;
-        if self.is_back {
+        if self.is_given_back {
             return Poll::Ready(Ok(()));
         }
         let to_home = self.poll_to_home(cx)?;
@@ -74,7 +75,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Relay<T> {
     }
 
     fn poll_to_client(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        while !self.home_ended && !self.is_back {
+        while !self.home_ended && !self.is_given_back {
             if !self.waiting.is_empty() {
                 let client = Pin::new(&mut self.client);
                 let written = ready!(client.poll_write(cx, &self.waiting))?;
@@ -90,7 +91,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Relay<T> {
             }
             match self.home.poll_take(cx) {
                 Poll::Ready(Taken::Bytes(bytes)) => self.waiting = bytes,
-                Poll::Ready(Taken::Back) => self.is_back = true,
+                Poll::Ready(Taken::Back) => self.is_given_back = true,
                 Poll::Ready(Taken::End(Ending::Broken)) => {
                     return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
                 }

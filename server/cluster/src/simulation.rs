@@ -1,8 +1,8 @@
 //! A seeded simulation of the keeper election and of slot moves.
 //!
 //! Several members run the real [`crate::KeeperElection`], [`crate::Rebalancer`] and Raft store, with a simulated network, disks,
-//! clocks and database. `raft-store/tests/README.md` describes the simulated parts, and why a seed is reproducible. In the names
-//! and comments of the simulation, "the home" without a slot means the keeper.
+//! clocks and database. `raft-store/tests/README.md` describes the simulated parts, and why a seed is reproducible. The crate's
+//! documentation explains the terms. In failure messages, "home" without a slot means the keeper.
 //!
 //! `SEEDS=n FIRST=k SCENARIO=name cargo test -p eider-cluster --lib simulation` runs n seeds of each scenario, or of one.
 //!
@@ -25,18 +25,18 @@ use tokio::time::{Instant, sleep};
 use world::World;
 
 /// The time limit from the first start until all members know the keeper.
-const FORMING: Duration = Duration::from_secs(60);
+const FORMATION_TIMEOUT: Duration = Duration::from_secs(60);
 /// The time for members to become voters, after which any one may fail.
-const STEADY: Duration = Duration::from_secs(10);
-/// For so long after it has the database again, a home may still wait for an answer that never comes, and be taken for dead.
-const UNHEARD: Duration = Duration::from_secs(6);
-/// Once nothing is wrong, everybody runs again and knows the home within this time…
-const SETTLING: Duration = Duration::from_secs(30);
-/// …and nobody else takes its place in this.
-const STAYS: Duration = Duration::from_secs(15);
+const PROMOTION_TIME: Duration = Duration::from_secs(10);
+/// For this long after the database is back, a member may still wait for a lost answer, and be declared dead.
+const DATABASE_RECOVERY_TIME: Duration = Duration::from_secs(6);
+/// After the last fault, all members must be running and agree on the keeper within this time.
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(30);
+/// The keeper must then stay the same for this long.
+const STABLE_TIME: Duration = Duration::from_secs(15);
 
 /// The interval between shutdowns in a rolling restart.
-const ROLLING: Duration = Duration::from_secs(5);
+const RESTART_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A scenario, and the guards in `keeper.rs` and `keeper/takeover.rs` that it tests: it fails without them.
 #[derive(Debug, Clone, Copy)]
@@ -81,8 +81,8 @@ macro_rules! scenarios {
     )*};
 }
 
-// The numbers are the seeds of the long form. With 16, the short form runs two, and the second has five members.
-// The keeper has all slots.
+// Each number is the count of seeds in a long test run. Of 16, a short run uses two, the second with five members. In these
+// scenarios the keeper has all slots.
 scenarios! {
     false:
     deaths 3 Plan::Deaths;
@@ -107,7 +107,9 @@ scenarios! {
 
 fn seeds(name: &str, count: u64, plan: Plan, spreads: bool) {
     let command = "cargo test -p eider --lib simulation";
-    let reports = simulation::seeds(name, command, count, move |seed| one(seed, plan, spreads));
+    let reports = simulation::seeds(name, command, count, move |seed| {
+        run_seed(seed, plan, spreads)
+    });
     let mut total = Report::default();
     for report in &reports {
         total.homes += report.homes;
@@ -119,7 +121,7 @@ fn seeds(name: &str, count: u64, plan: Plan, spreads: bool) {
     println!("{name}: {} seeds, {total:?}", reports.len());
 }
 
-fn one(seed: u64, plan: Plan, spreads: bool) -> Result<Report, Failure> {
+fn run_seed(seed: u64, plan: Plan, spreads: bool) -> Result<Report, Failure> {
     let mut builder = tokio::runtime::Builder::new_current_thread();
     let runtime = builder.enable_time().start_paused(true).build();
     simulation::alone(runtime.expect("a runtime"), run(seed, plan, spreads))
@@ -128,39 +130,39 @@ fn one(seed: u64, plan: Plan, spreads: bool) -> Result<Report, Failure> {
 async fn run(seed: u64, plan: Plan, spreads: bool) -> Result<Report, Failure> {
     let world = World::new(seed, [3, 3, 5][(seed % 3) as usize], spreads);
     (0..world.count()).for_each(|number| drop(tokio::spawn(world.clone().start(number))));
-    settles(&world, FORMING).await;
-    sleep(STEADY).await;
+    converge(&world, FORMATION_TIMEOUT).await;
+    sleep(PROMOTION_TIME).await;
     match plan {
-        Plan::Deaths => end_homes(&world).await,
+        Plan::Deaths => fail_keepers(&world).await,
         Plan::Bug => {
             world.has_bug.store(true, Ordering::SeqCst);
-            let (home, time) = (world.someone(), world.drawn_time());
-            world.clone().happens(Fault::Kill, home, time).await;
+            let (keeper, time) = (world.pick_victim(), world.random_duration());
+            world.clone().inject(Fault::Kill, keeper, time).await;
         }
         Plan::Rolling => stop_each(&world).await,
         Plan::InTurn => kill_each(&world).await,
         Plan::Update => update_one(&world).await,
         Plan::Database => {
             use Fault::{DatabaseAway, DatabaseLate, DatabaseRestart};
-            let before = world.database.homes();
+            let before = world.database.keepers();
             let kinds = &[DatabaseAway, DatabaseLate, DatabaseRestart];
-            trouble(&world, kinds, Duration::from_secs(60)).await;
-            sleep(STAYS).await;
-            world.moved(&before, 0);
+            inject_faults(&world, kinds, Duration::from_secs(60)).await;
+            sleep(STABLE_TIME).await;
+            world.check_keeper_changes(&before, 0);
         }
         Plan::Trouble(kinds) => {
-            trouble(&world, kinds, Duration::from_secs(60)).await;
-            sleep(UNHEARD).await;
+            inject_faults(&world, kinds, Duration::from_secs(60)).await;
+            sleep(DATABASE_RECOVERY_TIME).await;
         }
     }
-    let longest = settles(&world, SETTLING).await;
-    let before = world.database.homes();
+    let longest = converge(&world, CONVERGENCE_TIMEOUT).await;
+    let before = world.database.keepers();
     // Shares are nearly even before the last slots have moved.
-    sleep(if spreads { STAYS } else { Duration::ZERO }).await;
+    sleep(if spreads { STABLE_TIME } else { Duration::ZERO }).await;
     let opened = world.database.opened();
-    sleep(STAYS).await;
-    world.moved(&before, 0);
-    if world.database.opened() != opened || !world.agrees() {
+    sleep(STABLE_TIME).await;
+    world.check_keeper_changes(&before, 0);
+    if world.database.opened() != opened || !world.has_converged() {
         world.trace.violated("slots do not come to rest".to_owned());
     }
     world.end();
@@ -168,7 +170,7 @@ async fn run(seed: u64, plan: Plan, spreads: bool) -> Result<Report, Failure> {
     match world.trace.violation() {
         Some(what) => Err(Failure { what, steps, tail }),
         None => Ok(Report {
-            homes: world.database.homes().len(),
+            homes: world.database.keepers().len(),
             opened,
             writes: world.database.writes(),
             steps,
@@ -179,8 +181,8 @@ async fn run(seed: u64, plan: Plan, spreads: bool) -> Result<Report, Failure> {
 
 impl World {
     /// Reports a violation if the keeper has changed more than `most` times.
-    fn moved(&self, before: &[u64], most: usize) {
-        let now = self.database.homes();
+    fn check_keeper_changes(&self, before: &[u64], most: usize) {
+        let now = self.database.keepers();
         if now.len() > before.len() + most {
             let what = format!("the homes were {before:?}, and are {now:?}");
             self.trace.violated(what);
@@ -188,8 +190,8 @@ impl World {
     }
 }
 
-/// A home that ends: for how many seconds, and within how many another serves.
-const ENDS: [(Fault, u64, u64); 6] = [
+/// The ways in which a keeper fails: the fault, its duration, and the time limit for the takeover, both in seconds.
+const KEEPER_FAILURES: [(Fault, u64, u64); 6] = [
     (Fault::Kill, 0, 3),
     (Fault::Kill, 20, 3),
     (Fault::PowerCut, 20, 12),
@@ -198,34 +200,35 @@ const ENDS: [(Fault, u64, u64); 6] = [
     (Fault::Stop, 0, 5),
 ];
 
-async fn end_homes(world: &World) {
-    for _ in 0..ENDS.len() {
-        let (fault, time, limit) = ENDS[world.random.below(ENDS.len() as u64) as usize];
+async fn fail_keepers(world: &World) {
+    for _ in 0..KEEPER_FAILURES.len() {
+        let (fault, time, limit) =
+            KEEPER_FAILURES[world.random.below(KEEPER_FAILURES.len() as u64) as usize];
         let (time, limit) = (Duration::from_secs(time), Duration::from_secs(limit));
-        let (Some(home), before) = (world.home(), world.database.homes()) else {
+        let (Some(keeper), before) = (world.keeper(), world.database.keepers()) else {
             return;
         };
-        let happens = tokio::spawn(world.clone().happens(fault, home, time));
-        let serves = || world.database.homes().len() > before.len() && world.home().is_some();
+        let inject = tokio::spawn(world.clone().inject(fault, keeper, time));
+        let serves = || world.database.keepers().len() > before.len() && world.keeper().is_some();
         if world.wait(limit, serves).await.is_none() {
             let what = format!("{fault:?}: nobody else serves for {limit:?}");
             world.trace.violated(what);
         }
-        let _ = happens.await;
-        settles(world, SETTLING).await;
-        sleep(STAYS).await;
-        world.moved(&before, 1);
+        let _ = inject.await;
+        converge(world, CONVERGENCE_TIMEOUT).await;
+        sleep(STABLE_TIME).await;
+        world.check_keeper_changes(&before, 1);
     }
 }
 
 async fn stop_each(world: &World) {
-    let (before, first) = (world.database.homes(), world.random.below(5) as usize);
+    let (before, first) = (world.database.keepers(), world.random.below(5) as usize);
     for number in 0..world.count() {
         world.stop((first + number) % world.count());
-        sleep(ROLLING).await;
-        settles(world, SETTLING).await;
+        sleep(RESTART_INTERVAL).await;
+        converge(world, CONVERGENCE_TIMEOUT).await;
     }
-    world.moved(&before, 2);
+    world.check_keeper_changes(&before, 2);
 }
 
 async fn kill_each(world: &World) {
@@ -235,9 +238,9 @@ async fn kill_each(world: &World) {
             world.database.expect_heirs(process.run, process.heirs());
         }
         let time = Duration::from_millis(world.random.below(3_000));
-        world.clone().happens(Fault::Kill, number, time).await;
-        settles(world, SETTLING).await;
-        sleep(ROLLING).await;
+        world.clone().inject(Fault::Kill, number, time).await;
+        converge(world, CONVERGENCE_TIMEOUT).await;
+        sleep(RESTART_INTERVAL).await;
     }
 }
 
@@ -245,42 +248,42 @@ async fn update_one(world: &World) {
     let newest = world.random.below(world.count() as u64) as usize;
     world.update(newest);
     world.stop(newest);
-    sleep(ROLLING).await;
-    settles(world, SETTLING).await;
+    sleep(RESTART_INTERVAL).await;
+    converge(world, CONVERGENCE_TIMEOUT).await;
     let older = (newest + 1) % world.count();
-    let happens = world.clone().happens(Fault::Kill, older, Duration::ZERO);
-    happens.await;
-    settles(world, SETTLING).await;
-    if let Some(home) = world.home().filter(|home| *home != newest) {
-        world.stop(home);
-        sleep(ROLLING).await;
-        settles(world, SETTLING).await;
+    let inject = world.clone().inject(Fault::Kill, older, Duration::ZERO);
+    inject.await;
+    converge(world, CONVERGENCE_TIMEOUT).await;
+    if let Some(keeper) = world.keeper().filter(|keeper| *keeper != newest) {
+        world.stop(keeper);
+        sleep(RESTART_INTERVAL).await;
+        converge(world, CONVERGENCE_TIMEOUT).await;
     }
-    if world.home() != Some(newest) {
+    if world.keeper() != Some(newest) {
         let what = format!(
             "{newest} is of the newest version, and {:?} serves",
-            world.home()
+            world.keeper()
         );
         world.trace.violated(what);
     }
 }
 
-/// Faults that come one after the other, while those before may still go on.
-async fn trouble(world: &World, kinds: &[Fault], time: Duration) {
+/// Injects random faults of these kinds for `time`. They may overlap.
+async fn inject_faults(world: &World, kinds: &[Fault], time: Duration) {
     let until = Instant::now() + time;
     let mut faults = Vec::new();
     while Instant::now() < until && world.trace.violation().is_none() {
         sleep(Duration::from_millis(world.random.below(6_000))).await;
         let kind = kinds[world.random.below(kinds.len() as u64) as usize];
-        let (number, time) = (world.someone(), world.drawn_time());
-        faults.push(tokio::spawn(world.clone().happens(kind, number, time)));
+        let (number, time) = (world.pick_victim(), world.random_duration());
+        faults.push(tokio::spawn(world.clone().inject(kind, number, time)));
     }
     join_all(faults).await;
 }
 
-/// Waits until everybody knows the home, and complains where that takes too long.
-async fn settles(world: &World, limit: Duration) -> Duration {
-    let took = world.wait(limit, || world.agrees()).await;
+/// Waits until the cluster has converged, and returns how long that took. Reports a violation after `limit`.
+async fn converge(world: &World, limit: Duration) -> Duration {
+    let took = world.wait(limit, || world.has_converged()).await;
     took.unwrap_or_else(|| {
         world
             .trace

@@ -1,4 +1,5 @@
-//! The slot table: the record in the Raft store that names the home of each slot.
+//! The slot table: the record in the Raft store that says which run (a member's process) serves each slot. That run is the slot's
+//! *home*. Accounts, rooms and remote domains are hashed into slots.
 //!
 //! The entries for domain slots are encoded after everything else. A table that an older version stored may lack them.
 

@@ -1,7 +1,7 @@
 //! Opens a member's Raft store and joins the cluster.
 //!
-//! This file provides what the store needs from Eider: its directory, its port, the discovery of other members, and the founding
-//! record in the database.
+//! This file provides what the store needs from Eider: its directory, its port, the discovery of other members, and the *founding
+//! record*: the database row that says which cluster owns the database. A *run* is one process of a member.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::ops::Deref;
@@ -159,18 +159,18 @@ pub async fn open(config: &Config, members: Arc<Members>) -> Result<Opened, Erro
 }
 
 impl Opened {
-    /// Waits until this run is registered in the store and in the database. `waits` receives progress reports.
+    /// Waits until this run is registered in the store and in the database. `report` receives progress reports.
     ///
     /// # Errors
     /// If joining fails for a reason that waiting cannot fix.
-    pub async fn join(self, config: &Config, waits: impl Fn(String)) -> Result<Joined, Error> {
-        let incarnation = self.registered(config, &waits).await?;
+    pub async fn join(self, config: &Config, report: impl Fn(String)) -> Result<Joined, Error> {
+        let incarnation = self.registered(config, &report).await?;
         let belonging = self.store.belonging();
         let run = Run {
             cluster: belonging.cluster.map_or([0; 16], |cluster| cluster.0),
             incarnation: incarnation.0,
         };
-        waits("checking that the other members use the same database".to_owned());
+        report("checking that the other members use the same database".to_owned());
         if let Err(error) = copies::check_database(&self.store, &self.members, run).await {
             // If this member has become the leader, hand that over so that the others need not wait for an election.
             let _ = self.store.drain(Instant::now() + CONNECT_TIMEOUT).await;
@@ -182,7 +182,7 @@ impl Opened {
         if let Some((other, _)) = self.members.founding().await?
             && other != run.cluster
         {
-            return Err(left(config, ClusterId(other)));
+            return Err(other_cluster(config, ClusterId(other)));
         }
         Ok(Joined {
             store: self.store,
@@ -195,7 +195,7 @@ impl Opened {
     async fn registered(
         &self,
         config: &Config,
-        waits: impl Fn(String),
+        report: impl Fn(String),
     ) -> Result<Incarnation, Error> {
         let (store, members) = (&self.store, &self.members);
         let mut known = Vec::new();
@@ -205,7 +205,7 @@ impl Opened {
                 Err(raft_store::Error::NoQuorum) => {
                     let belonging = store.belonging();
                     if let Some(other) = belonging.other {
-                        return Err(left(config, other));
+                        return Err(other_cluster(config, other));
                     }
                     let waiting = belonging.waiting;
                     let what = waiting.map_or("other members".to_owned(), |waiting| waiting.what);
@@ -218,13 +218,15 @@ impl Opened {
                         );
                     }
                     known.clone_from(&unreached);
-                    waits(if unreached.is_empty() {
+                    report(if unreached.is_empty() {
                         format!("waiting for {what}")
                     } else {
                         format!("waiting for {what}; cannot reach {}", unreached.join(", "))
                     });
                 }
-                Err(raft_store::Error::OtherCluster(other)) => return Err(left(config, other)),
+                Err(raft_store::Error::OtherCluster(other)) => {
+                    return Err(other_cluster(config, other));
+                }
                 Err(raft_store::Error::Removed) => return Err(removed(config, self.member)?),
                 Err(_) if store.is_removed() => return Err(removed(config, self.member)?),
                 Err(error) => return Err(error.into()),
@@ -233,7 +235,7 @@ impl Opened {
     }
 }
 
-fn left(config: &Config, other: ClusterId) -> Error {
+fn other_cluster(config: &Config, other: ClusterId) -> Error {
     let files = directory(&config.data_directory).display().to_string();
     Error::Left(other, files)
 }
@@ -319,14 +321,14 @@ fn secret(cluster: &Cluster) -> Result<JoinSecret, Error> {
 
 /// The configured address, or else the local address of the route to the database, whose network the other members share.
 fn own_address(config: &Config) -> Result<IpAddr, Error> {
-    let wrong = |what: String| Error::Setting {
+    let invalid = |what: String| Error::Setting {
         key: "address",
         what,
     };
     if let Some(address) = &config.cluster.address {
         return address
             .parse()
-            .map_err(|_| wrong(format!("{address} is not an IP address such as 10.0.0.5")));
+            .map_err(|_| invalid(format!("{address} is not an IP address such as 10.0.0.5")));
     }
     if let Some(address) = config.cluster.listen_ip().filter(|ip| !ip.is_unspecified()) {
         return Ok(address);
@@ -338,7 +340,7 @@ fn own_address(config: &Config) -> Result<IpAddr, Error> {
     }
     // Connecting a UDP socket sends nothing; it only makes the kernel choose the source address.
     let socket = |any: IpAddr| std::net::UdpSocket::bind(SocketAddr::new(any, 0));
-    let towards = |database: &String| {
+    let source_address = |database: &String| {
         [
             IpAddr::V4(Ipv4Addr::UNSPECIFIED),
             IpAddr::V6(Ipv6Addr::UNSPECIFIED),
@@ -353,10 +355,10 @@ fn own_address(config: &Config) -> Result<IpAddr, Error> {
     let found = databases
         .iter()
         .filter(|database| !is_local(database))
-        .find_map(towards);
+        .find_map(source_address);
     found.ok_or_else(|| {
         let databases = databases.join(", ");
-        wrong(format!(
+        invalid(format!(
             "is not set and cannot be detected, because there is no route to the database at {databases}. Set it to this \
              machine's IP address"
         ))
@@ -364,7 +366,7 @@ fn own_address(config: &Config) -> Result<IpAddr, Error> {
 }
 
 fn discoveries(cluster: &Cluster, members: Arc<Members>) -> Result<Vec<Box<dyn Discovery>>, Error> {
-    let mut all: Vec<Box<dyn Discovery>> = vec![Box::new(Table(members))];
+    let mut all: Vec<Box<dyn Discovery>> = vec![Box::new(DatabaseDiscovery(members))];
     if !cluster.members.is_empty() {
         all.push(Box::new(discovery::Fixed(cluster.members.clone())));
     }
@@ -410,9 +412,9 @@ async fn announce(members: Arc<Members>, store: Store, member: MemberId, address
 }
 
 /// Discovers members by the addresses that they have written to the database.
-struct Table(Arc<Members>);
+struct DatabaseDiscovery(Arc<Members>);
 
-impl Discovery for Table {
+impl Discovery for DatabaseDiscovery {
     fn name(&self) -> &str {
         "the database"
     }

@@ -1,4 +1,5 @@
-//! A wire: one byte stream on a link, for example between a client's socket on one member and its session on another.
+//! A wire: one of many byte streams on the link between two cluster members, for example between a client's socket on one member
+//! and its session on the other.
 //!
 //! The two ends are symmetric. Sending consumes credit, which the other end returns once it has passed the bytes on. A wire that
 //! nobody reads therefore buffers a bounded amount, and a completed flush means that everything has been passed on.
@@ -13,8 +14,8 @@ use eider_base::byte_stream::Relayed;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use crate::link::Outbox;
-use crate::wire_frame::{Frame, Name};
+use crate::link::SendQueue;
+use crate::wire_frame::{Frame, WireId};
 
 /// The flow control window: the bytes per direction that may be sent but not passed on yet.
 pub const WINDOW_BYTES: usize = 32 * 1024;
@@ -34,7 +35,7 @@ pub enum Ending {
 struct State {
     /// Received bytes. They are copied, because even a small slice of a frame would keep the whole receive buffer alive.
     arrived: BytesMut,
-    /// Set if the peer has given the client back: the number of bytes in `arrived` that precede that.
+    /// Set after the peer's [`WireEnd::give_back`]: the number of bytes in `arrived` that are still meant for the client.
     back: Option<usize>,
     /// The peer sends nothing after what has arrived.
     closed: bool,
@@ -43,22 +44,22 @@ struct State {
     /// Bytes that may still be sent.
     credit: usize,
     /// Bytes that were passed on, and whose credit has not been returned yet.
-    owed: usize,
+    credit_to_return: usize,
     /// The peer does not wait for flushes, because its data is acknowledged by other means.
     peer_relaxed: bool,
     /// This end does not wait for flushes.
     relaxed: bool,
     /// Written bytes may be held back until a flush.
     corked: bool,
-    shut: bool,
+    write_closed: bool,
     reader: Option<Waker>,
     writer: Option<Waker>,
 }
 
 /// The state of a wire that is shared between its link and its [`WireEnd`].
 pub struct Wire {
-    name: Name,
-    outbox: Outbox,
+    id: WireId,
+    send_queue: SendQueue,
     state: Mutex<State>,
 }
 
@@ -78,14 +79,14 @@ impl State {
 
 impl Wire {
     /// A wire that is open on both sides.
-    pub fn new(name: Name, outbox: Outbox) -> Arc<Wire> {
+    pub fn new(id: WireId, send_queue: SendQueue) -> Arc<Wire> {
         let state = State {
             credit: WINDOW_BYTES,
             ..State::default()
         };
         Arc::new(Wire {
-            name,
-            outbox,
+            id,
+            send_queue,
             state: Mutex::new(state),
         })
     }
@@ -93,7 +94,7 @@ impl Wire {
     /// Buffers received bytes. Returns false if the peer has exceeded its window.
     pub fn arrived(&self, bytes: &[u8]) -> bool {
         let mut state = self.state.lock();
-        if state.arrived.len() + state.owed + bytes.len() > WINDOW_BYTES {
+        if state.arrived.len() + state.credit_to_return + bytes.len() > WINDOW_BYTES {
             return false;
         }
         state.arrived.extend_from_slice(bytes);
@@ -118,9 +119,10 @@ impl Wire {
     /// Returns all credit, or half a window per frame if the peer does not wait for flushes.
     fn return_credit(&self, state: &mut State) {
         let least = if state.peer_relaxed { PART_BYTES } else { 1 };
-        if state.owed >= least {
-            let owed = std::mem::take(&mut state.owed);
-            self.outbox.send_soon(Frame::Credit(self.name, owed as u32));
+        if state.credit_to_return >= least {
+            let credit_to_return = std::mem::take(&mut state.credit_to_return);
+            self.send_queue
+                .send_soon(Frame::Credit(self.id, credit_to_return as u32));
         }
     }
 
@@ -164,7 +166,7 @@ pub struct WireEnd(Arc<Wire>);
 
 impl std::fmt::Debug for WireEnd {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "WireEnd({:?})", self.0.name)
+        write!(f, "WireEnd({:?})", self.0.id)
     }
 }
 
@@ -204,7 +206,7 @@ impl WireEnd {
     /// Reports that taken bytes have been passed on, so that the peer may send as many again.
     pub fn passed_on(&self, bytes: usize) {
         let mut state = self.0.state.lock();
-        state.owed += bytes;
+        state.credit_to_return += bytes;
         self.0.return_credit(&mut state);
     }
 
@@ -212,7 +214,7 @@ impl WireEnd {
     pub fn relax(&self) {
         let mut state = self.0.state.lock();
         if !std::mem::replace(&mut state.relaxed, true) {
-            self.0.outbox.send(Frame::Relax(self.0.name));
+            self.0.send_queue.send(Frame::Relax(self.0.id));
         }
     }
 
@@ -220,7 +222,7 @@ impl WireEnd {
     pub fn hurry(&self) {
         let mut state = self.0.state.lock();
         if std::mem::take(&mut state.relaxed) {
-            self.0.outbox.send(Frame::Hurry(self.0.name));
+            self.0.send_queue.send(Frame::Hurry(self.0.id));
         }
     }
 
@@ -232,13 +234,13 @@ impl WireEnd {
     /// Gives the client back to the member that has its socket. That member closes its direction, and reads everything that is
     /// sent from now on itself instead of forwarding it.
     pub fn give_back(&self) {
-        self.0.outbox.send(Frame::Back(self.0.name));
+        self.0.send_queue.send(Frame::Back(self.0.id));
     }
 
     /// The number of bytes that may be sent now. Pending while there is no credit.
     pub fn poll_credit(&self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
         let mut state = self.0.state.lock();
-        if state.gone || state.shut {
+        if state.gone || state.write_closed {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
         if state.credit == 0 {
@@ -257,19 +259,19 @@ impl WireEnd {
     pub fn send(&self, bytes: &[u8]) {
         let mut state = self.0.state.lock();
         state.credit = state.credit.saturating_sub(bytes.len());
-        let frame = Frame::Bytes(self.0.name, Bytes::copy_from_slice(bytes));
+        let frame = Frame::Bytes(self.0.id, Bytes::copy_from_slice(bytes));
         if state.corked {
-            self.0.outbox.send_soon(frame)
+            self.0.send_queue.send_soon(frame)
         } else {
-            self.0.outbox.send(frame)
+            self.0.send_queue.send(frame)
         }
     }
 
     /// Closes the sending direction.
     pub fn close(&self) {
         let mut state = self.0.state.lock();
-        if !std::mem::replace(&mut state.shut, true) {
-            self.0.outbox.send(Frame::Close(self.0.name));
+        if !std::mem::replace(&mut state.write_closed, true) {
+            self.0.send_queue.send(Frame::Close(self.0.id));
         }
     }
 }
@@ -277,7 +279,7 @@ impl WireEnd {
 impl Drop for WireEnd {
     fn drop(&mut self) {
         let gone = self.0.state.lock().gone;
-        self.0.outbox.forget(self.0.name, !gone);
+        self.0.send_queue.forget(self.0.id, !gone);
     }
 }
 
@@ -319,7 +321,7 @@ impl AsyncRead for WireEnd {
             // Free the buffer, so that an idle wire uses no memory for it.
             state.arrived = BytesMut::new();
         }
-        state.owed += taken;
+        state.credit_to_return += taken;
         self.0.return_credit(&mut state);
         Poll::Ready(Ok(()))
     }
@@ -337,15 +339,15 @@ impl AsyncWrite for WireEnd {
         Poll::Ready(Ok(sent))
     }
 
-    /// Ready once the other end has passed everything on, so a delivery debt that is cleared by writing has reached the client's
-    /// socket. On a relaxed wire it is ready at once.
+    /// Ready once the other end has passed everything on, so that a message which counts as delivered when written has really
+    /// reached the client's socket. After [`WireEnd::relax`] it is ready at once.
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let mut state = self.0.state.lock();
         if state.gone {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
         if state.corked {
-            self.0.outbox.flush();
+            self.0.send_queue.flush();
         }
         if state.credit < WINDOW_BYTES && !state.relaxed {
             state.writer = Some(cx.waker().clone());

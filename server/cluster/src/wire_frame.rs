@@ -1,10 +1,11 @@
-//! The frames on a link. The format of a frame for a wire, with sizes in bytes, is `[kind 1][number 4][rest]`.
+//! The frames on the link between two cluster members. Most belong to a *wire*, one of the link's byte streams. Their format,
+//! with sizes in bytes, is `[kind 1][number 4][rest]`.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 /// Identifies a wire within its link. Each side numbers the wires that it opens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Name {
+pub struct WireId {
     /// Whether this member opened the wire.
     pub ours: bool,
     /// The number that the opener assigned.
@@ -15,31 +16,31 @@ pub struct Name {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Frame {
     /// Opens a wire, with its purpose.
-    Open(Name, Bytes),
+    Open(WireId, Bytes),
     /// Data.
-    Bytes(Name, Bytes),
+    Bytes(WireId, Bytes),
     /// Returns the credit for this many bytes.
-    Credit(Name, u32),
+    Credit(WireId, u32),
     /// The sender closes its direction.
-    Close(Name),
+    Close(WireId),
     /// The sender's end is gone.
-    Break(Name),
+    Break(WireId),
     /// The sender does not wait for flushes, so credit may be returned in large portions. Older members ignore this.
-    Relax(Name),
+    Relax(WireId),
     /// Cancels [`Frame::Relax`]: credit must be returned at once again.
-    Hurry(Name),
-    /// The sender gives the client back. The data that follows says where the stream continues.
-    Back(Name),
+    Hurry(WireId),
+    /// The client's session is moving to another member. The data that follows is the stream's state, not output for the client.
+    Back(WireId),
 }
 
 /// A control frame that concerns the link itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Word {
+pub enum ControlFrame {
     /// The first frame on each connection. `own` is the sender's number for its end of the link, `peer` is the number of the
-    /// other end (0 for a new link), and `had` is the number of frames that the sender has received.
-    Hello { own: u64, peer: u64, had: u64 },
+    /// other end (0 for a new link), and `received` is the number of frames that the sender has received.
+    Hello { own: u64, peer: u64, received: u64 },
     /// Confirms that the sender has received this many frames.
-    Had(u64),
+    Received(u64),
 }
 
 const OPEN: u8 = 0;
@@ -51,22 +52,22 @@ const RELAX: u8 = 5;
 const HURRY: u8 = 6;
 const BACK: u8 = 7;
 const HELLO: u8 = 8;
-const HAD: u8 = 9;
+const RECEIVED: u8 = 9;
 /// Set in the kind if the sender of the frame opened the wire.
 const OPENER: u8 = 0x80;
 
 impl Frame {
     /// The wire that the frame belongs to.
-    pub fn name(&self) -> Name {
+    pub fn id(&self) -> WireId {
         match self {
-            Frame::Open(name, _)
-            | Frame::Bytes(name, _)
-            | Frame::Credit(name, _)
-            | Frame::Close(name)
-            | Frame::Break(name)
-            | Frame::Relax(name)
-            | Frame::Hurry(name)
-            | Frame::Back(name) => *name,
+            Frame::Open(id, _)
+            | Frame::Bytes(id, _)
+            | Frame::Credit(id, _)
+            | Frame::Close(id)
+            | Frame::Break(id)
+            | Frame::Relax(id)
+            | Frame::Hurry(id)
+            | Frame::Back(id) => *id,
         }
     }
 
@@ -83,9 +84,9 @@ impl Frame {
             Frame::Hurry(_) => HURRY,
             Frame::Back(_) => BACK,
         };
-        let name = self.name();
-        to.put_u8(if name.ours { kind | OPENER } else { kind });
-        to.put_u32(name.number);
+        let id = self.id();
+        to.put_u8(if id.ours { kind | OPENER } else { kind });
+        to.put_u32(id.number);
         match self {
             Frame::Open(_, bytes) | Frame::Bytes(_, bytes) => to.put_slice(bytes),
             Frame::Credit(_, bytes) => to.put_u32(*bytes),
@@ -99,46 +100,50 @@ impl Frame {
             return None;
         }
         let kind = from.get_u8();
-        let name = Name {
+        let id = WireId {
             ours: kind & OPENER == 0,
             number: from.get_u32(),
         };
         match kind & !OPENER {
-            OPEN => Some(Frame::Open(name, from)),
-            BYTES => Some(Frame::Bytes(name, from)),
-            CREDIT if from.len() == 4 => Some(Frame::Credit(name, from.get_u32())),
-            CLOSE => Some(Frame::Close(name)),
-            BREAK => Some(Frame::Break(name)),
-            RELAX => Some(Frame::Relax(name)),
-            HURRY => Some(Frame::Hurry(name)),
-            BACK => Some(Frame::Back(name)),
+            OPEN => Some(Frame::Open(id, from)),
+            BYTES => Some(Frame::Bytes(id, from)),
+            CREDIT if from.len() == 4 => Some(Frame::Credit(id, from.get_u32())),
+            CLOSE => Some(Frame::Close(id)),
+            BREAK => Some(Frame::Break(id)),
+            RELAX => Some(Frame::Relax(id)),
+            HURRY => Some(Frame::Hurry(id)),
+            BACK => Some(Frame::Back(id)),
             _ => None,
         }
     }
 }
 
-impl Word {
+impl ControlFrame {
     /// Encodes the control frame.
     pub fn encode(self) -> Vec<u8> {
         let (kind, numbers) = match self {
-            Word::Hello { own, peer, had } => (HELLO, vec![own, peer, had]),
-            Word::Had(had) => (HAD, vec![had]),
+            ControlFrame::Hello {
+                own,
+                peer,
+                received,
+            } => (HELLO, vec![own, peer, received]),
+            ControlFrame::Received(received) => (RECEIVED, vec![received]),
         };
         let numbers = numbers.into_iter().flat_map(u64::to_be_bytes);
         [kind].into_iter().chain(numbers).collect()
     }
 
     /// Decodes a control frame. `None` if the bytes are anything else.
-    pub fn decode(mut from: &[u8]) -> Option<Word> {
+    pub fn decode(mut from: &[u8]) -> Option<ControlFrame> {
         let kind = from.try_get_u8().ok()?;
         let mut number = || from.try_get_u64().ok();
         match kind {
-            HELLO => Some(Word::Hello {
+            HELLO => Some(ControlFrame::Hello {
                 own: number()?,
                 peer: number()?,
-                had: number()?,
+                received: number()?,
             }),
-            HAD => number().map(Word::Had),
+            RECEIVED => number().map(ControlFrame::Received),
             _ => None,
         }
     }
@@ -151,11 +156,11 @@ mod tests {
     /// Members of two versions talk to each other during a rolling upgrade. Existing frames must therefore keep their bytes; a
     /// newer version may only add kinds, which this one ignores.
     #[test]
-    fn frames_stay_what_they_are() {
+    fn frames_keep_their_bytes() {
         let number = 0x0102_0304;
         let (ours, theirs) = (
-            Name { ours: true, number },
-            Name {
+            WireId { ours: true, number },
+            WireId {
                 ours: false,
                 number,
             },
@@ -182,23 +187,23 @@ mod tests {
     fn the_other_side_reads_what_was_written() {
         let number = 7;
         let (mine, yours) = (
-            Name { ours: true, number },
-            Name {
+            WireId { ours: true, number },
+            WireId {
                 ours: false,
                 number,
             },
         );
         let text = Bytes::from_static(b"<r/>");
-        let frames = |name| {
+        let frames = |id| {
             [
-                Frame::Open(name, text.clone()),
-                Frame::Bytes(name, text.clone()),
-                Frame::Credit(name, 9),
-                Frame::Close(name),
-                Frame::Break(name),
-                Frame::Relax(name),
-                Frame::Hurry(name),
-                Frame::Back(name),
+                Frame::Open(id, text.clone()),
+                Frame::Bytes(id, text.clone()),
+                Frame::Credit(id, 9),
+                Frame::Close(id),
+                Frame::Break(id),
+                Frame::Relax(id),
+                Frame::Hurry(id),
+                Frame::Back(id),
             ]
         };
         let mut bytes = BytesMut::new();
@@ -211,22 +216,22 @@ mod tests {
     }
 
     #[test]
-    fn words_keep_their_bytes() {
-        let hello = Word::Hello {
+    fn control_frames_keep_their_bytes() {
+        let hello = ControlFrame::Hello {
             own: 1,
             peer: 2,
-            had: 3,
+            received: 3,
         };
-        let written: [(Word, &[u8]); 2] = [
+        let written: [(ControlFrame, &[u8]); 2] = [
             (
                 hello,
                 b"\x08\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0\x03",
             ),
-            (Word::Had(4), b"\x09\0\0\0\0\0\0\0\x04"),
+            (ControlFrame::Received(4), b"\x09\0\0\0\0\0\0\0\x04"),
         ];
-        for (word, bytes) in written {
-            assert_eq!(word.encode(), bytes);
-            assert_eq!(Word::decode(bytes), Some(word));
+        for (frame, bytes) in written {
+            assert_eq!(frame.encode(), bytes);
+            assert_eq!(ControlFrame::decode(bytes), Some(frame));
         }
     }
 }

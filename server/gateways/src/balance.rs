@@ -1,4 +1,5 @@
-//! Distributes stanzas among a component's connections. Each stanza is hashed to a share, which has one connection at a time.
+//! Distributes stanzas among a component's connections. Each stanza is hashed into a bucket, called a *share*, and each share is
+//! assigned to one connection at a time.
 //!
 //! Stanzas that must stay in order are in the same share, so they keep their order when connections open and close.
 
@@ -46,13 +47,13 @@ fn hash(parts: [&[u8]; 2]) -> u64 {
     hash ^ (hash >> 33)
 }
 
-/// A connection that serves.
+/// An open connection that can be assigned shares.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Candidate {
     pub key: u64,
-    /// Its number among `instances`.
+    /// Its index, if the component is configured with a fixed number of `instances`.
     pub number: u32,
-    /// Whether its socket is on the keeper, rather than forwarded by another member.
+    /// Whether its socket is on this server, rather than forwarded by another cluster member.
     pub is_local: bool,
 }
 
@@ -60,12 +61,12 @@ pub struct Candidate {
 #[derive(Default)]
 pub struct Assignment {
     /// The connections among which `owners` is divided.
-    among: Vec<u64>,
+    connection_keys: Vec<u64>,
     owners: Vec<Option<u64>>,
 }
 
 impl Assignment {
-    /// For each share the connection that has it now; `None`: the share waits.
+    /// The key of each share's current connection. `None` if the share has none, so that its stanzas wait.
     pub fn owners(&mut self, component: &ExternalComponent, all: &[Candidate]) -> &[Option<u64>] {
         if component.instances() > 0 {
             let owner = |share| {
@@ -73,17 +74,17 @@ impl Assignment {
                     .find(|one| one.number == share)
                     .map(|one| one.key)
             };
-            self.among.clear();
+            self.connection_keys.clear();
             self.owners.clear();
             self.owners.extend((0..component.instances()).map(owner));
             return &self.owners;
         }
         let local_only =
             component.balancing() == Balancing::Local && all.iter().any(|one| one.is_local);
-        let fitting = all.iter().filter(|one| one.is_local || !local_only);
-        let fitting: Vec<u64> = fitting.map(|one| one.key).collect();
-        if fitting != self.among || fitting.is_empty() {
-            self.among = fitting;
+        let eligible = all.iter().filter(|one| one.is_local || !local_only);
+        let eligible: Vec<u64> = eligible.map(|one| one.key).collect();
+        if eligible != self.connection_keys || eligible.is_empty() {
+            self.connection_keys = eligible;
             self.divide();
         }
         &self.owners
@@ -91,35 +92,36 @@ impl Assignment {
 
     /// Gives all connections the same number of shares, or one more, and moves as few shares as that takes.
     fn divide(&mut self) {
-        let (among, owners) = (&self.among, &mut self.owners);
+        let (connection_keys, owners) = (&self.connection_keys, &mut self.owners);
         owners.resize(SHARES as usize, None);
         let count = |owners: &[Option<u64>], key: u64| {
             owners.iter().filter(|owner| **owner == Some(key)).count()
         };
-        // Those that have most keep the remainder.
-        let mut keys = among.clone();
+        // If the shares do not divide evenly, the connections that have most keep the extra ones.
+        let mut keys = connection_keys.clone();
         keys.sort_by_key(|key| std::cmp::Reverse(count(owners, *key)));
         let quota = |at: usize| (SHARES as usize + keys.len() - 1 - at) / keys.len();
-        let mut open: Vec<usize> = (0..keys.len()).map(quota).collect();
+        let mut remaining: Vec<usize> = (0..keys.len()).map(quota).collect();
         for owner in owners.iter_mut() {
             match keys.iter().position(|key| Some(*key) == *owner) {
-                Some(at) if open[at] > 0 => open[at] -= 1,
+                Some(at) if remaining[at] > 0 => remaining[at] -= 1,
                 _ => *owner = None,
             }
         }
-        let takers = keys.iter().zip(open);
-        let mut takers = takers.flat_map(|(key, open)| std::iter::repeat_n(*key, open));
+        let takers = keys.iter().zip(remaining);
+        let mut takers = takers.flat_map(|(key, remaining)| std::iter::repeat_n(*key, remaining));
         for owner in owners.iter_mut().filter(|owner| owner.is_none()) {
             *owner = takers.next();
         }
     }
 }
 
-/// The number that a new connection gets, and whom it replaces. `heard`: when each of `all` said something for the last time.
-pub fn place<T: Ord>(
+/// Returns a new connection's number, and the key of the connection that it replaces, if any. `last_read` returns when a
+/// connection last sent something.
+pub fn assign_number<T: Ord>(
     component: &ExternalComponent,
     all: &[Candidate],
-    heard: impl Fn(&Candidate) -> T,
+    last_read: impl Fn(&Candidate) -> T,
 ) -> (u32, Option<u64>) {
     if component.instances() == 0 {
         return (0, None);
@@ -128,8 +130,8 @@ pub fn place<T: Ord>(
     if let Some(free) = (0..component.instances()).find(is_free) {
         return (free, None);
     }
-    // That connection has probably died unnoticed.
-    let silent = all.iter().min_by_key(|one| heard(one));
+    // Replace the connection that has been silent longest. It has probably died unnoticed.
+    let silent = all.iter().min_by_key(|one| last_read(one));
     silent.map_or((0, None), |one| (one.number, Some(one.key)))
 }
 
@@ -163,29 +165,29 @@ mod tests {
     }
 
     #[test]
-    fn each_way_keeps_together_what_it_says() {
+    fn each_mode_hashes_the_documented_addresses() {
         let all = candidates(0..8);
-        let alike = |balancing, others: [&str; 2], is_source: bool| {
+        let same_connection = |balancing, others: [&str; 2], is_source: bool| {
             let component = component(balancing, 0);
-            let who = |which: &str| {
+            let connection_for = |address: &str| {
                 let (from, to) = if is_source {
-                    (which, "b@irc.example")
+                    (address, "b@irc.example")
                 } else {
-                    ("b@example/x", which)
+                    ("b@example/x", address)
                 };
                 chosen(&component, share(&component, &jid(from), &jid(to)), &all)
             };
-            who(others[0]) == who(others[1])
+            connection_for(others[0]) == connection_for(others[1])
         };
-        // Of so many pairs some fall apart, unless the way keeps them together.
-        let all_alike = |balancing, is_source, bare: bool| {
+        // Among 50 pairs, some get different connections unless the balancing mode keeps them together.
+        let always_same_connection = |balancing, is_source, bare: bool| {
             (0..50).all(|n| {
                 let (one, other) = if bare {
                     (format!("a{n}@c.example/1"), format!("a{n}@c.example/2"))
                 } else {
                     (format!("a{n}@c.example/1"), format!("z{n}@c.example/1"))
                 };
-                alike(balancing, [&one, &other], is_source)
+                same_connection(balancing, [&one, &other], is_source)
             })
         };
         for (balancing, resources, people) in [
@@ -198,8 +200,8 @@ mod tests {
         ] {
             for (at, is_source) in [true, false].into_iter().enumerate() {
                 let found = (
-                    all_alike(balancing, is_source, true),
-                    all_alike(balancing, is_source, false),
+                    always_same_connection(balancing, is_source, true),
+                    always_same_connection(balancing, is_source, false),
                 );
                 assert_eq!(
                     found,
@@ -240,24 +242,30 @@ mod tests {
         for connections in (1..=20).chain((1..20).rev()) {
             let owners = assignment.owners(&any, &candidates(0..connections));
             for key in 0..connections {
-                let its = owners.iter().filter(|owner| **owner == Some(key)).count() as u64;
+                let owned = owners.iter().filter(|owner| **owner == Some(key)).count() as u64;
                 let even = u64::from(SHARES) / connections;
-                assert!(its == even || its == even + 1, "{its} with {connections}");
+                assert!(
+                    owned == even || owned == even + 1,
+                    "{owned} with {connections}"
+                );
             }
             assert!(owners.iter().all(Option::is_some));
         }
     }
 
     #[test]
-    fn a_new_connection_gets_a_free_place_or_that_of_the_most_silent() {
+    fn a_new_connection_gets_a_free_number_or_replaces_the_longest_silent() {
         let one = component(Balancing::Local, 1);
-        assert_eq!(place(&one, &[], |_| 0), (0, None));
-        assert_eq!(place(&one, &candidates([0]), |_| 0), (0, Some(0)));
+        assert_eq!(assign_number(&one, &[], |_| 0), (0, None));
+        assert_eq!(assign_number(&one, &candidates([0]), |_| 0), (0, Some(0)));
         let three = component(Balancing::Local, 3);
-        assert_eq!(place(&three, &candidates([0, 2]), |_| 0), (1, None));
-        let heard = |one: &Candidate| if one.key == 1 { 5 } else { 9 };
-        assert_eq!(place(&three, &candidates(0..3), heard), (1, Some(1)));
+        assert_eq!(assign_number(&three, &candidates([0, 2]), |_| 0), (1, None));
+        let last_read = |one: &Candidate| if one.key == 1 { 5 } else { 9 };
+        assert_eq!(
+            assign_number(&three, &candidates(0..3), last_read),
+            (1, Some(1))
+        );
         let any = component(Balancing::Local, 0);
-        assert_eq!(place(&any, &candidates(0..3), heard), (0, None));
+        assert_eq!(assign_number(&any, &candidates(0..3), last_read), (0, None));
     }
 }

@@ -24,21 +24,21 @@ pub fn begin(shared: &Arc<Shared>, config: &Config) {
         for address in &component.connect {
             let target = (component.name.clone(), address.clone());
             if shared.targets.lock().insert(target.clone()) {
-                shared.tasks.spawn(keep(shared.clone(), target));
+                shared.tasks.spawn(keep_connected(shared.clone(), target));
             }
         }
     }
 }
 
 /// Connects and reconnects to an address for as long as it is configured.
-async fn keep(shared: Arc<Shared>, target: (String, String)) {
+async fn keep_connected(shared: Arc<Shared>, target: (String, String)) {
     let (name, address) = (target.0.as_str(), target.1.as_str());
     let mut failures = 0;
     loop {
         let config = shared.parts.config.borrow().clone();
         let component = config.component(name);
-        let named = component.filter(|one| one.connect.iter().any(|other| other == address));
-        let Some(component) = named else { break };
+        let configured = component.filter(|one| one.connect.iter().any(|other| other == address));
+        let Some(component) = configured else { break };
         let seconds = config.federation.attempt_seconds.into();
         let opening = timeout(
             Duration::from_secs(seconds),
@@ -64,7 +64,7 @@ async fn keep(shared: Arc<Shared>, target: (String, String)) {
     shared.targets.lock().remove(&target);
 }
 
-/// §3, with the roles of both sides exchanged.
+/// Connects and authenticates as in XEP-0114 §3, but with the server sending the handshake.
 async fn open(
     config: &Config,
     component: &ExternalComponent,
@@ -88,9 +88,9 @@ async fn open(
     let header = channel.reader.any_header().await?;
     let id = header.id.ok_or(StreamCondition::BadFormat)?;
     let secret = component.secret.as_ref().map(|secret| secret.reveal());
-    let shown = handshake(&id, secret.unwrap_or_default());
-    let shown = Element::new("handshake", ns::CLIENT).with_text(shown);
-    channel.writer.send(shown.to_xml().as_bytes());
+    let proof = handshake(&id, secret.unwrap_or_default());
+    let proof = Element::new("handshake", ns::CLIENT).with_text(proof);
+    channel.writer.send(proof.to_xml().as_bytes());
     channel.writer.flush().await?;
     match channel.reader.element().await?.name() {
         "handshake" => Ok((channel, peer)),

@@ -1,4 +1,6 @@
-//! The state of one external component: its current connections, and the stanzas queued for them.
+//! The state of one external component: its current connections, and the stanzas queued for them. Stanzas are hashed into
+//! *shares*, each assigned to one connection (`balance.rs`). A *line* is the queue for one share and pair of domains. The
+//! *outbox* is the database table of messages that the component has not confirmed.
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::BuildHasher as _;
@@ -10,7 +12,7 @@ use std::time::Duration;
 use eider_config::ExternalComponent;
 use eider_core::sessions::federation::Outbound;
 use eider_core::sessions::mailbox::Refused;
-use eider_s2s::queue::{Bound, Queue, Waiting};
+use eider_s2s::queue::{Queue, QueueLimits, QueuedStanza};
 use eider_xmpp::error::StreamError;
 use eider_xmpp::stanza::{IqType, Kind, Stanza};
 use foldhash::fast::RandomState;
@@ -23,7 +25,7 @@ use crate::balance;
 use crate::balance::{Assignment, Candidate};
 
 /// How long stanzas that are not in the outbox wait for a component to reconnect.
-pub const RETURN: Duration = Duration::from_secs(10);
+pub const RECONNECT_GRACE: Duration = Duration::from_secs(10);
 /// The maximum number of queues, one for each pair of domains and share.
 const LINES_MAX: usize = 10_000;
 /// Unanswered requests of a component for which the asking connection is remembered.
@@ -46,13 +48,13 @@ pub struct Line {
     pub to: String,
     route: Route,
     pub queue: Queue,
-    /// The connection that has stanzas of it which are not confirmed, and how many.
+    /// The key of the connection that has unconfirmed stanzas from this line, and their number.
     held: Mutex<(u64, usize)>,
 }
 
 impl Line {
     /// The next stanza for a connection. Returns `None` while another connection has unconfirmed stanzas from this line.
-    pub fn take(&self, connection: u64) -> Option<Waiting> {
+    pub fn take(&self, connection: u64) -> Option<QueuedStanza> {
         let mut held = self.held.lock();
         if held.1 > 0 && held.0 != connection {
             return None;
@@ -63,7 +65,7 @@ impl Line {
     }
 
     /// Releases stanzas that were confirmed or requeued. Returns whether another connection may now take from this line.
-    fn let_go(&self, stanzas: usize) -> bool {
+    fn release(&self, stanzas: usize) -> bool {
         let mut held = self.held.lock();
         held.1 -= stanzas;
         held.1 == 0
@@ -74,30 +76,30 @@ impl Line {
 pub struct Written {
     /// The line that it came from.
     pub line: Arc<Line>,
-    pub waiting: Waiting,
+    pub waiting: QueuedStanza,
 }
 
 /// An authenticated connection of the component.
-pub struct Place {
+pub struct Connection {
     candidate: Candidate,
     pub peer: SocketAddr,
     /// When it connected.
     pub since: Instant,
     /// When it last sent something.
-    pub heard: Mutex<Instant>,
+    pub last_read: Mutex<Instant>,
     /// Notified when stanzas may be queued for it.
-    pub news: Notify,
+    pub wake: Notify,
     /// The id of its unanswered ping.
-    pub asked: Mutex<Option<String>>,
-    /// It has sent its first stanza.
-    pub spoke: Notify,
+    pub ping_id: Mutex<Option<String>>,
+    /// Notified when it has sent its first stanza.
+    pub first_stanza: Notify,
     /// Notified when the ping is answered.
     pub answered: Notify,
     ended: CancellationToken,
     why: Mutex<Option<StreamError>>,
 }
 
-impl Place {
+impl Connection {
     pub fn key(&self) -> u64 {
         self.candidate.key
     }
@@ -117,7 +119,7 @@ impl Place {
 }
 
 struct Inner {
-    places: Vec<Arc<Place>>,
+    connections: Vec<Arc<Connection>>,
     lines: HashMap<(String, String, Route), Arc<Line>, RandomState>,
     assignment: Assignment,
     /// Unanswered requests, oldest first: a hash of addresses and id, and the connection that asked.
@@ -126,7 +128,7 @@ struct Inner {
     answers_pings: bool,
     next_key: u64,
     /// When the last connection ended.
-    left: Instant,
+    disconnected_at: Instant,
 }
 
 /// One component's connections and queues, which all its streams share.
@@ -140,13 +142,13 @@ impl Gateway {
     pub fn new(all_bytes: Arc<AtomicUsize>) -> Gateway {
         Gateway {
             inner: Mutex::new(Inner {
-                places: Vec::new(),
+                connections: Vec::new(),
                 lines: HashMap::default(),
                 assignment: Assignment::default(),
                 requests: VecDeque::new(),
                 answers_pings: false,
                 next_key: 1,
-                left: Instant::now(),
+                disconnected_at: Instant::now(),
             }),
             all_bytes,
         }
@@ -160,7 +162,7 @@ impl Gateway {
         &self,
         component: &ExternalComponent,
         outbound: Outbound,
-        bound: Bound,
+        limits: QueueLimits,
     ) -> Result<(), Refused> {
         let (Some(from), Some(to)) = (outbound.stanza.from(), outbound.stanza.to()) else {
             return Ok(());
@@ -168,29 +170,32 @@ impl Gateway {
         let share = balance::share(component, from, to);
         let (from, to) = (from.domain().to_owned(), to.domain().to_owned());
         let mut inner = self.inner.lock();
-        let is_away = inner.places.is_empty() && inner.left.elapsed() >= RETURN;
-        if is_away && outbound.kept.is_none() {
+        let is_disconnected =
+            inner.connections.is_empty() && inner.disconnected_at.elapsed() >= RECONNECT_GRACE;
+        if is_disconnected && outbound.kept.is_none() {
             return Err(Refused::Closed);
         }
         let owner = inner.owners(component)[share as usize];
-        let (route, connection) = match inner.asker(&outbound.stanza) {
-            Some(asker) if Some(asker) != owner => (Route::Connection(asker), Some(asker)),
+        let (route, target) = match inner.requester(&outbound.stanza) {
+            Some(requester) if Some(requester) != owner => {
+                (Route::Connection(requester), Some(requester))
+            }
             _ => (Route::Share(share), owner),
         };
         let line = inner.line((from, to, route), &self.all_bytes)?;
-        line.queue.push(outbound, bound)?;
-        if let Some(place) = inner
-            .places
+        line.queue.push(outbound, limits)?;
+        if let Some(connection) = inner
+            .connections
             .iter()
-            .find(|one| Some(one.key()) == connection)
+            .find(|one| Some(one.key()) == target)
         {
-            place.news.notify_one();
+            connection.wake.notify_one();
         }
         Ok(())
     }
 
     /// If a stanza is a request, remembers that its answer is for this connection: no other one knows its id.
-    pub fn note_request(&self, place: &Place, stanza: &Stanza) {
+    pub fn note_request(&self, connection: &Connection, stanza: &Stanza) {
         if stanza.kind() != Kind::Iq || !matches!(stanza.iq_type(), Ok(IqType::Get | IqType::Set)) {
             return;
         }
@@ -200,7 +205,7 @@ impl Gateway {
         if inner.requests.len() >= REQUESTS_MAX {
             inner.requests.pop_front();
         }
-        inner.requests.push_back((request, place.key()));
+        inner.requests.push_back((request, connection.key()));
     }
 
     /// Makes the queues for these domains check the outbox for messages from an earlier run.
@@ -220,17 +225,24 @@ impl Gateway {
         component: &ExternalComponent,
         (peer, is_local): (SocketAddr, bool),
         replaced: StreamError,
-    ) -> Arc<Place> {
+    ) -> Arc<Connection> {
         let mut inner = self.inner.lock();
-        let heard = |one: &Candidate| {
-            let place = inner.places.iter().find(|place| place.key() == one.key);
-            place.map(|place| *place.heard.lock())
+        let last_read = |one: &Candidate| {
+            let connection = inner
+                .connections
+                .iter()
+                .find(|connection| connection.key() == one.key);
+            connection.map(|connection| *connection.last_read.lock())
         };
-        let (number, old) = balance::place(component, &inner.candidates(), heard);
-        if let Some(at) = inner.places.iter().position(|one| Some(one.key()) == old) {
-            inner.places.swap_remove(at).end(replaced);
+        let (number, old) = balance::assign_number(component, &inner.candidates(), last_read);
+        if let Some(at) = inner
+            .connections
+            .iter()
+            .position(|one| Some(one.key()) == old)
+        {
+            inner.connections.swap_remove(at).end(replaced);
         }
-        let place = Arc::new(Place {
+        let connection = Arc::new(Connection {
             candidate: Candidate {
                 key: inner.next_key,
                 number,
@@ -238,57 +250,69 @@ impl Gateway {
             },
             peer,
             since: Instant::now(),
-            heard: Mutex::new(Instant::now()),
-            news: Notify::new(),
-            asked: Mutex::default(),
-            spoke: Notify::new(),
+            last_read: Mutex::new(Instant::now()),
+            wake: Notify::new(),
+            ping_id: Mutex::default(),
+            first_stanza: Notify::new(),
             answered: Notify::new(),
             ended: CancellationToken::new(),
             why: Mutex::default(),
         });
         inner.next_key += 1;
-        inner.places.push(place.clone());
+        inner.connections.push(connection.clone());
         inner.wake_all();
-        place
+        connection
     }
 
     /// Removes a connection, and requeues its unconfirmed stanzas for the new owners of its shares.
-    pub fn leave(&self, place: &Place, unconfirmed: impl DoubleEndedIterator<Item = Written>) {
+    pub fn leave(
+        &self,
+        connection: &Connection,
+        unconfirmed: impl DoubleEndedIterator<Item = Written>,
+    ) {
         let mut inner = self.inner.lock();
         for Written { line, waiting } in unconfirmed.rev() {
             line.queue.put_back(std::iter::once(waiting));
-            line.let_go(1);
+            line.release(1);
         }
-        let before = inner.places.len();
-        inner.places.retain(|other| other.key() != place.key());
-        inner.answers_pings &= !inner.places.is_empty();
-        inner.requests.retain(|(_, asker)| *asker != place.key());
-        if inner.places.len() < before {
-            inner.left = Instant::now();
+        let before = inner.connections.len();
+        inner
+            .connections
+            .retain(|other| other.key() != connection.key());
+        inner.answers_pings &= !inner.connections.is_empty();
+        inner
+            .requests
+            .retain(|(_, requester)| *requester != connection.key());
+        if inner.connections.len() < before {
+            inner.disconnected_at = Instant::now();
         }
         inner.wake_all();
     }
 
-    /// A connection has handled a stanza.
+    /// Removes a stanza from its queue, because the component has confirmed it.
     pub fn confirm(&self, written: &Written) {
         let Written { line, waiting } = written;
         line.queue.done(waiting);
-        if line.let_go(1) {
+        if line.release(1) {
             let inner = self.inner.lock();
-            if inner.places.len() > 1 {
+            if inner.connections.len() > 1 {
                 inner.wake_all();
             }
         }
     }
 
     /// The lines that have work for this connection.
-    pub fn lines_of(&self, component: &ExternalComponent, place: &Place) -> Vec<Arc<Line>> {
-        self.lines(component, |has| has == Some(place.key()))
+    pub fn lines_of(
+        &self,
+        component: &ExternalComponent,
+        connection: &Connection,
+    ) -> Vec<Arc<Line>> {
+        self.lines(component, |owner| owner == Some(connection.key()))
     }
 
     /// The lines that have work but no connection.
-    pub fn lines_of_nobody(&self, component: &ExternalComponent) -> Vec<Arc<Line>> {
-        self.lines(component, |has| has.is_none())
+    pub fn unassigned_lines(&self, component: &ExternalComponent) -> Vec<Arc<Line>> {
+        self.lines(component, |owner| owner.is_none())
     }
 
     fn lines(
@@ -302,7 +326,7 @@ impl Gateway {
             // A reload may have lowered the number of shares.
             Route::Share(share) => owners[share as usize % owners.len()],
             Route::Connection(key) => inner
-                .places
+                .connections
                 .iter()
                 .map(|one| one.key())
                 .find(|one| *one == key),
@@ -320,10 +344,10 @@ impl Gateway {
     pub fn forget_idle(&self) -> bool {
         let mut inner = self.inner.lock();
         inner.lines.retain(|_, line| !line.queue.close_if_idle());
-        inner.lines.is_empty() && inner.places.is_empty()
+        inner.lines.is_empty() && inner.connections.is_empty()
     }
 
-    /// A connection has answered a ping: while the component stays connected, one that does not is hung.
+    /// Records that the component answers pings. Until it disconnects, a connection that does not answer counts as hung.
     pub fn note_pong(&self) {
         self.inner.lock().answers_pings = true;
     }
@@ -334,17 +358,17 @@ impl Gateway {
     }
 
     /// The current connections.
-    pub fn places(&self) -> Vec<Arc<Place>> {
-        self.inner.lock().places.clone()
+    pub fn connections(&self) -> Vec<Arc<Connection>> {
+        self.inner.lock().connections.clone()
     }
 }
 
 impl Line {
     /// Whether a stanza read from the outbox belongs here.
-    pub fn has(&self, component: &ExternalComponent, waiting: &Waiting) -> bool {
+    pub fn has(&self, component: &ExternalComponent, waiting: &QueuedStanza) -> bool {
         let stanza = &waiting.outbound.stanza;
-        let ends = stanza.from().zip(stanza.to());
-        ends.is_some_and(|(from, to)| {
+        let addresses = stanza.from().zip(stanza.to());
+        addresses.is_some_and(|(from, to)| {
             Route::Share(balance::share(component, from, to)) == self.route
         })
     }
@@ -372,7 +396,10 @@ impl Inner {
     }
 
     fn candidates(&self) -> Vec<Candidate> {
-        self.places.iter().map(|place| place.candidate).collect()
+        self.connections
+            .iter()
+            .map(|connection| connection.candidate)
+            .collect()
     }
 
     fn owners(&mut self, component: &ExternalComponent) -> &[Option<u64>] {
@@ -381,7 +408,7 @@ impl Inner {
     }
 
     /// If a stanza answers a request, the connection that asked.
-    fn asker(&mut self, stanza: &Stanza) -> Option<u64> {
+    fn requester(&mut self, stanza: &Stanza) -> Option<u64> {
         if stanza.kind() != Kind::Iq
             || !matches!(stanza.iq_type(), Ok(IqType::Result | IqType::Error))
         {
@@ -390,10 +417,12 @@ impl Inner {
         let request = (stanza.to(), stanza.from(), stanza.id());
         let request = self.lines.hasher().hash_one(request);
         let at = self.requests.iter().position(|(one, _)| *one == request)?;
-        self.requests.remove(at).map(|(_, asker)| asker)
+        self.requests.remove(at).map(|(_, requester)| requester)
     }
 
     fn wake_all(&self) {
-        self.places.iter().for_each(|place| place.news.notify_one());
+        self.connections
+            .iter()
+            .for_each(|connection| connection.wake.notify_one());
     }
 }

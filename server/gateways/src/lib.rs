@@ -1,8 +1,8 @@
 //! XEP-0114: external components, such as gateways, which serve their own domains through this server.
 //!
 //! A component is treated like a remote server: its users are federated users, and messages that must reach it are stored in the
-//! outbox. Only the transport differs. Stanzas from all local domains share the component's connections ([`gateway`]), and
-//! [`balance`] chooses the connection for each stanza.
+//! *outbox*, a database table, until it confirms them. Only the transport differs. Stanzas from all local domains share the
+//! component's connections ([`gateway`]), and [`balance`] chooses the connection for each stanza.
 
 mod balance;
 mod connecting;
@@ -25,8 +25,8 @@ use eider_core::sessions::Sessions;
 use eider_core::sessions::federation::{InboundRoute, Outbound};
 use eider_core::sessions::mailbox::Refused;
 use eider_net::access::Policy;
-use eider_s2s::outbox::Cleared;
-use eider_s2s::queue::Bound;
+use eider_s2s::outbox::PendingDeletes;
+use eider_s2s::queue::QueueLimits;
 use eider_storage::Storage;
 use eider_tls::TlsContext;
 use foldhash::fast::RandomState;
@@ -61,13 +61,13 @@ pub struct ComponentsParts {
 
 struct Shared {
     parts: ComponentsParts,
-    /// By the components' names.
+    /// The state of each component, by its name.
     gateways: Mutex<HashMap<String, Arc<Gateway>, RandomState>>,
-    /// Bytes that wait for all of them together.
+    /// The queued bytes of all components together.
     bytes: Arc<AtomicUsize>,
-    cleared: Cleared,
-    turn: tokio::sync::Mutex<()>,
-    /// Components that are connected to from here, each with its address.
+    pending_deletes: PendingDeletes,
+    change_lock: tokio::sync::Mutex<()>,
+    /// The name and address of each component that this server connects to itself.
     targets: Mutex<BTreeSet<(String, String)>>,
     stop: CancellationToken,
     tasks: TaskTracker,
@@ -83,14 +83,14 @@ impl Components {
             parts,
             gateways: Mutex::default(),
             bytes: Arc::default(),
-            cleared: Cleared::default(),
-            turn: tokio::sync::Mutex::default(),
+            pending_deletes: PendingDeletes::default(),
+            change_lock: tokio::sync::Mutex::default(),
             targets: Mutex::default(),
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
         });
-        shared.tasks.spawn(waiting::look_after(shared.clone()));
-        status::show_in_metrics(&shared);
+        shared.tasks.spawn(waiting::maintain(shared.clone()));
+        status::register_metrics(&shared);
         Components(shared)
     }
 
@@ -118,15 +118,15 @@ impl Components {
 
     /// The lock to hold while adding or removing components.
     pub async fn in_turn(&self) -> impl Drop + '_ {
-        self.0.turn.lock().await
+        self.0.change_lock.lock().await
     }
 
-    /// Ends all connections, once they have written what waits.
+    /// Writes the queued stanzas, and closes all connections.
     pub async fn close(&self) {
         self.0.stop.cancel();
         self.0.tasks.close();
         self.0.tasks.wait().await;
-        self.0.cleared.write(&*self.0.parts.storage).await;
+        self.0.pending_deletes.write(&*self.0.parts.storage).await;
     }
 
     /// Waits until each queue for a domain is at most half full.
@@ -137,8 +137,8 @@ impl Components {
         };
         let lines = self.0.gateway(component).all_lines();
         let lines = lines.iter().filter(|line| line.to == domain);
-        let bound = Bound::of(&config.federation);
-        join_all(lines.map(|line| line.queue.half_empty(bound))).await;
+        let limits = QueueLimits::of(&config.federation);
+        join_all(lines.map(|line| line.queue.half_empty(limits))).await;
     }
 }
 
@@ -151,7 +151,7 @@ impl Shared {
             return Err(Refused::Closed);
         };
         let gateway = self.gateway(component);
-        gateway.push(component, outbound, Bound::of(&config.federation))
+        gateway.push(component, outbound, QueueLimits::of(&config.federation))
     }
 
     fn gateway(&self, component: &ExternalComponent) -> Arc<Gateway> {

@@ -46,7 +46,7 @@ fn permissions(component: &ExternalComponent) -> privilege::Permissions<'_> {
     let requests = requests.filter(|one| one.allow != Permission::None);
     privilege::Permissions {
         roster: (allowed.roster != Permission::None)
-            .then(|| (allowed.roster.as_str(), is_told_rosters(component))),
+            .then(|| (allowed.roster.as_str(), gets_roster_pushes(component))),
         message: allowed.messages,
         presence: allowed.presence,
         iq: requests
@@ -55,7 +55,7 @@ fn permissions(component: &ExternalComponent) -> privilege::Permissions<'_> {
     }
 }
 
-fn is_told_rosters(component: &ExternalComponent) -> bool {
+fn gets_roster_pushes(component: &ExternalComponent) -> bool {
     component.privileges.roster_push && component.privileges.roster.allows(false)
 }
 
@@ -65,15 +65,15 @@ pub fn presence_for(
     component: &ExternalComponent,
     client: &SessionHandle,
 ) -> Option<Stanza> {
-    let is_told = component.privileges.presence
+    let is_entitled = component.privileges.presence
         && client.account.is_some()
         && config.trusts(component, client.bare.domain());
-    let presence = client.presence().filter(|_| is_told)?;
+    let presence = client.presence().filter(|_| is_entitled)?;
     let to = BareJid::parse(&component.name).ok()?;
     Some(presence.rewrite().to(to).build())
 }
 
-/// Tells components what happens.
+/// Forwards presence and roster changes to the components that have the privilege for them.
 pub struct Watcher {
     /// The current configuration.
     pub config: ConfigWatch,
@@ -82,16 +82,16 @@ pub struct Watcher {
 }
 
 impl Watcher {
-    /// Sends it to all components for which `is_told` holds, that the host trusts.
+    /// Sends a stanza to each component that matches `is_entitled` and that the account's host trusts.
     fn tell(
         &self,
         account: &BareJid,
-        is_told: impl Fn(&ExternalComponent) -> bool,
+        is_entitled: impl Fn(&ExternalComponent) -> bool,
         stanza: impl Fn() -> Stanza,
     ) {
         let config = self.config.borrow().clone();
         let components = config.components.iter();
-        for component in components.filter(|one| is_told(one)) {
+        for component in components.filter(|one| is_entitled(one)) {
             if config.trusts(component, account.domain())
                 && let Ok(to) = BareJid::parse(&component.name)
             {
@@ -104,15 +104,15 @@ impl Watcher {
 impl PresenceWatcher for Watcher {
     fn available(&self, session: &Arc<SessionHandle>, presence: &Stanza, initial: bool) {
         if initial && session.account.is_some() {
-            let is_told = |one: &ExternalComponent| one.privileges.presence;
-            self.tell(&session.bare, is_told, || presence.clone());
+            let is_entitled = |one: &ExternalComponent| one.privileges.presence;
+            self.tell(&session.bare, is_entitled, || presence.clone());
         }
     }
 
     fn unavailable(&self, session: &Arc<SessionHandle>) {
         if session.account.is_some() {
-            let is_told = |one: &ExternalComponent| one.privileges.presence;
-            self.tell(&session.bare, is_told, || unavailable_of(&session.full));
+            let is_entitled = |one: &ExternalComponent| one.privileges.presence;
+            self.tell(&session.bare, is_entitled, || unavailable_of(&session.full));
         }
     }
 
@@ -128,7 +128,7 @@ impl PresenceWatcher for Watcher {
     }
 
     fn roster_changed(&self, account: &BareJid, query: &Element) {
-        self.tell(account, is_told_rosters, || {
+        self.tell(account, gets_roster_pushes, || {
             let id = format!("roster-{}", query.attr("ver").unwrap_or_default());
             let push = Element::new("iq", ns::CLIENT)
                 .with_attr("type", "set")
@@ -149,24 +149,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_component_is_told_what_it_may() {
+    fn privileges_are_announced_by_each_trusting_host() {
         let text = "hosts = [{ name = 'a.example' }, { name = 'b.example' }]\n\
                     [[components]]\nname = 'irc.a.example'\nsecret = 's'\n\
                     [[components]]\nname = 'x.a.example'\nsecret = 's'\nprivileges.roster = 'set'\nprivileges.messages = true\n\
                     delegations = [{ namespace = 'urn:xmpp:mam:2', attributes = ['node'] }]\n\
                     [[components]]\nname = 'far.example'\nsecret = 's'\nhosts = ['a.example', 'b.example']\nprivileges.presence = true";
         let config = from_text(Path::new("eider.toml"), text).expect("valid");
-        let told = |at: usize| {
-            let told = announcements(&config, &config.components[at]).into_iter();
-            told.map(|one| String::from_utf8_lossy(one.as_bytes()).into_owned())
+        let announced = |at: usize| {
+            let announced = announcements(&config, &config.components[at]).into_iter();
+            announced
+                .map(|one| String::from_utf8_lossy(one.as_bytes()).into_owned())
                 .collect::<Vec<_>>()
         };
-        assert!(told(0).is_empty());
+        assert!(announced(0).is_empty());
         let expected = "<message from='a.example' to='x.a.example'><privilege xmlns='urn:xmpp:privilege:2'>\
                         <perm access='roster' type='set' push='false'/><perm access='message' type='outgoing'/></privilege>\
                         <delegation xmlns='urn:xmpp:delegation:2'><delegated namespace='urn:xmpp:mam:2'>\
                         <attribute name='node'/></delegated></delegation></message>";
-        assert_eq!(told(1), [expected]);
-        assert_eq!(told(2).len(), 2);
+        assert_eq!(announced(1), [expected]);
+        assert_eq!(announced(2).len(), 2);
     }
 }

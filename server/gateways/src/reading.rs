@@ -12,7 +12,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, sleep_until};
 
 use crate::Shared;
-use crate::gateway::{Gateway, Place};
+use crate::gateway::{Connection, Gateway};
 
 /// The receiving side of one component connection.
 pub struct Reading<'a> {
@@ -20,9 +20,9 @@ pub struct Reading<'a> {
     /// The component's current configuration.
     component: ExternalComponent,
     gateway: &'a Gateway,
-    place: &'a Place,
+    connection: &'a Connection,
     has_spoken: bool,
-    /// What was read and is not handled yet.
+    /// The stanzas that were read and are not handled yet.
     pub intake: Intake,
 }
 
@@ -31,20 +31,20 @@ impl<'a> Reading<'a> {
         shared: &'a Shared,
         component: &ExternalComponent,
         gateway: &'a Gateway,
-        place: &'a Place,
+        connection: &'a Connection,
     ) -> Reading<'a> {
         Reading {
             shared,
             component: component.clone(),
             gateway,
-            place,
+            connection,
             has_spoken: false,
             intake: Intake::new(shared.parts.arrivals.clone()),
         }
     }
 
     /// Applies reloaded names, secret and traffic class to the open stream.
-    fn follow(&mut self, config: &Config) -> Result<(), StreamEnd> {
+    fn reconfigure(&mut self, config: &Config) -> Result<(), StreamEnd> {
         let now = config.component(&self.component.name);
         let now = now.filter(|now| now.name == self.component.name);
         let now = now.ok_or(StreamCondition::HostGone)?;
@@ -74,7 +74,7 @@ impl<'a> Reading<'a> {
                 biased;
                 Ok(()) = config.changed() => {
                     let now = config.borrow_and_update().clone();
-                    if let Err(end) = self.follow(&now) {
+                    if let Err(end) = self.reconfigure(&now) {
                         return end;
                     }
                 }
@@ -99,26 +99,27 @@ impl<'a> Reading<'a> {
             Relayed::Oversized(stanza) => self.on_oversized(&stanza)?,
         }
         if !std::mem::replace(&mut self.has_spoken, true) {
-            self.place.spoke.notify_one();
+            self.connection.first_stanza.notify_one();
         }
         let now = Instant::now();
-        *self.place.heard.lock() = now;
+        *self.connection.last_read.lock() = now;
         self.intake.charge(bytes, now, &self.shared.parts.metrics)
     }
 
-    /// XEP-0114 §3: both addresses are there, and the sender is the component's.
+    /// XEP-0114 §3: accepts a stanza if it has both addresses, and the sender is in one of the component's domains.
     fn on_stanza(&mut self, stanza: Stanza) -> Result<(), StreamEnd> {
-        let is_its = |from: &Jid| self.component.names().any(|name| name == from.domain());
+        let is_own_domain = |from: &Jid| self.component.names().any(|name| name == from.domain());
         if stanza.bad_from() {
             // Anybody on the gateway's network can cause this by choosing a name.
             tracing::debug!(?stanza, "refused a stanza with a malformed sender");
-            let reply = malformed_reply(&stanza).filter(|reply| reply.to().is_some_and(is_its));
+            let reply =
+                malformed_reply(&stanza).filter(|reply| reply.to().is_some_and(is_own_domain));
             if let Some(reply) = reply {
                 let _ = self.shared.send(Outbound::fleeting(reply));
             }
             return Ok(());
         }
-        let Some(from) = stanza.from().filter(|from| is_its(from)) else {
+        let Some(from) = stanza.from().filter(|from| is_own_domain(from)) else {
             let text = match stanza.from() {
                 Some(from) => format!("{} is not a domain of this component", from.domain()),
                 None => "a stanza has no sender: the from attribute is missing".to_owned(),
@@ -127,9 +128,9 @@ impl<'a> Reading<'a> {
         };
         if stanza.to().is_none() {
             self.refuse(from, &stanza);
-        } else if !self.answers_question(&stanza) {
+        } else if !self.take_pong(&stanza) {
             if self.component.instances() != 1 {
-                self.gateway.note_request(self.place, &stanza);
+                self.gateway.note_request(self.connection, &stanza);
             }
             self.intake.lanes.push(stanza);
         }
@@ -137,10 +138,10 @@ impl<'a> Reading<'a> {
     }
 
     fn on_oversized(&mut self, stanza: &Oversized) -> Result<(), StreamEnd> {
-        let is_its = |to: &Jid| self.component.names().any(|name| name == to.domain());
+        let is_own_domain = |to: &Jid| self.component.names().any(|name| name == to.domain());
         match stanza.refuse(&self.shared.parts.metrics) {
             Refusal::Deliver(error) => return self.on_stanza(error),
-            Refusal::Reply(reply) if reply.to().is_some_and(is_its) => {
+            Refusal::Reply(reply) if reply.to().is_some_and(is_own_domain) => {
                 let _ = self.shared.send(Outbound::fleeting(reply));
             }
             Refusal::Reply(_) | Refusal::Silent => {}
@@ -161,24 +162,24 @@ impl<'a> Reading<'a> {
         let addressed = stanza.addressed(from, &host);
         let reply = error_reply(&addressed, &StanzaError::new(condition));
         if let Some(reply) = reply {
-            // Nobody misses it where there is no room.
+            // The error may be dropped if the queue is full.
             let _ = self.shared.send(Outbound::fleeting(reply));
         }
     }
 
-    /// Whether this is what [`Writing`](crate::writing::Writing) waits for.
-    fn answers_question(&self, stanza: &Stanza) -> bool {
+    /// Whether this stanza answers the ping of [`Writing`](crate::writing::Writing). If so, wakes the writer.
+    fn take_pong(&self, stanza: &Stanza) -> bool {
         let is_answer = stanza.kind() == Kind::Iq
             && matches!(stanza.iq_type(), Ok(IqType::Result | IqType::Error));
         if !is_answer {
             return false;
         }
-        let mut asked = self.place.asked.lock();
-        let is_asked = asked.is_some() && asked.as_deref() == stanza.id().as_deref();
-        if is_asked {
-            *asked = None;
-            self.place.answered.notify_one();
+        let mut ping_id = self.connection.ping_id.lock();
+        let is_pong = ping_id.is_some() && ping_id.as_deref() == stanza.id().as_deref();
+        if is_pong {
+            *ping_id = None;
+            self.connection.answered.notify_one();
         }
-        is_asked
+        is_pong
     }
 }

@@ -18,7 +18,7 @@ pub struct OutboundRouter {
     pub config: ConfigWatch,
     /// Other servers.
     pub servers: Arc<Federation>,
-    /// External components, where this server is the keeper.
+    /// The external components. In a cluster, this is set only on the one member that serves them (the keeper).
     pub components: OnceLock<Arc<Components>>,
 }
 

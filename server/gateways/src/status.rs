@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use eider_config::ExternalComponent;
 use serde::{Deserialize, Serialize};
 
-use crate::gateway::Place;
+use crate::gateway::Connection;
 use crate::{Components, Shared};
 
 /// One component.
@@ -34,7 +34,7 @@ pub struct ConnectionInfo {
 }
 
 impl Components {
-    /// How a component is.
+    /// The status of a component. `configured` is false if it was added by command.
     pub fn info(&self, component: &ExternalComponent, configured: bool) -> ComponentInfo {
         let gateway = self.0.gateway(component);
         let (mut waiting, mut oldest) = (0, None);
@@ -46,22 +46,26 @@ impl Components {
         ComponentInfo {
             component: component.name.clone(),
             configured,
-            connections: gateway.places().iter().map(|place| shown(place)).collect(),
+            connections: gateway
+                .connections()
+                .iter()
+                .map(|connection| connection_info(connection))
+                .collect(),
             waiting,
             oldest_seconds: oldest.map_or(0, |since| since.elapsed().as_secs()),
         }
     }
 }
 
-fn shown(place: &Place) -> ConnectionInfo {
+fn connection_info(connection: &Connection) -> ConnectionInfo {
     ConnectionInfo {
-        address: place.peer.to_string(),
-        seconds: place.since.elapsed().as_secs(),
+        address: connection.peer.to_string(),
+        seconds: connection.since.elapsed().as_secs(),
     }
 }
 
 /// Has the metrics show the connections and queues of all components.
-pub(crate) fn show_in_metrics(shared: &Arc<Shared>) {
+pub(crate) fn register_metrics(shared: &Arc<Shared>) {
     // Weak, because the components hold the metrics.
     let weak = Arc::downgrade(shared);
     shared.parts.metrics.on_scrape(move |metrics| {

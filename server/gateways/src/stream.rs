@@ -12,7 +12,7 @@ use eider_config::{Config, ExternalComponent, Secret};
 use eider_net::access::ConnectionPermit;
 use eider_net::stream::{Bytes, limits_after_login, limits_before_login};
 use eider_s2s::channel::{Channel, StreamEnd};
-use eider_s2s::outbox::give_back;
+use eider_s2s::outbox::bounce;
 use eider_s2s::queue::BREAKS_MAX;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError, StreamCondition, StreamError};
@@ -27,12 +27,12 @@ use crate::writing::Writing;
 
 /// How long a shutdown waits for a component's confirmations.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
-/// The log shows this much of a name that nobody has checked.
+/// The most characters of an unauthenticated component's name that are logged.
 const NAME_CHARS_MAX: usize = 253;
 
 /// A connection that a component has made.
 pub struct Accepted {
-    /// Nothing was read from it.
+    /// The socket, from which nothing has been read.
     pub socket: Box<dyn Bytes>,
     /// The component's address.
     pub peer: SocketAddr,
@@ -109,7 +109,7 @@ pub async fn serve_as(
 
 /// What the operator can change if the server has ended a component's stream. It is for the log alone.
 fn advice(end: &StreamEnd) -> &'static str {
-    let StreamEnd::Wrong(error) = end else {
+    let StreamEnd::LocalError(error) = end else {
         return "";
     };
     match error.condition {
@@ -136,17 +136,17 @@ fn advice(end: &StreamEnd) -> &'static str {
     }
 }
 
-/// Reads the header and the handshake, and returns the component. `asked_for` receives the name in the header.
+/// Reads the header and the handshake, and returns the component. `requested_name` receives the name in the header.
 async fn begin(
     config: &Config,
     channel: &mut ComponentChannel,
-    asked_for: &mut String,
+    requested_name: &mut String,
 ) -> Result<ExternalComponent, StreamEnd> {
     let header = channel.reader.any_header().await?;
     let id = random::token::<16>(&SystemRandom::new());
     let to = header.to.as_deref().unwrap_or_default();
-    asked_for.extend(to.chars().take(NAME_CHARS_MAX));
-    // Without a version: then there are no features, and no other login than this one.
+    requested_name.extend(to.chars().take(NAME_CHARS_MAX));
+    // The header has no version, so no stream features are sent and the handshake is the only way to log in.
     let open = format!(
         "<?xml version='1.0'?><stream:stream xmlns:stream='{}' xmlns='{}'{}{}>",
         ns::STREAM,
@@ -162,12 +162,12 @@ async fn begin(
     let component = config.component(&name);
     let component = component.ok_or(StreamCondition::HostUnknown)?;
     channel.writer.flush().await?;
-    let shown = channel.reader.element().await?;
+    let proof = channel.reader.element().await?;
     let is_right = |secret: &Secret| {
         let own = handshake(&id, secret.reveal());
-        verify_slices_are_equal(own.as_bytes(), shown.text().trim().as_bytes()).is_ok()
+        verify_slices_are_equal(own.as_bytes(), proof.text().trim().as_bytes()).is_ok()
     };
-    if shown.name() != "handshake" || !component.secret.as_ref().is_some_and(is_right) {
+    if proof.name() != "handshake" || !component.secret.as_ref().is_some_and(is_right) {
         let text = "the secret does not match the server's";
         return Err(StreamError::with_text(StreamCondition::NotAuthorized, text).into());
     }
@@ -185,7 +185,7 @@ pub fn handshake(id: &str, secret: &str) -> String {
     digits.collect()
 }
 
-/// Uses a stream until it ends.
+/// Registers an authenticated connection, and reads and writes its stream until it ends.
 async fn run(
     shared: &Arc<Shared>,
     component: &ExternalComponent,
@@ -197,10 +197,10 @@ async fn run(
     let gateway = shared.gateway(component);
     let text = "replaced by a new connection for this component";
     let replaced = StreamError::with_text(StreamCondition::Conflict, text);
-    let place = gateway.enter(component, from, replaced);
+    let connection = gateway.enter(component, from, replaced);
     tracing::info!(%peer, name, "a component is connected");
-    let mut reading = Reading::new(shared, component, &gateway, &place);
-    let mut writing = Writing::new(shared, name, &gateway, &place);
+    let mut reading = Reading::new(shared, component, &gateway, &connection);
+    let mut writing = Writing::new(shared, name, &gateway, &connection);
     let (reader, writer) = (&mut channel.reader, &mut channel.writer);
     let end = tokio::select! {
         end = reading.run(reader) => end,
@@ -210,9 +210,9 @@ async fn run(
                 Err(end) => end,
             }
         } => end,
-        why = place.ended() => why.into(),
+        why = connection.ended() => why.into(),
         () = shared.stop.cancelled() => {
-            // What is confirmed now is not sent again.
+            // Wait for the last confirmations, so that those stanzas are not sent again after the restart.
             let last = async {
                 tokio::select! {
                     end = reading.run(reader) => end,
@@ -227,11 +227,11 @@ async fn run(
         "" => tracing::info!(%peer, name, "a component disconnected: {end}"),
         advice => tracing::warn!(%peer, name, "a component disconnected: {end}{advice}"),
     }
-    let causes = writing.leave(&end);
+    let undeliverable = writing.leave(&end);
     reading.intake.handle_all().await;
     reading.intake.abandon_waiting();
-    for cause in &causes {
-        let stanza = &cause.outbound.stanza;
+    for queued in &undeliverable {
+        let stanza = &queued.outbound.stanza;
         tracing::warn!(
             name,
             ?stanza,
@@ -240,7 +240,13 @@ async fn run(
     }
     let error = StanzaError::new(StanzaCondition::InternalServerError)
         .text("the component lost its connection each time it received this stanza");
-    give_back(&*shared.parts.arrivals, &shared.cleared, causes, &error).await;
+    bounce(
+        &*shared.parts.arrivals,
+        &shared.pending_deletes,
+        undeliverable,
+        &error,
+    )
+    .await;
     end
 }
 

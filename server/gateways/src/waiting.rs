@@ -6,19 +6,19 @@ use std::time::Duration;
 
 use eider_config::{Config, ExternalComponent};
 use eider_s2s::outbox;
-use eider_s2s::queue::{Bound, Waiting};
+use eider_s2s::queue::{QueueLimits, QueuedStanza};
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError, StreamCondition, StreamError};
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::gateway::{Gateway, Line, RETURN};
+use crate::gateway::{Gateway, Line, RECONNECT_GRACE};
 use crate::{Shared, connecting};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs the periodic work and the cleanup of the outbox until the server stops.
-pub async fn look_after(shared: Arc<Shared>) {
+pub async fn maintain(shared: Arc<Shared>) {
     tokio::select! {
-        () = shared.cleared.run(&*shared.parts.storage) => {}
+        () = shared.pending_deletes.run(&*shared.parts.storage) => {}
         () = poll_gateways(&shared) => {}
     }
 }
@@ -55,8 +55,8 @@ impl Shared {
         gateway: &Gateway,
     ) {
         let Some(component) = component else {
-            for place in gateway.places() {
-                place.end(StreamError::new(StreamCondition::HostGone));
+            for connection in gateway.connections() {
+                connection.end(StreamError::new(StreamCondition::HostGone));
             }
             let error = StanzaError::new(StanzaCondition::RemoteServerNotFound);
             for line in gateway.all_lines() {
@@ -68,38 +68,56 @@ impl Shared {
             .kind(ErrorType::Wait)
             .text("the component is not connected");
         let max_age = Duration::from_secs(config.federation.message_seconds.into());
-        for line in gateway.lines_of_nobody(component) {
+        for line in gateway.unassigned_lines(component) {
             self.read_outbox(config, component, &line).await;
-            let is_over =
-                |kept: bool, age: Duration| if kept { age >= max_age } else { age >= RETURN };
+            let has_expired = |is_stored: bool, age: Duration| {
+                if is_stored {
+                    age >= max_age
+                } else {
+                    age >= RECONNECT_GRACE
+                }
+            };
             let give_up = self.give_up(&line, &error, |one| {
-                is_over(one.outbound.kept.is_some(), one.since.elapsed())
+                has_expired(one.outbound.kept.is_some(), one.since.elapsed())
             });
             give_up.await;
         }
     }
 
-    /// Returns the stanzas that match `over` to their senders.
-    async fn give_up(&self, line: &Line, error: &StanzaError, over: impl Fn(&Waiting) -> bool) {
-        let given_up = line.queue.give_up(|one, _| over(one));
-        outbox::give_back(&*self.parts.arrivals, &self.cleared, given_up, error).await;
+    /// Returns the stanzas that match `should_bounce` to their senders.
+    async fn give_up(
+        &self,
+        line: &Line,
+        error: &StanzaError,
+        should_bounce: impl Fn(&QueuedStanza) -> bool,
+    ) {
+        let given_up = line.queue.give_up(|one, _| should_bounce(one));
+        outbox::bounce(
+            &*self.parts.arrivals,
+            &self.pending_deletes,
+            given_up,
+            error,
+        )
+        .await;
     }
 
-    /// Messages that did not fit into memory, or that an earlier run has left.
+    /// Loads messages from the outbox in the database: those that did not fit into memory, or were left before a restart.
     pub(crate) async fn read_outbox(
         &self,
         config: &Config,
         component: &ExternalComponent,
         line: &Line,
     ) {
-        let Some(from) = line.queue.stored_from(Bound::of(&config.federation)) else {
+        let Some(from) = line.queue.stored_from(QueueLimits::of(&config.federation)) else {
             return;
         };
         let pair = (line.from.as_str(), line.to.as_str());
-        if let Some(page) = outbox::read(&*self.parts.storage, &self.cleared, pair, from).await {
+        if let Some(page) =
+            outbox::read(&*self.parts.storage, &self.pending_deletes, pair, from).await
+        {
             let found = page.found.into_iter();
-            let its = found.filter(|one| line.has(component, one)).collect();
-            line.queue.refill(its, page.next, page.complete);
+            let matching = found.filter(|one| line.has(component, one)).collect();
+            line.queue.refill(matching, page.next, page.complete);
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Writes to a component's stream. XEP-0114 has no acknowledgements, so a stanza counts as confirmed once the component has
-//! answered a later ping.
+//! answered a later ping. Stanzas that were unconfirmed when a connection broke are *suspects*: one of them may crash the
+//! component. They are resent one at a time, and one that keeps breaking connections is returned to its sender.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -10,14 +11,14 @@ use eider_base::random;
 use eider_config::Config;
 use eider_s2s::channel::{StreamEnd, WRITE_HIGH_BYTES, Writer};
 use eider_s2s::outbox::RETRY;
-use eider_s2s::queue::{BREAKS_MAX, SUSPECTS, Waiting};
+use eider_s2s::queue::{BREAKS_MAX, QueuedStanza, SUSPECTS};
 use eider_xmpp::error::{StreamCondition, StreamError};
 use eider_xmpp::payload::ping;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::Shared;
-use crate::gateway::{Gateway, Line, Place, Written};
+use crate::gateway::{Connection, Gateway, Line, Written};
 use crate::privileges::{announcements, presence_for};
 
 /// How long stanzas wait for the first sign that a new connection is ready.
@@ -28,14 +29,14 @@ pub struct Writing<'a> {
     shared: &'a Shared,
     name: &'a str,
     gateway: &'a Gateway,
-    place: &'a Place,
+    connection: &'a Connection,
     /// Written and not confirmed, in order.
     unconfirmed: VecDeque<Written>,
     written: u64,
     /// While a ping is unanswered: how many stanzas were written before it.
-    asked: Option<u64>,
-    /// Whether it answers requests. Unset: it has not been asked yet.
-    answers: Option<bool>,
+    written_before_ping: Option<u64>,
+    /// Whether this connection answers pings. `None` until the first ping is answered or times out.
+    answers_pings: Option<bool>,
     last_pinged: Instant,
     /// The configuration from which the component's privileges were last announced.
     announced: Option<Arc<Config>>,
@@ -46,17 +47,17 @@ impl<'a> Writing<'a> {
         shared: &'a Shared,
         name: &'a str,
         gateway: &'a Arc<Gateway>,
-        place: &'a Place,
+        connection: &'a Connection,
     ) -> Writing<'a> {
         Writing {
             shared,
             name,
             gateway,
-            place,
+            connection,
             unconfirmed: VecDeque::new(),
             written: 0,
-            asked: None,
-            answers: None,
+            written_before_ping: None,
+            answers_pings: None,
             last_pinged: Instant::now(),
             announced: None,
         }
@@ -79,13 +80,13 @@ impl<'a> Writing<'a> {
             }
             let wake_at = self.wake_at(&config);
             tokio::select! {
-                () = self.place.news.notified() => {}
+                () = self.connection.wake.notified() => {}
                 Ok(()) = changes.changed() => {}
-                () = self.place.answered.notified() => {
-                    if self.answers.replace(true) != Some(true) {
+                () = self.connection.answered.notified() => {
+                    if self.answers_pings.replace(true) != Some(true) {
                         self.gateway.note_pong();
                     }
-                    self.confirm_asked();
+                    self.confirm_up_to_ping();
                 }
                 () = sleep_until(wake_at) => {
                     if let Err(end) = self.check_answer_timeout(&config) {
@@ -107,7 +108,7 @@ impl<'a> Writing<'a> {
         self.probe(&config, writer);
         writer.flush().await?;
         // Some libraries (xmpp.js) fail on a stanza that they read together with the handshake.
-        let _ = timeout(READY_TIMEOUT, self.place.spoke.notified()).await;
+        let _ = timeout(READY_TIMEOUT, self.connection.first_stanza.notified()).await;
         let component = config.component(self.name);
         let Some(component) = component.filter(|one| one.privileges.presence) else {
             return Ok(());
@@ -132,21 +133,21 @@ impl<'a> Writing<'a> {
         if self
             .announced
             .as_ref()
-            .is_some_and(|of| Arc::ptr_eq(of, config))
+            .is_some_and(|last| Arc::ptr_eq(last, config))
         {
             return;
         }
-        let of = |config: &Arc<Config>| {
+        let messages_for = |config: &Arc<Config>| {
             let component = config.component(self.name);
             component
                 .map(|one| announcements(config, one))
                 .unwrap_or_default()
         };
-        let now = of(config);
+        let now = messages_for(config);
         if self
             .announced
             .as_ref()
-            .is_none_or(|before| of(before) != now)
+            .is_none_or(|before| messages_for(before) != now)
         {
             now.iter()
                 .for_each(|message| writer.send(message.as_bytes()));
@@ -158,19 +159,19 @@ impl<'a> Writing<'a> {
     pub async fn finish<T: AsyncRead + AsyncWrite + Unpin>(&mut self, writer: &mut Writer<T>) {
         let config = self.shared.parts.config.borrow().clone();
         while self.write(&config, writer).await.is_ok() && !self.unconfirmed.is_empty() {
-            self.place.answered.notified().await;
-            self.confirm_asked();
+            self.connection.answered.notified().await;
+            self.confirm_up_to_ping();
         }
     }
 
-    /// Gives up the connection's place. Returns the stanzas that have broken too many connections, for their senders.
-    pub fn leave(mut self, end: &StreamEnd) -> Vec<Waiting> {
+    /// Unregisters the connection. Returns the stanzas that have broken too many connections, which the caller must bounce.
+    pub fn leave(mut self, end: &StreamEnd) -> Vec<QueuedStanza> {
         if matches!(end, StreamEnd::Closed) {
             // RFC 6120 §4.4: an entity that closes its stream still handles what is on its way.
             self.confirm(self.written);
-        } else if self.place.asked.lock().is_none() {
-            // The answer came together with the end.
-            self.confirm_asked();
+        } else if self.connection.ping_id.lock().is_none() {
+            // The ping was answered just before the stream ended.
+            self.confirm_up_to_ping();
         }
         for written in self.unconfirmed.iter_mut().take(SUSPECTS) {
             written.waiting.breaks += 1;
@@ -181,11 +182,12 @@ impl<'a> Writing<'a> {
         if let Some(cause) = &cause {
             self.gateway.confirm(cause);
         }
-        self.gateway.leave(self.place, self.unconfirmed.into_iter());
+        self.gateway
+            .leave(self.connection, self.unconfirmed.into_iter());
         cause.into_iter().map(|cause| cause.waiting).collect()
     }
 
-    /// Writes all that waits.
+    /// Writes the queued stanzas, and a ping if one is needed.
     async fn write<T: AsyncRead + AsyncWrite + Unpin>(
         &mut self,
         config: &Config,
@@ -193,12 +195,12 @@ impl<'a> Writing<'a> {
     ) -> Result<(), StreamEnd> {
         loop {
             self.fill(config, writer).await;
-            // A component that answers no pings is not waited for after a suspect.
+            // If the component never answers pings, continue after a suspect without waiting for a confirmation.
             let is_more = writer.waiting() >= WRITE_HIGH_BYTES
-                || (self.answers == Some(false) && self.awaits_suspect());
-            self.ask(writer);
+                || (self.answers_pings == Some(false) && self.awaits_suspect());
+            self.request_confirmation(writer);
             let interval = seconds(config.federation.ping_seconds);
-            if self.asked.is_none() && self.last_pinged.elapsed() >= interval {
+            if self.written_before_ping.is_none() && self.last_pinged.elapsed() >= interval {
                 self.probe(config, writer);
             }
             if writer.waiting() > 0 {
@@ -209,7 +211,7 @@ impl<'a> Writing<'a> {
                         "timed out waiting for the component to read its stream",
                     ))
                 })?;
-                if self.answers == Some(false) {
+                if self.answers_pings == Some(false) {
                     self.confirm(self.written);
                 }
             }
@@ -230,11 +232,12 @@ impl<'a> Writing<'a> {
         if self.awaits_suspect() {
             return;
         }
-        let lines = self.gateway.lines_of(component, self.place);
+        let lines = self.gateway.lines_of(component, self.connection);
         if let Some(line) = lines.iter().find(|line| line.queue.next_is_suspect()) {
-            self.ask(writer);
-            // Alone, so that another break has one cause; and only to a component that has shown that it runs.
-            if self.unconfirmed.is_empty() && (self.asked.is_none() || self.answers == Some(false))
+            self.request_confirmation(writer);
+            // Send a suspect alone, and only after the last ping was answered, so that another failure has only one cause.
+            if self.unconfirmed.is_empty()
+                && (self.written_before_ping.is_none() || self.answers_pings == Some(false))
             {
                 self.write_next(line, writer);
             }
@@ -255,7 +258,7 @@ impl<'a> Writing<'a> {
         line: &Arc<Line>,
         writer: &mut Writer<T>,
     ) -> bool {
-        let Some(waiting) = line.take(self.place.key()) else {
+        let Some(waiting) = line.take(self.connection.key()) else {
             return false;
         };
         writer.send(waiting.outbound.stanza.as_bytes());
@@ -273,9 +276,9 @@ impl<'a> Writing<'a> {
 
     /// Sends a ping if stanzas need confirmation. XEP-0114 has no acknowledgements, but the answer shows that the component has
     /// read everything before it.
-    fn ask<T: AsyncRead + AsyncWrite + Unpin>(&mut self, writer: &mut Writer<T>) {
-        let is_asked = self.asked.is_some() || self.answers == Some(false);
-        let Some(first) = self.unconfirmed.front().filter(|_| !is_asked) else {
+    fn request_confirmation<T: AsyncRead + AsyncWrite + Unpin>(&mut self, writer: &mut Writer<T>) {
+        let skips_ping = self.written_before_ping.is_some() || self.answers_pings == Some(false);
+        let Some(first) = self.unconfirmed.front().filter(|_| !skips_ping) else {
             return;
         };
         let mut unconfirmed = self.unconfirmed.iter();
@@ -306,33 +309,33 @@ impl<'a> Writing<'a> {
         let id = random::token::<12>(&SystemRandom::new());
         let ping = ping::request(&id, from, to);
         writer.send(ping.as_bytes());
-        *self.place.asked.lock() = Some(id);
-        self.asked = Some(self.written);
+        *self.connection.ping_id.lock() = Some(id);
+        self.written_before_ping = Some(self.written);
         self.last_pinged = Instant::now();
     }
 
     /// Handles a ping that has timed out.
     fn check_answer_timeout(&mut self, config: &Config) -> Result<(), StreamEnd> {
         let time_limit = seconds(config.federation.answer_seconds);
-        let is_answered = self.place.asked.lock().is_none();
+        let is_answered = self.connection.ping_id.lock().is_none();
         if is_answered || self.last_pinged.elapsed() < time_limit {
             return Ok(());
         }
-        if self.answers == Some(true) || self.gateway.answers_pings() {
+        if self.answers_pings == Some(true) || self.gateway.answers_pings() {
             return Err(too_slow(
                 "a ping was not answered within federation.ping_timeout_seconds",
             ));
         }
         // The component may never answer pings. Written stanzas then count as confirmed.
-        self.answers = Some(false);
-        *self.place.asked.lock() = None;
-        self.confirm_asked();
+        self.answers_pings = Some(false);
+        *self.connection.ping_id.lock() = None;
+        self.confirm_up_to_ping();
         Ok(())
     }
 
-    fn confirm_asked(&mut self) {
-        if let Some(asked) = self.asked.take() {
-            self.confirm(asked);
+    fn confirm_up_to_ping(&mut self) {
+        if let Some(written_before_ping) = self.written_before_ping.take() {
+            self.confirm(written_before_ping);
         }
     }
 
@@ -343,7 +346,7 @@ impl<'a> Writing<'a> {
         {
             self.gateway.confirm(&confirmed);
             if let Some(number) = confirmed.waiting.outbound.kept {
-                self.shared.cleared.add(number);
+                self.shared.pending_deletes.add(number);
             }
         }
     }
@@ -351,7 +354,7 @@ impl<'a> Writing<'a> {
     fn wake_at(&self, config: &Config) -> Instant {
         let now = Instant::now();
         let mut wake_at = self.last_pinged
-            + seconds(match self.asked {
+            + seconds(match self.written_before_ping {
                 Some(_) => config.federation.answer_seconds,
                 None => config.federation.ping_seconds,
             });
@@ -365,7 +368,7 @@ impl<'a> Writing<'a> {
     /// Whether there is more in the outbox than in memory.
     fn has_stored(&self, config: &Config) -> bool {
         let component = config.component(self.name);
-        let lines = component.map(|component| self.gateway.lines_of(component, self.place));
+        let lines = component.map(|component| self.gateway.lines_of(component, self.connection));
         let mut lines = lines.into_iter().flatten();
         lines.any(|line| line.queue.has_stored())
     }

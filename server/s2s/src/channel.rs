@@ -32,17 +32,17 @@ pub enum StreamEnd {
     /// The other server has closed it.
     Closed,
     /// The peer sent this stream error.
-    Told(String),
+    PeerError(String),
     /// This stream error must be sent to the peer.
-    Wrong(StreamError),
+    LocalError(StreamError),
     /// The connection is gone.
     Broken(io::Error),
 }
 
 impl StreamEnd {
     /// Whether the other side has ended the stream with this error.
-    pub fn is_told(&self, condition: StreamCondition) -> bool {
-        matches!(self, StreamEnd::Told(text) if text.starts_with(condition.as_str()))
+    pub fn is_peer_error(&self, condition: StreamCondition) -> bool {
+        matches!(self, StreamEnd::PeerError(text) if text.starts_with(condition.as_str()))
     }
 }
 
@@ -50,8 +50,8 @@ impl std::fmt::Display for StreamEnd {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             StreamEnd::Closed => f.write_str("the peer closed the stream"),
-            StreamEnd::Told(text) => write!(f, "the peer reported an error: {text}"),
-            StreamEnd::Wrong(error) => write!(f, "{error}"),
+            StreamEnd::PeerError(text) => write!(f, "the peer reported an error: {text}"),
+            StreamEnd::LocalError(error) => write!(f, "{error}"),
             StreamEnd::Broken(error) => write!(f, "the connection failed: {error}"),
         }
     }
@@ -59,7 +59,7 @@ impl std::fmt::Display for StreamEnd {
 
 impl<E: Into<StreamError>> From<E> for StreamEnd {
     fn from(error: E) -> StreamEnd {
-        StreamEnd::Wrong(error.into())
+        StreamEnd::LocalError(error.into())
     }
 }
 
@@ -165,7 +165,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
         let mut discard = match self.discard.take() {
             Some(discard) => discard,
             None => match self.next_whole() {
-                Err(StreamEnd::Wrong(error)) if self.skips(&error) => {
+                Err(StreamEnd::LocalError(error)) if self.skips(&error) => {
                     Box::new(Discard::new(error, limits))
                 }
                 whole => return Ok(whole?.map(Relayed::Whole)),
@@ -184,13 +184,13 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
         self.skips_oversized && error.limit.is_some()
     }
 
-    /// After an error that is skipped, the element is at the front of the buffer.
+    /// Parses the next buffered element. One that exceeds a limit stays at the front of the buffer, so that it can be skipped.
     fn next_whole(&mut self) -> Result<Option<Received>, StreamEnd> {
         let Some(frame) = self.framer.next(&mut self.buffered)? else {
             return Ok(None);
         };
         let parsed = self.parse(frame.clone());
-        if let (Err(StreamEnd::Wrong(error)), Frame::Stanza(bytes)) = (&parsed, frame)
+        if let (Err(StreamEnd::LocalError(error)), Frame::Stanza(bytes)) = (&parsed, frame)
             && self.skips(error)
         {
             let rest = std::mem::replace(&mut self.buffered, BytesMut::from(&bytes[..]));
@@ -207,7 +207,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Reader<T> {
         };
         match Received::parse(bytes, &self.context, self.framer.limits())? {
             Received::Other(element) if element.is("error", ns::STREAM) => {
-                Err(StreamEnd::Told(error_text(&element)))
+                Err(StreamEnd::PeerError(error_text(&element)))
             }
             received => Ok(received),
         }
@@ -277,7 +277,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Writer<T> {
         Ok(())
     }
 
-    /// Sends the end of our stream, with the reason where there is one.
+    /// Queues our closing tag, after the stream error if there is one.
     pub fn end(&mut self, error: Option<&StreamError>) {
         let mut last = String::new();
         if let Some(error) = error {
@@ -306,11 +306,11 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Writer<T> {
     /// Closes the stream and the connection, with a stream error if this side detected one.
     pub async fn close_after(&mut self, end: &StreamEnd, metrics: &Metrics) {
         match end {
-            StreamEnd::Wrong(error) => {
+            StreamEnd::LocalError(error) => {
                 metrics.stream_error(error);
                 self.end(Some(error));
             }
-            StreamEnd::Closed | StreamEnd::Told(_) | StreamEnd::Broken(_) => self.end(None),
+            StreamEnd::Closed | StreamEnd::PeerError(_) | StreamEnd::Broken(_) => self.end(None),
         }
         self.shut_down().await;
     }

@@ -12,7 +12,7 @@ use eider_xmpp::payload::dialback::{self, Dialback, Says};
 use crate::channel::StreamEnd;
 use crate::rules::Terms;
 use crate::stream::Stream;
-use crate::verification::{DOMAINS_MAX, How, Proof, too_many};
+use crate::verification::{AuthMethod, DOMAINS_MAX, Proof, too_many};
 use crate::{Shared, outgoing};
 
 /// The result of checking a dialback key.
@@ -20,35 +20,35 @@ pub struct Checked {
     /// The answer for the remote server.
     answer: Dialback,
     /// The authentication method, or the reason for the rejection.
-    found: Result<How, String>,
+    result: Result<AuthMethod, String>,
 }
 
 impl Stream {
     /// Handles a remote server's key, or its request to verify one of ours.
     pub(crate) fn on_dialback(&mut self, element: &Element) -> Result<(), StreamEnd> {
-        let asked = Dialback::parse(element)?;
-        let Says::Key(key) = &asked.says else {
+        let request = Dialback::parse(element)?;
+        let Says::Key(key) = &request.says else {
             // Ignore an unsolicited answer.
             return Ok(());
         };
-        if asked.id.is_some() {
-            let answer = self.shared.verify(&asked, key);
-            self.channel.writer.send(written(&answer).as_bytes());
+        if request.id.is_some() {
+            let answer = self.shared.verify(&request, key);
+            self.channel.writer.send(serialise(&answer).as_bytes());
             return Ok(());
         }
-        let pair = (asked.from.as_str(), asked.to.as_str());
+        let pair = (request.from.as_str(), request.to.as_str());
         let terms = self.peer.terms(&self.shared, pair, Direction::Incoming);
         if self.handle.proven.lock().len() >= DOMAINS_MAX {
             return Err(too_many());
         }
-        let certified = terms.is_some() && self.peer.is_certified(&self.shared, &asked.from)?;
+        let certified = terms.is_some() && self.peer.is_certified(&self.shared, &request.from)?;
         // If we opened the stream, the peer chose its id and could replay a key that was generated for another stream.
-        let takes_key =
+        let accepts_dialback =
             |terms: &Terms| self.login.is_some() && terms.proof != ServerProof::Certificate;
-        let allowed = terms.filter(|terms| certified || takes_key(terms));
+        let allowed = terms.filter(|terms| certified || accepts_dialback(terms));
         let (shared, id) = (self.shared.clone(), self.id.clone());
         self.checks.push(Box::pin(async move {
-            shared.check(asked, &id, allowed, certified).await
+            shared.check(request, &id, allowed, certified).await
         }));
         Ok(())
     }
@@ -59,11 +59,11 @@ impl Stream {
     /// Closes the stream if the key for its only domain is invalid.
     pub(crate) fn on_checked(
         &mut self,
-        Checked { answer, found }: Checked,
+        Checked { answer, result }: Checked,
     ) -> Result<(), StreamEnd> {
-        self.channel.writer.send(written(&answer).as_bytes());
+        self.channel.writer.send(serialise(&answer).as_bytes());
         let (theirs, ours) = (answer.to, answer.from);
-        match found {
+        match result {
             Ok(how) => self.accept_proof(Proof { theirs, ours, how }),
             Err(why) => tracing::info!(
                 domain = theirs,
@@ -71,7 +71,7 @@ impl Stream {
             ),
         }
         let is_invalid = matches!(answer.says, Says::Invalid);
-        if is_invalid && !self.is_proven() && self.checks.is_empty() {
+        if is_invalid && !self.is_authenticated() && self.checks.is_empty() {
             Err(StreamEnd::Closed)
         } else {
             Ok(())
@@ -80,27 +80,27 @@ impl Stream {
 }
 
 /// Serialises a dialback element.
-pub fn written(dialback: &Dialback) -> String {
+pub fn serialise(dialback: &Dialback) -> String {
     let mut text = String::new();
     dialback.write(&mut text);
     text
 }
 
 impl Shared {
-    pub(crate) fn is_ours(&self, domain: &str) -> bool {
+    pub(crate) fn is_local_domain(&self, domain: &str) -> bool {
         let jid = Jid::parse(domain);
         jid.is_ok_and(|jid| is_served(&self.config.borrow(), &jid))
     }
 
     /// §2.3: verifies that we generated a key. Any member can do so, because the secret is in the database.
-    fn verify(&self, asked: &Dialback, key: &str) -> Dialback {
-        if !self.is_ours(&asked.to) {
-            return asked.answer(Says::Error(StanzaError::new(StanzaCondition::ItemNotFound)));
+    fn verify(&self, request: &Dialback, key: &str) -> Dialback {
+        if !self.is_local_domain(&request.to) {
+            return request.answer(Says::Error(StanzaError::new(StanzaCondition::ItemNotFound)));
         }
-        let id = asked.id.as_deref().unwrap_or_default();
-        let made = |secret: [u8; _]| dialback::key(&secret, &asked.from, &asked.to, id);
-        let own = self.secrets.both().map(made);
-        asked.answer(if own.iter().any(|own| dialback::is_same(own, key)) {
+        let id = request.id.as_deref().unwrap_or_default();
+        let derive_key = |secret: [u8; _]| dialback::key(&secret, &request.from, &request.to, id);
+        let own = self.secrets.both().map(derive_key);
+        request.answer(if own.iter().any(|own| dialback::is_same(own, key)) {
             Says::Valid
         } else {
             Says::Invalid
@@ -111,25 +111,25 @@ impl Shared {
     /// rules forbid it. `certified` means that the stream's certificate already covers the domain (XEP-0344).
     async fn check(
         &self,
-        asked: Dialback,
+        request: Dialback,
         id: &str,
         terms: Option<Terms>,
         certified: bool,
     ) -> Checked {
         let checked = |says, why: &str| Checked {
-            answer: asked.answer(says),
-            found: Err(why.to_owned()),
+            answer: request.answer(says),
+            result: Err(why.to_owned()),
         };
         let valid = |how| Checked {
-            answer: asked.answer(Says::Valid),
-            found: Ok(how),
+            answer: request.answer(Says::Valid),
+            result: Ok(how),
         };
         let error = |condition| Says::Error(StanzaError::new(condition));
-        if !self.is_ours(&asked.to) {
+        if !self.is_local_domain(&request.to) {
             let says = error(StanzaCondition::ItemNotFound);
             return checked(says, "the target domain is not served here");
         }
-        if self.is_ours(&asked.from) {
+        if self.is_local_domain(&request.from) {
             let says = error(StanzaCondition::NotAllowed);
             return checked(says, "it claims a domain that is served here");
         }
@@ -141,17 +141,17 @@ impl Shared {
             );
         };
         if certified {
-            return valid(How::Certificate);
+            return valid(AuthMethod::Certificate);
         }
         let question = Dialback {
             id: Some(id.to_owned()),
-            from: asked.to.clone(),
-            to: asked.from.clone(),
-            says: asked.says.clone(),
+            from: request.to.clone(),
+            to: request.from.clone(),
+            says: request.says.clone(),
         };
         match outgoing::verify_key(self, &question, &terms).await {
-            Ok(Some(How::Certificate)) => valid(How::Dialback),
-            Ok(Some(_)) => valid(How::Unproven),
+            Ok(Some(AuthMethod::Certificate)) => valid(AuthMethod::Dialback),
+            Ok(Some(_)) => valid(AuthMethod::Unproven),
             Ok(None) => checked(
                 Says::Invalid,
                 "the domain's server did not confirm the dialback key",

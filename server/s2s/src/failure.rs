@@ -24,15 +24,15 @@ pub enum Cause {
     /// The remote certificate is not valid for the domain.
     Certificate,
     /// The remote server rejected our authentication.
-    NotBelieved,
+    AuthRejected,
     /// The attempt timed out.
-    Silence,
+    Timeout,
     /// The remote server closed the stream with an error.
     Refusal,
     /// The stream has ended otherwise.
     Stream,
     /// The remote server cannot connect back to this one.
-    WayBack,
+    ReverseConnection,
 }
 
 impl Cause {
@@ -45,11 +45,11 @@ impl Cause {
             Cause::Connection => "connection",
             Cause::Tls => "tls",
             Cause::Certificate => "certificate",
-            Cause::NotBelieved => "not-believed",
-            Cause::Silence => "silence",
+            Cause::AuthRejected => "not-believed",
+            Cause::Timeout => "silence",
             Cause::Refusal => "refusal",
             Cause::Stream => "stream",
-            Cause::WayBack => "way-back",
+            Cause::ReverseConnection => "way-back",
         }
     }
 
@@ -63,7 +63,7 @@ impl Cause {
             Cause::Dns => {
                 "check /etc/resolv.conf, or set the server's address in [[federation.domains]]"
             }
-            Cause::Connection | Cause::Silence => {
+            Cause::Connection | Cause::Timeout => {
                 "check that no firewall blocks outgoing connections to that port; otherwise the remote server is \
                  down: contact its operator"
             }
@@ -74,7 +74,7 @@ impl Cause {
                 "ask its operator for a valid certificate; add its private CA to federation.ca_file, or skip the check \
                  with authentication = \"unproven-dialback\" in [[federation.rules]]"
             }
-            Cause::NotBelieved | Cause::WayBack => {
+            Cause::AuthRejected | Cause::ReverseConnection => {
                 "run eider check to test this server's certificate, SRV records and port 5269"
             }
             Cause::Refusal | Cause::Stream => {
@@ -140,8 +140,8 @@ impl Failure {
 
 impl From<&StreamEnd> for Failure {
     fn from(end: &StreamEnd) -> Failure {
-        let is_refusal =
-            matches!(end, StreamEnd::Told(_)) && !end.is_told(StreamCondition::SystemShutdown);
+        let is_refusal = matches!(end, StreamEnd::PeerError(_))
+            && !end.is_peer_error(StreamCondition::SystemShutdown);
         Failure::new(
             if is_refusal {
                 Cause::Refusal

@@ -13,33 +13,33 @@ pub struct StreamHandle {
     /// The authenticated domain pairs that may send to us on this stream.
     pub proven: Mutex<Vec<Proof>>,
     /// Wakes the stream's task.
-    pub news: Notify,
-    is_doubted: AtomicBool,
-    is_to_end: AtomicBool,
+    pub wake: Notify,
+    needs_probe: AtomicBool,
+    must_close: AtomicBool,
     is_over: AtomicBool,
 }
 
 impl StreamHandle {
     /// Requests a liveness check, because the remote server has opened another stream.
-    pub fn doubt(&self) {
-        self.is_doubted.store(true, Ordering::Relaxed);
-        self.news.notify_one();
+    pub fn request_probe(&self) {
+        self.needs_probe.store(true, Ordering::Relaxed);
+        self.wake.notify_one();
     }
 
     /// Returns and clears the request for a liveness check.
-    pub fn take_doubt(&self) -> bool {
-        self.is_doubted.swap(false, Ordering::Relaxed)
+    pub fn take_probe_request(&self) -> bool {
+        self.needs_probe.swap(false, Ordering::Relaxed)
     }
 
     /// Asks the stream to close cleanly.
     pub fn end(&self) {
-        self.is_to_end.store(true, Ordering::Relaxed);
-        self.news.notify_one();
+        self.must_close.store(true, Ordering::Relaxed);
+        self.wake.notify_one();
     }
 
     /// Whether the stream was asked to close.
-    pub fn is_to_end(&self) -> bool {
-        self.is_to_end.load(Ordering::Relaxed)
+    pub fn must_close(&self) -> bool {
+        self.must_close.load(Ordering::Relaxed)
     }
 
     /// Records that the stream has ended and all its stanzas are handled.

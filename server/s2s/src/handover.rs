@@ -1,4 +1,4 @@
-//! Hands an incoming server stream over to the home of its domain.
+//! Hands an incoming server stream over to the cluster member that serves its remote domain, the domain's *home*.
 //!
 //! Any member can accept the stream, and learns the domain from the header that follows the TLS handshake. Only the domain's home
 //! can send answers on the same stream (XEP-0288).
@@ -33,7 +33,7 @@ pub struct Onward {
     /// The remote domain.
     pub domain: String,
     /// The encoded state for [`Federation::accept_handed`](crate::Federation::accept_handed) at the domain's home.
-    pub said: Vec<u8>,
+    pub state: Vec<u8>,
     /// The decrypted connection.
     pub connection: Secure,
     /// The listener's permit, if this member accepted the connection.
@@ -55,7 +55,7 @@ impl Secured {
     ///
     /// # Errors
     /// The stream must be forwarded to its domain's home.
-    pub(crate) async fn place(
+    pub(crate) async fn serve_or_forward(
         mut self,
         shared: &Shared,
         connection: Secure,
@@ -72,7 +72,7 @@ impl Secured {
             self.read = read.into();
             return Err(Box::new(Onward {
                 domain,
-                said: messages::encode(&self),
+                state: messages::encode(&self),
                 connection,
                 permit: None,
             }));

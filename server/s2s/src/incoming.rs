@@ -26,7 +26,7 @@ use crate::channel::{Channel, StreamEnd};
 use crate::handover::{Onward, Secured};
 use crate::outgoing::Secure;
 use crate::stream::Stream;
-use crate::verification::{How, Peer, Proof, too_many};
+use crate::verification::{AuthMethod, Peer, Proof, too_many};
 
 /// The timeout for the stream restart after authentication.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(10);
@@ -55,11 +55,11 @@ pub struct Login {
     failures: u32,
 }
 
-/// Serves a connection to its end, unless its domain has another home.
+/// Serves a connection until it ends. Returns it for forwarding instead if another cluster member serves its domain.
 pub async fn serve(shared: Arc<Shared>, accepted: Accepted) -> Option<Onward> {
     let (peer, permit) = (accepted.peer, accepted.permit);
     let secured = Box::pin(secure(&shared, (accepted.socket, peer), accepted.mode));
-    let onward = serve_once(&shared, peer, secured).await?;
+    let onward = serve_after_tls(&shared, peer, secured).await?;
     Some(Onward { permit, ..onward })
 }
 
@@ -70,11 +70,11 @@ pub async fn serve_handed(
     connection: Secure,
 ) -> Option<Onward> {
     let peer = secured.address;
-    serve_once(&shared, peer, Box::pin(ready(Ok((secured, connection))))).await
+    serve_after_tls(&shared, peer, Box::pin(ready(Ok((secured, connection))))).await
 }
 
 /// Waits for TLS, and then serves the stream or returns it for forwarding.
-async fn serve_once(
+async fn serve_after_tls(
     shared: &Arc<Shared>,
     peer: SocketAddr,
     secured: BoxFuture<'_, Result<(Secured, Secure), StreamEnd>>,
@@ -84,7 +84,7 @@ async fn serve_once(
     // Boxed, so that an idle stream does not keep the memory that negotiation needs.
     let beginning = Box::pin(async {
         let (secured, connection) = secured.await?;
-        match secured.place(shared, connection).await {
+        match secured.serve_or_forward(shared, connection).await {
             Ok((channel, peer)) => begin(shared, channel, peer, until).await.map(Ok),
             Err(onward) => Ok(Err(onward)),
         }
@@ -139,7 +139,7 @@ async fn secure(
         match starttls(config, &mut channel).await {
             Ok(to) => host = to,
             Err(end) => {
-                if matches!(end, StreamEnd::Wrong(_)) {
+                if matches!(end, StreamEnd::LocalError(_)) {
                     channel.writer.close_after(&end, &shared.metrics).await;
                 }
                 return Err(end);
@@ -222,7 +222,7 @@ impl Stream {
         let (header, to) = answer_header(&config, &mut self.channel, &self.id).await?;
         let claimed = domain_in(header.from.as_deref());
         let mut offered = Vec::new();
-        if !self.is_proven() {
+        if !self.is_authenticated() {
             if let Some(claimed) = &claimed
                 && self.peer.is_certified(&self.shared, claimed)?
             {
@@ -240,8 +240,8 @@ impl Stream {
         self.channel.writer.flush().await
     }
 
-    /// Whether the stream was opened for this domain, and the domain's slot moved away during authentication.
-    pub(crate) fn has_lost_its_home(&self, theirs: &str) -> bool {
+    /// Whether the stream was opened for this domain, and the domain moved to another member during authentication.
+    pub(crate) fn has_moved_away(&self, theirs: &str) -> bool {
         let claimed = self
             .login
             .as_ref()
@@ -249,7 +249,7 @@ impl Stream {
         claimed == Some(theirs) && !self.shared.serves(theirs)
     }
 
-    /// XEP-0178 §3: EXTERNAL, by the certificate of the stream.
+    /// XEP-0178 §3: handles SASL EXTERNAL, which authenticates the remote server by its TLS certificate.
     pub(crate) async fn on_auth(&mut self, auth: &Element) -> Result<(), StreamEnd> {
         let Some(proof) = self.proof_by(auth)? else {
             let why = Element::new("not-authorized", ns::SASL);
@@ -270,7 +270,7 @@ impl Stream {
 
     /// The domain pair that an `<auth/>` authenticates, if any.
     fn proof_by(&mut self, auth: &Element) -> Result<Option<Proof>, StreamEnd> {
-        let is_first = !self.is_proven();
+        let is_first = !self.is_authenticated();
         let login = self.login.as_mut();
         let login = login.ok_or(StreamCondition::UnsupportedStanzaType)?;
         let identity = sasl::decode(&auth.text()).ok().flatten();
@@ -284,7 +284,7 @@ impl Stream {
             && auth.attr("mechanism") == Some("EXTERNAL")
             && self.peer.is_certified(&self.shared, &theirs)?
         {
-            let how = How::Certificate;
+            let how = AuthMethod::Certificate;
             let proof = Proof { theirs, ours, how };
             if self
                 .peer

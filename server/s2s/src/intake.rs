@@ -16,7 +16,7 @@ use crate::lanes::Lanes;
 
 /// Reading pauses while this many bytes are unhandled.
 const UNHANDLED_BYTES: usize = 1024 * 1024;
-/// Senders whose stanzas are handled at once.
+/// The most stanzas that are handled concurrently.
 const LANES_MAX: usize = 256;
 /// The timeout for handling the remaining stanzas after a stream has ended.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -71,7 +71,7 @@ impl Intake {
     /// Counts one element, and the bytes that were read since the last.
     ///
     /// # Errors
-    /// The traffic class ends the stream.
+    /// If the peer has exceeded its traffic class so far that the stream must be closed.
     pub fn charge(&mut self, bytes: u64, now: Instant, metrics: &Metrics) -> Result<(), StreamEnd> {
         let Some(meter) = &mut self.meter else {
             return Ok(());
@@ -83,8 +83,8 @@ impl Intake {
                 self.paused_until = Some(now + time);
             }
             Verdict::Disconnect => {
-                let over = StreamError::new(StreamCondition::PolicyViolation);
-                return Err(over.limit("traffic").into());
+                let violation = StreamError::new(StreamCondition::PolicyViolation);
+                return Err(violation.limit("traffic").into());
             }
         }
         Ok(())
@@ -100,7 +100,7 @@ impl Intake {
         let _ = timeout(DRAIN_TIMEOUT, all).await;
     }
 
-    /// Answers the stanzas that [`Intake::handle_all`] had no time to begin with an error.
+    /// Returns an error for each stanza that was still waiting when [`Intake::handle_all`] timed out.
     pub fn abandon_waiting(&mut self) {
         for stanza in self.lanes.take_waiting() {
             self.arrivals.abandon(&stanza);

@@ -1,7 +1,8 @@
 //! RFC 6120 §10.1: keeps the stanzas of one incoming stream in order where the order matters.
 //!
 //! A stanza waits for earlier ones from the same sender, and for earlier ones that concern the same account or room. Unrelated
-//! stanzas are handled concurrently, so that they share commits and one slow request does not delay other users.
+//! stanzas are handled concurrently, so that they share commits and one slow request does not delay other users. A *lane* is the
+//! queue for one bare JID. Stanzas are numbered in the order of arrival.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap, VecDeque};
@@ -29,16 +30,16 @@ type Handled = (Keys, u64, usize);
 /// The stanzas of one stream that are not handled yet.
 pub struct Lanes {
     handle: Box<Handle>,
-    /// For each busy lane, the numbers behind its first stanza.
+    /// For each busy lane, the numbers of the stanzas that wait behind its first one.
     lanes: HashMap<BareJid, VecDeque<u64>, RandomState>,
     /// Stanzas that have not begun, each with the number of lanes in which it is not the first.
     waiting: HashMap<u64, (Stanza, Keys, u8), RandomState>,
-    under_way: FuturesUnordered<BoxFuture<'static, Handled>>,
+    in_progress: FuturesUnordered<BoxFuture<'static, Handled>>,
     /// The numbers of stanzas that were handled before an earlier one.
     ahead: BTreeSet<u64>,
     /// All up to this number are handled.
     handled: u64,
-    /// The last number given.
+    /// The number of the newest stanza.
     last: u64,
     bytes: usize,
 }
@@ -50,7 +51,7 @@ impl Lanes {
             handle,
             lanes: HashMap::default(),
             waiting: HashMap::default(),
-            under_way: FuturesUnordered::new(),
+            in_progress: FuturesUnordered::new(),
             ahead: BTreeSet::new(),
             handled: 0,
             last: 0,
@@ -108,12 +109,12 @@ impl Lanes {
     /// keep that while the stream waits for its socket.
     fn spawn(&mut self, work: BoxFuture<'static, ()>, handled: Handled) {
         let task = to_its_end(work).map(move |()| handled);
-        self.under_way.push(Box::pin(task));
+        self.in_progress.push(Box::pin(task));
     }
 
     /// Waits until one more stanza is handled. Never completes if none is in progress.
     pub async fn next(&mut self) {
-        let Some((keys, number, cost)) = self.under_way.next().await else {
+        let Some((keys, number, cost)) = self.in_progress.next().await else {
             return std::future::pending().await;
         };
         self.bytes -= cost;
@@ -147,11 +148,11 @@ impl Lanes {
         stanzas.collect()
     }
 
-    /// Begins nothing more, and waits for what is under way.
+    /// Drops the waiting stanzas, and waits for those in progress.
     pub async fn end(&mut self) {
         self.lanes.clear();
         self.waiting.clear();
-        while self.under_way.next().await.is_some() {}
+        while self.in_progress.next().await.is_some() {}
     }
 
     fn done(&mut self, number: u64) {
@@ -165,7 +166,7 @@ impl Lanes {
         }
     }
 
-    /// How many were handled without a gap.
+    /// The number up to which all stanzas are handled.
     pub fn handled(&self) -> u64 {
         self.handled
     }
@@ -177,7 +178,7 @@ impl Lanes {
 
     /// The number of stanzas in progress.
     pub fn busy(&self) -> usize {
-        self.under_way.len()
+        self.in_progress.len()
     }
 
     /// The size of the stanzas that are in progress or waiting.

@@ -1,10 +1,11 @@
 //! Federation (RFC 6120 §3, §4.4, §13.7): streams to and from remote servers, and the queues of stanzas for them.
 //!
 //! Each pair of a local and a remote domain has a queue ([`pair`]), which one [`stream`] at a time sends. That is either a stream
-//! that this server opened ([`outgoing`]), or a bidirectional one that the remote server opened ([`incoming`]).
+//! that this server opened ([`outgoing`]), or a bidirectional one that the remote server opened ([`incoming`]). Messages are also
+//! stored in the database, in the [`outbox`], until the remote server confirms them.
 //!
-//! In a cluster, all this runs at the remote domain's home. [`handover`] forwards incoming streams to that member, and [`moving`]
-//! takes and releases domains when their slots move.
+//! In a cluster, all this runs on the one member that serves the remote domain, its *home*. [`handover`] forwards incoming
+//! streams to that member, and [`moving`] takes and releases domains when they move between members.
 
 pub mod channel;
 mod dialback;
@@ -56,9 +57,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use self::handle::StreamHandle;
-use self::outbox::Cleared;
+use self::outbox::PendingDeletes;
 use self::pair::Pair;
-use self::queue::Bound;
+use self::queue::QueueLimits;
 use self::resolve::Finder;
 use self::secrets::Secrets;
 
@@ -81,7 +82,7 @@ pub struct FederationParts {
     /// The server's own requests that await an answer.
     pub answers: Arc<Answers>,
     /// Routes stanzas to any remote domain, whichever member is its home.
-    pub way: Arc<dyn OutboundRoute>,
+    pub outbound: Arc<dyn OutboundRoute>,
     /// Locates a domain's home.
     pub peers: Peers,
 }
@@ -107,12 +108,12 @@ impl Pairs {
 
     /// Removes this very pair, but not a newer one for the same domains.
     fn remove(&mut self, pair: &Pair) {
-        let Some(to_it) = self.by_domain.get_mut(&pair.to) else {
+        let Some(pairs) = self.by_domain.get_mut(&pair.to) else {
             return;
         };
-        let is_it = |one: &mut Arc<Pair>| std::ptr::eq(&**one, pair);
-        self.count -= to_it.extract_if(.., is_it).count();
-        if to_it.is_empty() {
+        let is_same = |one: &mut Arc<Pair>| std::ptr::eq(&**one, pair);
+        self.count -= pairs.extract_if(.., is_same).count();
+        if pairs.is_empty() {
             self.by_domain.remove(&pair.to);
         }
     }
@@ -134,12 +135,12 @@ struct Shared {
     pairs: Mutex<Pairs>,
     /// The streams on which a remote domain is authenticated.
     streams: Mutex<HashMap<usize, Arc<StreamHandle>, RandomState>>,
-    cleared: Cleared,
+    pending_deletes: PendingDeletes,
     /// Bytes that wait for all other servers together.
     bytes: Arc<AtomicUsize>,
     ban_lists: Arc<BanLists>,
     answers: Arc<Answers>,
-    way: Arc<dyn OutboundRoute>,
+    outbound: Arc<dyn OutboundRoute>,
     peers: Peers,
     stop: CancellationToken,
     tasks: TaskTracker,
@@ -167,16 +168,16 @@ impl Federation {
             finder: Finder::new(name_server),
             pairs: Mutex::default(),
             streams: Mutex::default(),
-            cleared: Cleared::default(),
+            pending_deletes: PendingDeletes::default(),
             bytes: Arc::default(),
             ban_lists: parts.ban_lists,
             answers: parts.answers,
-            way: parts.way,
+            outbound: parts.outbound,
             peers: parts.peers,
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
         });
-        status::show_in_metrics(&shared);
+        status::register_metrics(&shared);
         shared.tasks.spawn(shared.clone().maintain());
         Ok(Federation(shared))
     }
@@ -187,9 +188,9 @@ impl Federation {
         self.0.tasks.track_future(serving).await
     }
 
-    /// Serves a forwarded connection. `said` is the [`Onward::said`] from this or another member.
-    pub async fn accept_handed(&self, said: &[u8], connection: Box<dyn Bytes>) -> Option<Onward> {
-        let serving = incoming::serve_handed(self.0.clone(), messages::decode(said)?, connection);
+    /// Serves a forwarded connection. `state` is the [`Onward::state`] from this or another member.
+    pub async fn accept_handed(&self, state: &[u8], connection: Box<dyn Bytes>) -> Option<Onward> {
+        let serving = incoming::serve_handed(self.0.clone(), messages::decode(state)?, connection);
         self.0.tasks.track_future(serving).await
     }
 
@@ -198,7 +199,7 @@ impl Federation {
         self.0.stop.cancel();
         self.0.tasks.close();
         self.0.tasks.wait().await;
-        self.0.cleared.write(&*self.0.storage).await;
+        self.0.pending_deletes.write(&*self.0.storage).await;
     }
 }
 
@@ -210,14 +211,14 @@ impl OutboundRoute for Federation {
     fn allows(&self, from: &Jid, to: &Jid) -> bool {
         let config = self.0.config.borrow();
         let lists = &self.0.ban_lists;
-        rules::lets(&config, lists, from.bare_str(), to, Direction::Outgoing)
+        rules::allows_stanza(&config, lists, from.bare_str(), to, Direction::Outgoing)
     }
 
     fn half_empty<'a>(&'a self, domain: &'a str) -> BoxFuture<'a, ()> {
-        let bound = Bound::of(&self.0.config.borrow().federation);
+        let limits = QueueLimits::of(&self.0.config.borrow().federation);
         let pairs = self.0.pairs.lock().to(domain).to_vec();
         Box::pin(async move {
-            join_all(pairs.iter().map(|pair| pair.queue.half_empty(bound))).await;
+            join_all(pairs.iter().map(|pair| pair.queue.half_empty(limits))).await;
         })
     }
 }
@@ -227,7 +228,7 @@ impl Shared {
     async fn maintain(self: Arc<Self>) {
         let storage = &*self.storage;
         let secrets = (self.secrets).follow(storage, || self.peers.serves(Slot::KEEPER));
-        let all = async { tokio::join!(self.cleared.run(storage), secrets) };
+        let all = async { tokio::join!(self.pending_deletes.run(storage), secrets) };
         self.stop.run_until_cancelled(all).await;
     }
 
@@ -236,10 +237,10 @@ impl Shared {
         let (Some(from), Some(to)) = (stanza.from(), stanza.to()) else {
             return Ok(());
         };
-        let bound = Bound::of(&self.config.borrow().federation);
+        let limits = QueueLimits::of(&self.config.borrow().federation);
         let is_kept = outbound.kept.is_some();
         self.pair(from.domain(), to.domain(), |pair| {
-            pair.push(outbound, bound)
+            pair.push(outbound, limits)
         })?;
         if is_kept {
             fault::reached(Point::OutboxHandedOver);
@@ -247,16 +248,16 @@ impl Shared {
         Ok(())
     }
 
-    /// Calls `ask` with the pair of two domains, creating it if needed, under the lock that guards the removal of idle pairs.
+    /// Calls `action` with the pair of two domains, creating it if needed, under the lock that guards the removal of idle pairs.
     fn pair(
         self: &Arc<Self>,
         from: &str,
         to: &str,
-        ask: impl FnOnce(&Arc<Pair>) -> Result<(), Refused>,
+        action: impl FnOnce(&Arc<Pair>) -> Result<(), Refused>,
     ) -> Result<(), Refused> {
         let mut pairs = self.pairs.lock();
         if let Some(pair) = pairs.find(from, to) {
-            return ask(pair);
+            return action(pair);
         }
         // The owner of a domain can create any number of subdomains.
         if pairs.count >= PAIRS_MAX {
@@ -271,7 +272,7 @@ impl Shared {
             .or_default()
             .push(pair.clone());
         self.tasks.spawn(pair.clone().run(self.clone()));
-        ask(&pair)
+        action(&pair)
     }
 
     /// Whether this member is the home of a remote domain.
@@ -289,10 +290,16 @@ impl Shared {
     fn streams_with(
         &self,
         pairs: &[Arc<Pair>],
-        is_meant: impl Fn(&str) -> bool,
+        matches_domain: impl Fn(&str) -> bool,
     ) -> Vec<Arc<StreamHandle>> {
         let mut streams: Vec<_> = self.streams.lock().values().cloned().collect();
-        streams.retain(|stream| stream.proven.lock().iter().any(|one| is_meant(&one.theirs)));
+        streams.retain(|stream| {
+            stream
+                .proven
+                .lock()
+                .iter()
+                .any(|one| matches_domain(&one.theirs))
+        });
         streams.extend(pairs.iter().flat_map(|pair| pair.streams()));
         streams.sort_by_key(Arc::as_ptr);
         streams.dedup_by_key(|stream| Arc::as_ptr(stream));

@@ -1,4 +1,5 @@
-//! Takes over remote domains at startup or when their slots arrive, and releases them when their slots move to another member.
+//! Starts and stops serving remote domains: at startup, and when their *slot* (a group of domains) moves between cluster members.
+//! Unconfirmed messages are in the *outbox* in the database, from which the next member sends them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use crate::failure::{Cause, Failure};
 use crate::handle::StreamHandle;
 use crate::pair::Pair;
-use crate::queue::{Bound, Waiting};
+use crate::queue::{QueueLimits, QueuedStanza};
 use crate::stream::CLOSE_TIMEOUT;
 use crate::{Federation, Shared, outbox};
 
@@ -43,8 +44,8 @@ impl Federation {
                 });
             }
         }
-        let bound = Bound::of(&config.federation);
-        let is_read = |pair: &Arc<Pair>| pair.queue.stored_from(bound).is_none();
+        let limits = QueueLimits::of(&config.federation);
+        let is_read = |pair: &Arc<Pair>| pair.queue.stored_from(limits).is_none();
         until(OUTBOX_READ_TIMEOUT, || taken.iter().all(is_read)).await;
         Ok(())
     }
@@ -66,10 +67,10 @@ impl Federation {
         let shared = &self.0;
         let mut pairs = shared.pairs.lock().all();
         pairs.retain(|pair| shared.is_in(slots, &pair.to));
-        pairs.iter().for_each(|pair| pair.queue.part());
+        pairs.iter().for_each(|pair| pair.queue.close_for_move());
         until(DRAIN_TIMEOUT, || pairs.iter().all(|pair| pair.is_at_rest())).await;
         for pair in &pairs {
-            pair.over.cancel();
+            pair.cancel.cancel();
             shared.pairs.lock().remove(pair);
         }
         let streams = shared.streams_with(&pairs, |domain| shared.is_in(slots, domain));
@@ -85,9 +86,9 @@ impl Federation {
             .iter()
             .flat_map(|pair| pair.queue.give_up(|_, _| true));
         let left = left.filter(|one| one.outbound.kept.is_none()).collect();
-        shared.tasks.spawn(shared.clone().give_back(left));
+        shared.tasks.spawn(shared.clone().bounce(left));
         // Otherwise the next home would resend confirmed messages.
-        while !shared.cleared.write(&*shared.storage).await {
+        while !shared.pending_deletes.write(&*shared.storage).await {
             sleep(outbox::RETRY).await;
         }
     }
@@ -98,12 +99,12 @@ impl Shared {
         slots.contains(&self.peers.slot_of_domain(domain))
     }
 
-    async fn give_back(self: Arc<Self>, left: Vec<Waiting>) {
+    async fn bounce(self: Arc<Self>, left: Vec<QueuedStanza>) {
         let error = Failure::new(
-            Cause::Silence,
+            Cause::Timeout,
             "the remote server could not be reached in time",
         )
         .to_error();
-        outbox::give_back(&*self.arrivals, &self.cleared, left, &error).await;
+        outbox::bounce(&*self.arrivals, &self.pending_deletes, left, &error).await;
     }
 }

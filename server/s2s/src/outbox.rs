@@ -14,14 +14,14 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
-use crate::queue::Waiting;
+use crate::queue::QueuedStanza;
 
 /// After this time an outbox that could not be read is tried again.
 pub const RETRY: Duration = Duration::from_secs(2);
 /// Messages that are confirmed within this time are deleted from the outbox in one commit.
 const BATCH_DELAY: Duration = Duration::from_millis(500);
 /// The most messages deleted in one commit.
-const CLEARED_MAX: usize = 10_000;
+const DELETE_BATCH_MAX: usize = 10_000;
 /// The number of messages that are bounced concurrently, so that they share commits.
 const CONCURRENT_BOUNCES: usize = 64;
 /// The limits of one read.
@@ -31,7 +31,7 @@ const PAGE_BYTES: u64 = 1024 * 1024;
 /// A page of outbox messages.
 pub struct Page {
     /// The messages.
-    pub found: Vec<Waiting>,
+    pub found: Vec<QueuedStanza>,
     /// The sequence number at which the next page starts.
     pub next: i64,
     /// Whether the end of the outbox was reached.
@@ -41,7 +41,7 @@ pub struct Page {
 /// Reads a domain pair's messages, starting at sequence number `from`. `None` if the database fails.
 pub async fn read(
     storage: &dyn Storage,
-    cleared: &Cleared,
+    pending_deletes: &PendingDeletes,
     (ours, theirs): (&str, &str),
     from: i64,
 ) -> Option<Page> {
@@ -63,7 +63,7 @@ pub async fn read(
                     number,
                     "discarding an unreadable message from the outbox"
                 );
-                cleared.add(number);
+                pending_deletes.add(number);
             }
         }
     }
@@ -71,18 +71,18 @@ pub async fn read(
 }
 
 /// Returns undeliverable stanzas to their senders with an error.
-pub async fn give_back(
+pub async fn bounce(
     arrivals: &dyn InboundRoute,
-    cleared: &Cleared,
-    given_up: Vec<Waiting>,
+    pending_deletes: &PendingDeletes,
+    given_up: Vec<QueuedStanza>,
     error: &StanzaError,
 ) {
-    let one = |waiting: Waiting| async move {
+    let one = |waiting: QueuedStanza| async move {
         let number = waiting.outbound.kept;
         let is_notified = arrivals.returned(waiting.outbound, error.clone()).await;
         // Delete only after the sender is notified, so that a restart retries the rest.
         if let Some(number) = number.filter(|_| is_notified) {
-            cleared.add(number);
+            pending_deletes.add(number);
         }
     };
     iter(given_up)
@@ -92,18 +92,18 @@ pub async fn give_back(
 
 /// Sequence numbers to delete from the outbox. All domains share a batch: a commit for each would crowd out message commits.
 #[derive(Default)]
-pub struct Cleared {
+pub struct PendingDeletes {
     numbers: Mutex<Vec<i64>>,
-    news: Notify,
+    wake: Notify,
     writes: tokio::sync::Mutex<()>,
 }
 
-impl Cleared {
+impl PendingDeletes {
     /// Schedules the deletion of a confirmed or bounced message.
     pub fn add(&self, number: i64) {
         let mut numbers = self.numbers.lock();
         if numbers.is_empty() {
-            self.news.notify_one();
+            self.wake.notify_one();
         }
         numbers.push(number);
     }
@@ -111,7 +111,7 @@ impl Cleared {
     /// Deletes the scheduled messages in batches, forever.
     pub async fn run(&self, storage: &dyn Storage) {
         loop {
-            self.news.notified().await;
+            self.wake.notified().await;
             while !self.numbers.lock().is_empty() {
                 sleep(BATCH_DELAY).await;
                 self.write(storage).await;
@@ -122,26 +122,26 @@ impl Cleared {
     /// Deletes the messages scheduled so far. Returns false if some remain. Cancel-safe: the numbers stay listed until their
     /// deletion is committed.
     pub async fn write(&self, storage: &dyn Storage) -> bool {
-        let _alone = self.writes.lock().await;
+        let _guard = self.writes.lock().await;
         let numbers = self.numbers.lock().clone();
-        for some in numbers.chunks(CLEARED_MAX) {
-            if let Err(error) = storage.outbox_clear(&[], some).await {
+        for batch in numbers.chunks(DELETE_BATCH_MAX) {
+            if let Err(error) = storage.outbox_clear(&[], batch).await {
                 tracing::warn!(%error, "cannot delete delivered messages from the outbox, will retry");
                 return false;
             }
             fault::reached(Point::OutboxCleared);
-            self.numbers.lock().drain(..some.len());
+            self.numbers.lock().drain(..batch.len());
         }
         true
     }
 }
 
 /// Converts an outbox row to a queue entry, whose age counts from when the row was stored.
-fn waiting(kept: OutboxKept) -> Option<Waiting> {
+fn waiting(kept: OutboxKept) -> Option<QueuedStanza> {
     let stanza = Stanza::parse_stored(kept.bytes).ok()?;
     let age = u64::try_from(clock::timestamp().0 - kept.at.0).unwrap_or_default();
     let since = Instant::now().checked_sub(Duration::from_micros(age));
-    Some(Waiting {
+    Some(QueuedStanza {
         outbound: Outbound {
             stanza,
             kept: Some(kept.seq),

@@ -13,19 +13,19 @@ use eider_xmpp::{ns, sasl};
 use tokio::time::timeout;
 
 use crate::channel::{Channel, StreamEnd};
-use crate::dialback::written;
+use crate::dialback::serialise;
 use crate::failure::{Cause, Failure, REMOTE_ERROR};
 use crate::resolve::Target;
 use crate::rules::Terms;
 use crate::stream::Stream;
-use crate::verification::{How, Peer, Proof};
+use crate::verification::{AuthMethod, Peer, Proof};
 use crate::{Shared, rules};
 
 /// A TLS connection with a remote server. The TLS session or its socket may be on another member.
 pub type Secure = Box<dyn Bytes>;
 
 /// An encrypted stream whose features have been received.
-struct Offered {
+struct SecuredStream {
     channel: Channel<Secure>,
     peer: Peer,
     /// How the remote server was authenticated.
@@ -37,16 +37,16 @@ struct Offered {
 
 /// A stream on which stanzas may be sent.
 pub struct Opened {
-    offered: Offered,
-    is_both_ways: bool,
+    secured: SecuredStream,
+    is_bidirectional: bool,
     /// How this server authenticated: `external` or `dialback`.
-    pub known_by: &'static str,
+    pub own_auth: &'static str,
 }
 
 impl Opened {
     /// The raw channel, for a caller that sends one stanza and closes it.
     pub fn into_channel(self) -> Channel<Secure> {
-        self.offered.channel
+        self.secured.channel
     }
 }
 
@@ -56,47 +56,47 @@ impl Opened {
 /// The failure of the last server that was tried.
 pub async fn open(shared: &Arc<Shared>, from: &str, to: &str) -> Result<Stream, Failure> {
     let opened = connect(shared, (from, to), true).await?;
-    let Offered {
+    let SecuredStream {
         channel,
         peer,
         proof,
         id,
         features,
-    } = opened.offered;
+    } = opened.secured;
     let mut stream = Stream::new(shared, channel, peer);
-    (stream.id, stream.is_both_ways) = (id, opened.is_both_ways);
+    (stream.id, stream.is_bidirectional) = (id, opened.is_bidirectional);
     stream.count("outgoing", proof.how);
-    if opened.is_both_ways {
+    if opened.is_bidirectional {
         stream.accept_proof(proof.clone());
     }
-    stream.sends_by.push(proof);
+    stream.outgoing_proofs.push(proof);
     if features.has("sm", ns::SM) {
         stream.sending.enable(&mut stream.channel.writer);
     }
-    stream.sending.carry((from, to), opened.known_by);
+    stream.sending.carry((from, to), opened.own_auth);
     Ok(stream)
 }
 
-/// Connects and authenticates both sides. `both_ways` allows the remote server to send on this stream too (XEP-0288).
+/// Connects and authenticates both sides. `allow_bidi` allows the remote server to send on this stream too (XEP-0288).
 ///
 /// # Errors
 /// The failure of the last server that was tried.
 pub async fn connect(
     shared: &Shared,
     (from, to): (&str, &str),
-    both_ways: bool,
+    allow_bidi: bool,
 ) -> Result<Opened, Failure> {
     let config = shared.config.borrow().clone();
     let terms = rules::terms(&config, from, to, Direction::Outgoing);
-    let terms = terms.filter(|_| shared.is_ours(from) && !shared.is_ours(to));
+    let terms = terms.filter(|_| shared.is_local_domain(from) && !shared.is_local_domain(to));
     let forbidden = || Failure::new(Cause::Rule, format!("a rule forbids federation with {to}"));
     let terms = terms.ok_or_else(forbidden)?;
     let (config, terms) = (&config, &terms);
-    let one = |target: Target| async move {
-        let offered = secure(shared, config, terms, (from, to), &target).await?;
-        log_in(shared, offered, both_ways).await
+    let attempt = |target: Target| async move {
+        let secured = secure(shared, config, terms, (from, to), &target).await?;
+        log_in(shared, secured, allow_bidi).await
     };
-    try_servers(shared, config, to, one).await
+    try_servers(shared, config, to, attempt).await
 }
 
 /// XEP-0220 §2.2.2: asks a domain's server whether it generated the key for an incoming stream. If it did, returns how that
@@ -106,17 +106,17 @@ pub async fn connect(
 /// If the server cannot be queried.
 pub async fn verify_key(
     shared: &Shared,
-    asked: &Dialback,
+    request: &Dialback,
     terms: &Terms,
-) -> Result<Option<How>, Failure> {
+) -> Result<Option<AuthMethod>, Failure> {
     let config = &shared.config.borrow().clone();
-    let (from, to) = (asked.from.as_str(), asked.to.as_str());
-    let one = |target: Target| async move {
-        let mut offered = secure(shared, config, terms, (from, to), &target).await?;
-        let said = ask(&mut offered.channel, asked).await?;
-        offered.channel.writer.close().await;
-        match said {
-            Says::Valid => Ok(Some(offered.proof.how)),
+    let (from, to) = (request.from.as_str(), request.to.as_str());
+    let attempt = |target: Target| async move {
+        let mut secured = secure(shared, config, terms, (from, to), &target).await?;
+        let verdict = ask(&mut secured.channel, request).await?;
+        secured.channel.writer.close().await;
+        match verdict {
+            Says::Valid => Ok(Some(secured.proof.how)),
             Says::Invalid | Says::Key(_) => Ok(None),
             // It does not serve that domain at all (XEP-0220 §2.5).
             Says::Error(error) if error.condition == StanzaCondition::ItemNotFound => {
@@ -125,7 +125,7 @@ pub async fn verify_key(
             Says::Error(error) => Err(Failure::new(Cause::Stream, refusal(&error))),
         }
     };
-    try_servers(shared, config, to, one).await
+    try_servers(shared, config, to, attempt).await
 }
 
 /// Tries the servers of a domain in order, each for `federation.attempt_seconds`.
@@ -133,19 +133,19 @@ async fn try_servers<T, F: Future<Output = Result<T, Failure>>>(
     shared: &Shared,
     config: &Config,
     domain: &str,
-    one: impl Fn(Target) -> F,
+    attempt: impl Fn(Target) -> F,
 ) -> Result<T, Failure> {
     let targets = shared.finder.targets(config, domain).await;
     let targets = targets.map_err(|error| Failure::not_found(&error, Cause::Dns))?;
     let seconds = config.federation.attempt_seconds;
     let mut last: Option<Failure> = None;
     for target in targets {
-        let failure = match timeout(Duration::from_secs(seconds.into()), one(target.clone())).await
-        {
-            Ok(Ok(done)) => return Ok(done),
-            Ok(Err(failure)) => failure,
-            Err(_) => Failure::new(Cause::Silence, format!("no answer within {seconds} s")),
-        };
+        let failure =
+            match timeout(Duration::from_secs(seconds.into()), attempt(target.clone())).await {
+                Ok(Ok(done)) => return Ok(done),
+                Ok(Err(failure)) => failure,
+                Err(_) => Failure::new(Cause::Timeout, format!("no answer within {seconds} s")),
+            };
         // A permanent failure of one server must not hide a temporary failure of another.
         if !failure.is_final() || last.as_ref().is_none_or(Failure::is_final) {
             last = Some(Failure::new(
@@ -164,7 +164,7 @@ async fn secure(
     terms: &Terms,
     (from, to): (&str, &str),
     target: &Target,
-) -> Result<Offered, Failure> {
+) -> Result<SecuredStream, Failure> {
     let socket = shared.finder.connect(config, target).await;
     let socket = socket.map_err(|error| Failure::not_found(&error, Cause::Connection))?;
     let mut socket: Box<dyn Bytes> = Box::new(socket);
@@ -189,14 +189,14 @@ async fn secure(
     let tls = tls.await.map_err(|error| Failure::new(Cause::Tls, error))?;
     let authorities = shared.tls.server_authorities();
     let how = match tls.shown.proves(to, &authorities, clock::now()) {
-        Ok(()) => How::Certificate,
-        Err(_) if terms.proof == ServerProof::UnprovenDialback => How::Unproven,
+        Ok(()) => AuthMethod::Certificate,
+        Err(_) if terms.proof == ServerProof::UnprovenDialback => AuthMethod::Unproven,
         Err(error) => return Err(Failure::new(Cause::Certificate, error)),
     };
     let mut channel = Channel::new(Box::new(tls.stream) as Secure, limits);
     let (header, features) = channel.begin(from, to).await?;
     let (theirs, ours) = (to.to_owned(), from.to_owned());
-    Ok(Offered {
+    Ok(SecuredStream {
         channel,
         peer: Peer::new(tls.shown, tls.version),
         proof: Proof { theirs, ours, how },
@@ -206,17 +206,21 @@ async fn secure(
 }
 
 /// Authenticates this server, by certificate or else by dialback on the same stream (XEP-0178 §4).
-async fn log_in(shared: &Shared, mut offered: Offered, both_ways: bool) -> Result<Opened, Failure> {
-    let (channel, proof) = (&mut offered.channel, &offered.proof);
-    let is_both_ways = both_ways
-        && offered.features.has("bidi", ns::BIDI_FEATURE)
-        && (offered.peer.allowed(shared, proof, Direction::Incoming)).is_some();
-    if is_both_ways {
+async fn log_in(
+    shared: &Shared,
+    mut secured: SecuredStream,
+    allow_bidi: bool,
+) -> Result<Opened, Failure> {
+    let (channel, proof) = (&mut secured.channel, &secured.proof);
+    let is_bidirectional = allow_bidi
+        && secured.features.has("bidi", ns::BIDI_FEATURE)
+        && (secured.peer.allowed(shared, proof, Direction::Incoming)).is_some();
+    if is_bidirectional {
         let bidi = Element::new("bidi", ns::BIDI).to_xml();
         channel.writer.send(bidi.as_bytes());
     }
-    let mut known_by = "dialback";
-    if offers_external(&offered.features) {
+    let mut own_auth = "dialback";
+    if offers_external(&secured.features) {
         let auth = Element::new("auth", ns::SASL)
             .with_attr("mechanism", "EXTERNAL")
             .with_text(sasl::encode(proof.ours.as_bytes()));
@@ -224,17 +228,17 @@ async fn log_in(shared: &Shared, mut offered: Offered, both_ways: bool) -> Resul
         channel.writer.flush().await?;
         if channel.reader.element().await?.is("success", ns::SASL) {
             let (header, features) = channel.begin(&proof.ours, &proof.theirs).await?;
-            (offered.id, offered.features) = (header.id.unwrap_or_default(), features);
-            known_by = "external";
+            (secured.id, secured.features) = (header.id.unwrap_or_default(), features);
+            own_auth = "external";
         }
     }
-    if known_by == "dialback" {
-        prove_by_key(shared, channel, &offered.id, proof).await?;
+    if own_auth == "dialback" {
+        prove_by_key(shared, channel, &secured.id, proof).await?;
     }
     Ok(Opened {
-        offered,
-        is_both_ways,
-        known_by,
+        secured,
+        is_bidirectional,
+        own_auth,
     })
 }
 
@@ -244,7 +248,7 @@ fn offers_external(features: &Element) -> bool {
     mechanisms.any(|mechanism| mechanism.text().trim() == "EXTERNAL")
 }
 
-/// XEP-0220 §2.1.1.
+/// XEP-0220 §2.1.1: authenticates this server with a dialback key.
 async fn prove_by_key(
     shared: &Shared,
     channel: &mut Channel<Secure>,
@@ -252,20 +256,20 @@ async fn prove_by_key(
     Proof { theirs, ours, .. }: &Proof,
 ) -> Result<(), Failure> {
     let [secret, _] = shared.secrets.both();
-    let asked = Dialback {
+    let request = Dialback {
         id: None,
         from: ours.clone(),
         to: theirs.clone(),
         says: Says::Key(dialback::key(&secret, theirs, ours, id)),
     };
-    let why = match ask(channel, &asked).await? {
+    let why = match ask(channel, &request).await? {
         Says::Valid => return Ok(()),
         Says::Invalid | Says::Key(_) => {
             format!("the remote server rejected the dialback key for {ours}")
         }
         Says::Error(error) => refusal(&error),
     };
-    Err(Failure::new(Cause::NotBelieved, why))
+    Err(Failure::new(Cause::AuthRejected, why))
 }
 
 fn refusal(error: &StanzaError) -> String {
@@ -274,8 +278,8 @@ fn refusal(error: &StanzaError) -> String {
 }
 
 /// Sends a dialback request and waits for its answer, ignoring other elements.
-async fn ask(channel: &mut Channel<Secure>, asked: &Dialback) -> Result<Says, StreamEnd> {
-    channel.writer.send(written(asked).as_bytes());
+async fn ask(channel: &mut Channel<Secure>, request: &Dialback) -> Result<Says, StreamEnd> {
+    channel.writer.send(serialise(request).as_bytes());
     channel.writer.flush().await?;
     loop {
         let element = channel.reader.element().await?;
@@ -283,8 +287,9 @@ async fn ask(channel: &mut Channel<Secure>, asked: &Dialback) -> Result<Says, St
             continue;
         }
         let answer = Dialback::parse(&element)?;
-        let is_its = answer.id == asked.id && answer.from == asked.to && answer.to == asked.from;
-        if is_its && !matches!(answer.says, Says::Key(_)) {
+        let is_response =
+            answer.id == request.id && answer.from == request.to && answer.to == request.from;
+        if is_response && !matches!(answer.says, Says::Key(_)) {
             return Ok(answer.says);
         }
     }

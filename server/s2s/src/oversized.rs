@@ -22,7 +22,7 @@ pub enum Refusal {
     Deliver(Stanza),
     /// The sender gets this error. The caller must check that the peer may use the stanza's addresses.
     Reply(Stanza),
-    /// Nobody is.
+    /// Nobody is notified.
     Silent,
 }
 

@@ -1,7 +1,8 @@
 //! Delivery from one local domain to one remote domain: one stream at a time, and one connection attempt for all queued stanzas.
 //!
 //! The stream is one that this server opened, or a bidirectional one that the remote server opened (XEP-0288). The stream reads
-//! from the queue itself. The pair's task does the work that needs the database or DNS.
+//! from the queue itself. The pair's task does the work that needs the database or DNS. Messages also stay in the database, in
+//! the *outbox*, until they are confirmed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::failure::{Cause, Failure};
 use crate::handle::StreamHandle;
-use crate::queue::{BREAKS_MAX, Bound, Queue, SUSPECTS, Waiting};
+use crate::queue::{BREAKS_MAX, Queue, QueueLimits, QueuedStanza, SUSPECTS};
 use crate::{Shared, outbox, outgoing};
 
 /// A pair without a stream and without work is forgotten after this time.
@@ -24,9 +25,9 @@ const LINGER: Duration = Duration::from_secs(60);
 /// Whether a stream made progress before it ended.
 pub enum Outcome {
     /// Something was confirmed, or nothing had to be.
-    Good,
+    Progress,
     /// None of the sent stanzas was confirmed.
-    Nothing(Failure),
+    Stalled(Failure),
 }
 
 #[derive(Default)]
@@ -38,7 +39,7 @@ struct State {
     /// Why the last attempt failed.
     failure: Option<String>,
     /// Whether messages that are still in the outbox are being returned to their senders.
-    gives_back: bool,
+    is_bouncing: bool,
 }
 
 /// The queue, the streams and the last failure for one pair of a local and a remote domain.
@@ -49,11 +50,11 @@ pub struct Pair {
     pub to: String,
     /// The unsent and unconfirmed stanzas.
     pub queue: Queue,
-    /// Cancelled when the server stops, or the domain moves to another home.
-    pub over: CancellationToken,
+    /// Cancelled when the server stops, or the domain moves to another cluster member.
+    pub cancel: CancellationToken,
     state: Mutex<State>,
     /// Wakes the pair's task.
-    news: Notify,
+    wake: Notify,
     retry: Notify,
 }
 
@@ -64,9 +65,9 @@ impl Pair {
             from: from.to_owned(),
             to: to.to_owned(),
             queue: Queue::new(shared.bytes.clone()),
-            over: shared.stop.child_token(),
+            cancel: shared.stop.child_token(),
             state: Mutex::default(),
-            news: Notify::new(),
+            wake: Notify::new(),
             retry: Notify::new(),
         }
     }
@@ -75,10 +76,10 @@ impl Pair {
     ///
     /// # Errors
     /// If the queue is full or closed.
-    pub fn push(&self, outbound: Outbound, bound: Bound) -> Result<(), Refused> {
-        self.queue.push(outbound, bound)?;
+    pub fn push(&self, outbound: Outbound, limits: QueueLimits) -> Result<(), Refused> {
+        self.queue.push(outbound, limits)?;
         if !self.wake_stream() || self.queue.has_stored() {
-            self.news.notify_one();
+            self.wake.notify_one();
         }
         Ok(())
     }
@@ -87,27 +88,30 @@ impl Pair {
     fn wake_stream(&self) -> bool {
         let state = self.state.lock();
         let first = state.streams.first();
-        first.map(|(stream, _)| stream.news.notify_one()).is_some()
+        first.map(|(stream, _)| stream.wake.notify_one()).is_some()
     }
 
     /// Adds a stream that can send for this pair. An existing stream keeps sending, to preserve the order. It gets a liveness
     /// check, because its connection has often failed unnoticed.
     pub fn offer(&self, stream: &Arc<StreamHandle>, proof: &'static str) {
         let mut state = self.state.lock();
-        state.streams.iter().for_each(|(other, _)| other.doubt());
+        state
+            .streams
+            .iter()
+            .for_each(|(other, _)| other.request_probe());
         state.streams.push((stream.clone(), proof));
         state.failure = None;
         self.retry.notify_waiters();
     }
 
-    /// The next stanza for a stream, if it is that one's turn.
-    pub fn take(&self, stream: &Arc<StreamHandle>) -> Option<Waiting> {
+    /// The next queued stanza, if `stream` is the one that currently sends for this pair.
+    pub fn take(&self, stream: &Arc<StreamHandle>) -> Option<QueuedStanza> {
         let state = self.state.lock();
         let first = state.streams.first();
         first.filter(|(first, _)| Arc::ptr_eq(first, stream))?;
         let taken = self.queue.take();
         if taken.is_none() && self.queue.has_stored() {
-            self.news.notify_one();
+            self.wake.notify_one();
         }
         taken
     }
@@ -115,8 +119,8 @@ impl Pair {
     /// Removes a stream that has ended and requeued its unconfirmed stanzas. The newest other stream takes over.
     pub fn leave(&self, stream: &Arc<StreamHandle>, outcome: Option<Outcome>) {
         let mut state = self.state.lock();
-        let is_it = |(one, _): &(Arc<StreamHandle>, _)| Arc::ptr_eq(one, stream);
-        if let Some(at) = state.streams.iter().position(is_it) {
+        let is_same = |(one, _): &(Arc<StreamHandle>, _)| Arc::ptr_eq(one, stream);
+        if let Some(at) = state.streams.iter().position(is_same) {
             state.streams.swap_remove(at);
             if at == 0 {
                 state.outcome = outcome;
@@ -124,7 +128,7 @@ impl Pair {
         }
         drop(state);
         self.wake_stream();
-        self.news.notify_one();
+        self.wake.notify_one();
     }
 
     /// Whether a stream sends for it.
@@ -155,8 +159,8 @@ impl Pair {
     /// Whether waiting is pointless, because everything is confirmed or the remote server is unreachable.
     pub fn is_at_rest(&self) -> bool {
         let state = self.state.lock();
-        let is_away = state.streams.is_empty() && state.failure.is_some();
-        !state.gives_back && (is_away || self.queue.depth().0 == 0)
+        let is_unreachable = state.streams.is_empty() && state.failure.is_some();
+        !state.is_bouncing && (is_unreachable || self.queue.depth().0 == 0)
     }
 
     /// Ends the pause before the next attempt.
@@ -167,28 +171,28 @@ impl Pair {
     /// Schedules a read of the outbox, which may hold messages from an earlier run.
     pub fn take_up(&self) {
         self.queue.read_outbox();
-        self.news.notify_one();
+        self.wake.notify_one();
     }
 
     /// The pair's task: has queued stanzas sent or bounced, until the pair is idle or cancelled.
     pub async fn run(self: Arc<Pair>, shared: Arc<Shared>) {
         let (mut failures, mut breaks) = (0, 0);
-        while !self.over.is_cancelled() {
+        while !self.cancel.is_cancelled() {
             // The large futures are boxed, because most pairs are idle and should not reserve memory for them.
             Box::pin(self.read_outbox(&shared)).await;
             let outcome = self.state.lock().outcome.take();
             let failure = match outcome {
-                Some(Outcome::Good) => {
+                Some(Outcome::Progress) => {
                     (failures, breaks) = (0, 0);
                     continue;
                 }
-                Some(Outcome::Nothing(failure)) => {
+                Some(Outcome::Stalled(failure)) => {
                     breaks += u32::from(failure.cause == Cause::Refusal);
                     failure
                 }
                 None if self.has_stream() || !self.queue.has_work() => {
-                    let waiting = timeout(LINGER, self.news.notified());
-                    let waited = self.over.run_until_cancelled(waiting).await;
+                    let waiting = timeout(LINGER, self.wake.notified());
+                    let waited = self.cancel.run_until_cancelled(waiting).await;
                     if matches!(waited, Some(Err(_))) && shared.forget(&self) {
                         return;
                     }
@@ -203,11 +207,11 @@ impl Pair {
                 continue;
             }
             failures += 1;
-            let gives_up_first = breaks == BREAKS_MAX;
+            let bounce_first = breaks == BREAKS_MAX;
             breaks %= BREAKS_MAX;
-            self.state.lock().gives_back = true;
-            Box::pin(self.give_up(&shared, &failure, gives_up_first)).await;
-            self.state.lock().gives_back = false;
+            self.state.lock().is_bouncing = true;
+            Box::pin(self.give_up(&shared, &failure, bounce_first)).await;
+            self.state.lock().is_bouncing = false;
             self.queue
                 .send_singly(if breaks > 0 { SUSPECTS } else { 0 });
             Box::pin(self.pause(&shared, failures)).await;
@@ -219,7 +223,7 @@ impl Pair {
         // The peer may open its own stream meanwhile. Our attempt continues, or both sides might abandon theirs.
         let meanwhile = async {
             loop {
-                self.news.notified().await;
+                self.wake.notified().await;
                 self.read_outbox(shared).await;
             }
         };
@@ -229,17 +233,18 @@ impl Pair {
                 Err(failure) => return Some(failure),
             },
             () = meanwhile => {}
-            () = self.over.cancelled() => {}
+            () = self.cancel.cancelled() => {}
         }
         None
     }
 
     /// Loads messages that did not fit into memory, or that an earlier run has left. Returns false if the read fails.
     async fn read_outbox(&self, shared: &Shared) -> bool {
-        let bound = Bound::of(&shared.config.borrow().federation);
+        let limits = QueueLimits::of(&shared.config.borrow().federation);
         let pair = (self.from.as_str(), self.to.as_str());
-        while let Some(from) = self.queue.stored_from(bound) {
-            let Some(page) = outbox::read(&*shared.storage, &shared.cleared, pair, from).await
+        while let Some(from) = self.queue.stored_from(limits) {
+            let Some(page) =
+                outbox::read(&*shared.storage, &shared.pending_deletes, pair, from).await
             else {
                 sleep(outbox::RETRY).await;
                 self.wake_stream();
@@ -252,8 +257,8 @@ impl Pair {
     }
 
     /// Bounces stanzas after a failed attempt. Outbox messages stay until they expire, unless the failure is permanent.
-    /// `gives_up_first` also bounces the first stanza, because it keeps breaking streams.
-    async fn give_up(&self, shared: &Shared, failure: &Failure, mut gives_up_first: bool) {
+    /// `bounce_first` also bounces the first stanza, because it keeps breaking streams.
+    async fn give_up(&self, shared: &Shared, failure: &Failure, mut bounce_first: bool) {
         let (from, to) = (&self.from, &self.to);
         tracing::info!(from, to, "cannot reach a remote server: {}", failure.text);
         shared.metrics.server_not_reached(failure.cause.as_str());
@@ -261,18 +266,18 @@ impl Pair {
         let max_age = shared.config.borrow().federation.message_seconds;
         let max_age = Duration::from_secs(max_age.into());
         loop {
-            let given_up = self.queue.give_up(|one: &Waiting, is_first| {
+            let given_up = self.queue.give_up(|one: &QueuedStanza, is_first| {
                 failure.is_final()
                     || one.outbound.kept.is_none()
                     || one.since.elapsed() >= max_age
-                    || (is_first && gives_up_first)
+                    || (is_first && bounce_first)
             });
-            gives_up_first = false;
+            bounce_first = false;
             if given_up.is_empty() {
                 return;
             }
             let error = failure.to_error();
-            outbox::give_back(&*shared.arrivals, &shared.cleared, given_up, &error).await;
+            outbox::bounce(&*shared.arrivals, &shared.pending_deletes, given_up, &error).await;
             if !self.read_outbox(shared).await {
                 return;
             }
@@ -289,7 +294,7 @@ impl Pair {
         let soonest = end.min(now + Duration::from_secs(settings.pause_seconds.into()));
         let urgent = async {
             while !self.queue.is_urgent() {
-                self.news.notified().await;
+                self.wake.notified().await;
             }
             sleep_until(soonest).await;
         };
@@ -301,7 +306,7 @@ impl Pair {
             () = sleep_until(end) => {}
             () = urgent => {}
             () = retry => {}
-            () = self.over.cancelled() => {}
+            () = self.cancel.cancelled() => {}
         }
     }
 }

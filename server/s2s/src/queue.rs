@@ -1,4 +1,5 @@
-//! The ordered, bounded queue of stanzas for a remote domain. Messages that do not fit stay in the outbox and are read later.
+//! The ordered, bounded queue of stanzas for a remote domain. Important messages are also stored in the *outbox* in the database,
+//! under the sequence number `Outbound::kept`. If they do not fit into the queue, they are read from there later.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,16 +14,16 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// Stanzas that an empty queue keeps room for.
-const IDLE_ROOM: usize = 64;
+const IDLE_CAPACITY: usize = 64;
 
-/// Streams that may end at the same stanza before its sender gets it back, so that those behind it wait no longer.
+/// After this many streams have broken at the same stanza, it is returned to its sender, so that it blocks no others.
 pub const BREAKS_MAX: u32 = 3;
-/// Stanzas that are sent one at a time after such an end, to find the cause among them.
+/// After a stream has broken, this many stanzas are sent one at a time, to find the one that caused it.
 pub const SUSPECTS: usize = 200;
 
 /// The queue limits.
 #[derive(Debug, Clone, Copy)]
-pub struct Bound {
+pub struct QueueLimits {
     /// Stanzas per pair.
     pub stanzas: usize,
     /// Bytes per pair.
@@ -31,11 +32,11 @@ pub struct Bound {
     pub all_bytes: usize,
 }
 
-impl Bound {
+impl QueueLimits {
     /// The configured limits.
-    pub fn of(settings: &Federation) -> Bound {
+    pub fn of(settings: &Federation) -> QueueLimits {
         let bytes = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
-        Bound {
+        QueueLimits {
             stanzas: settings.domain_queue_stanzas as usize,
             bytes: bytes(settings.domain_queue_bytes),
             all_bytes: bytes(settings.queue_bytes),
@@ -43,16 +44,16 @@ impl Bound {
     }
 }
 
-/// A stanza that waits, and since when.
+/// A stanza in a queue, with the time at which it was queued.
 #[derive(Debug, Clone)]
-pub struct Waiting {
+pub struct QueuedStanza {
     pub outbound: Outbound,
     pub since: Instant,
-    /// Connections of a component that broke before it was confirmed.
+    /// How many connections to a component broke while this stanza was unconfirmed.
     pub breaks: u32,
 }
 
-impl Waiting {
+impl QueuedStanza {
     fn bytes(&self) -> usize {
         cost(&self.outbound.stanza)
     }
@@ -64,7 +65,7 @@ fn cost(stanza: &Stanza) -> usize {
 
 #[derive(Default)]
 struct Inner {
-    waiting: VecDeque<Waiting>,
+    waiting: VecDeque<QueuedStanza>,
     /// The size of the unsent and unconfirmed stanzas.
     bytes: usize,
     stanzas: usize,
@@ -101,27 +102,27 @@ impl Queue {
     ///
     /// # Errors
     /// [`Refused::Full`], or [`Refused::Closed`] if the queue has no consumer any more.
-    pub fn push(&self, outbound: Outbound, bound: Bound) -> Result<(), Refused> {
+    pub fn push(&self, outbound: Outbound, limits: QueueLimits) -> Result<(), Refused> {
         let mut inner = self.inner.lock();
         if inner.closed {
             return Err(Refused::Closed);
         }
         let cost = cost(&outbound.stanza);
         let is_full = inner.stanzas > 0
-            && (inner.stanzas >= bound.stanzas
-                || inner.bytes + cost > bound.bytes
-                || self.all_bytes.load(Ordering::Relaxed) + cost > bound.all_bytes);
+            && (inner.stanzas >= limits.stanzas
+                || inner.bytes + cost > limits.bytes
+                || self.all_bytes.load(Ordering::Relaxed) + cost > limits.all_bytes);
         match outbound.kept {
             Some(number) if number <= inner.read_up_to => return Ok(()),
             Some(number) if is_full || inner.stored_from.is_some() => {
                 inner.stored_from.get_or_insert(number);
                 inner.stored_last = number;
             }
-            // It would overtake its sender's earlier messages.
+            // A stanza that is not stored cannot wait in the outbox, and must not overtake the messages there.
             None if is_full || inner.stored_from.is_some() => return Err(Refused::Full),
             _ => {
                 self.count(&mut inner, 1, cost);
-                inner.waiting.push_back(Waiting {
+                inner.waiting.push_back(QueuedStanza {
                     outbound,
                     since: Instant::now(),
                     breaks: 0,
@@ -151,14 +152,14 @@ impl Queue {
     }
 
     /// The sequence number from which to read the outbox, if it has more messages and the queue has room.
-    pub fn stored_from(&self, bound: Bound) -> Option<i64> {
+    pub fn stored_from(&self, limits: QueueLimits) -> Option<i64> {
         let inner = self.inner.lock();
-        let has_room = inner.stanzas <= bound.stanzas / 2 && inner.bytes <= bound.bytes / 2;
+        let has_room = inner.stanzas <= limits.stanzas / 2 && inner.bytes <= limits.bytes / 2;
         inner.stored_from.filter(|_| has_room)
     }
 
     /// Appends the messages read from the outbox below the number `next`. `complete` means that the read found no more.
-    pub fn refill(&self, read: Vec<Waiting>, next: i64, complete: bool) {
+    pub fn refill(&self, read: Vec<QueuedStanza>, next: i64, complete: bool) {
         let mut inner = self.inner.lock();
         if inner.closed {
             return;
@@ -166,20 +167,20 @@ impl Queue {
         inner.read_up_to = inner.read_up_to.max(next - 1);
         let is_all = complete && inner.stored_last < next;
         inner.stored_from = Some(next).filter(|_| !is_all);
-        let bytes = read.iter().map(Waiting::bytes).sum();
+        let bytes = read.iter().map(QueuedStanza::bytes).sum();
         self.count(&mut inner, read.len(), bytes);
         inner.waiting.extend(read);
     }
 
     /// Takes the next stanza. It counts against the limits until [`Queue::done`].
-    pub fn take(&self) -> Option<Waiting> {
+    pub fn take(&self) -> Option<QueuedStanza> {
         let mut inner = self.inner.lock();
         if inner.singly > 0 && inner.stanzas > inner.waiting.len() {
             return None;
         }
         let taken = inner.waiting.pop_front();
         if taken.is_none() {
-            inner.waiting.shrink_to(IDLE_ROOM);
+            inner.waiting.shrink_to(IDLE_CAPACITY);
         }
         taken
     }
@@ -196,28 +197,29 @@ impl Queue {
         inner.singly = stanzas.min(inner.waiting.len());
     }
 
-    /// A stanza is confirmed, or given up.
-    pub fn done(&self, waiting: &Waiting) {
+    /// Stops counting a taken stanza against the limits, because it was confirmed or bounced.
+    pub fn done(&self, waiting: &QueuedStanza) {
         self.uncount(&mut self.inner.lock(), 1, waiting.bytes());
     }
 
     /// Returns unconfirmed stanzas to the front of the queue.
-    pub fn put_back(&self, unconfirmed: impl DoubleEndedIterator<Item = Waiting>) {
+    pub fn put_back(&self, unconfirmed: impl DoubleEndedIterator<Item = QueuedStanza>) {
         let mut inner = self.inner.lock();
         for waiting in unconfirmed.rev() {
             inner.waiting.push_front(waiting);
         }
     }
 
-    /// Removes and returns the stanzas that match `over`, whose second argument is true for the first stanza.
-    pub fn give_up(&self, over: impl Fn(&Waiting, bool) -> bool) -> Vec<Waiting> {
+    /// Removes and returns the stanzas that match `predicate`, whose second argument is true for the first stanza.
+    pub fn give_up(&self, predicate: impl Fn(&QueuedStanza, bool) -> bool) -> Vec<QueuedStanza> {
         let mut inner = self.inner.lock();
         let all = std::mem::take(&mut inner.waiting).into_iter().enumerate();
         let (given_up, rest): (Vec<_>, Vec<_>) =
-            all.partition(|(place, waiting)| over(waiting, *place == 0));
+            all.partition(|(index, waiting)| predicate(waiting, *index == 0));
         inner.waiting = rest.into_iter().map(|(_, waiting)| waiting).collect();
-        let given_up: Vec<Waiting> = given_up.into_iter().map(|(_, waiting)| waiting).collect();
-        let bytes = given_up.iter().map(Waiting::bytes).sum();
+        let given_up: Vec<QueuedStanza> =
+            given_up.into_iter().map(|(_, waiting)| waiting).collect();
+        let bytes = given_up.iter().map(QueuedStanza::bytes).sum();
         self.uncount(&mut inner, given_up.len(), bytes);
         given_up
     }
@@ -240,12 +242,13 @@ impl Queue {
     }
 
     /// Waits until the queue is at most half full, or closed.
-    pub async fn half_empty(&self, bound: Bound) {
+    pub async fn half_empty(&self, limits: QueueLimits) {
         loop {
             let room = self.room.notified();
             {
                 let inner = self.inner.lock();
-                let has_room = inner.bytes <= bound.bytes / 2 && inner.stanzas <= bound.stanzas / 2;
+                let has_room =
+                    inner.bytes <= limits.bytes / 2 && inner.stanzas <= limits.stanzas / 2;
                 if inner.closed || has_room {
                     return;
                 }
@@ -262,18 +265,19 @@ impl Queue {
         is_idle
     }
 
-    /// Closes the queue, and leaves stored messages to the outbox unless an unstored stanza is queued behind them.
-    pub fn part(&self) {
+    /// Closes the queue because its domain is moving to another cluster member, which will send the stored messages. Only the
+    /// stanzas up to the last unstored one stay queued.
+    pub fn close_for_move(&self) {
         let mut inner = self.inner.lock();
         (inner.closed, inner.stored_from) = (true, None);
-        let is_fleeting = |one: &Waiting| one.outbound.kept.is_none();
-        let first = inner.waiting.iter().rposition(is_fleeting);
+        let is_unstored = |one: &QueuedStanza| one.outbound.kept.is_none();
+        let first = inner.waiting.iter().rposition(is_unstored);
         let left = inner.waiting.split_off(first.map_or(0, |last| last + 1));
-        let bytes = left.iter().map(Waiting::bytes).sum();
+        let bytes = left.iter().map(QueuedStanza::bytes).sum();
         self.uncount(&mut inner, left.len(), bytes);
     }
 
-    /// How many stanzas wait, and since when the oldest does.
+    /// The number of unsent and unconfirmed stanzas, and when the oldest unsent one was queued.
     pub fn depth(&self) -> (usize, Option<Instant>) {
         let inner = self.inner.lock();
         (inner.stanzas, inner.waiting.front().map(|one| one.since))
@@ -293,7 +297,7 @@ mod tests {
 
     use super::*;
 
-    const BOUND: Bound = Bound {
+    const LIMITS: QueueLimits = QueueLimits {
         stanzas: 2,
         bytes: 10_000,
         all_bytes: 10_000,
@@ -313,7 +317,7 @@ mod tests {
 
     fn ids(queue: &Queue) -> Vec<String> {
         let taken = std::iter::from_fn(|| queue.take());
-        let id = |one: Waiting| {
+        let id = |one: QueuedStanza| {
             queue.done(&one);
             one.outbound.stanza.id().map(|id| id.into_owned())
         };
@@ -321,37 +325,37 @@ mod tests {
     }
 
     #[test]
-    fn what_is_kept_waits_in_the_outbox_and_nothing_overtakes_it() {
+    fn overflow_waits_in_the_outbox_and_is_not_overtaken() {
         let queue = queue();
-        assert!(queue.push(outbound(1, true), BOUND).is_ok());
-        assert!(queue.push(outbound(2, false), BOUND).is_ok());
-        assert!(queue.push(outbound(3, true), BOUND).is_ok());
-        assert_eq!(queue.push(outbound(4, false), BOUND), Err(Refused::Full));
-        // Also once there is room: the third would come after it.
+        assert!(queue.push(outbound(1, true), LIMITS).is_ok());
+        assert!(queue.push(outbound(2, false), LIMITS).is_ok());
+        assert!(queue.push(outbound(3, true), LIMITS).is_ok());
+        assert_eq!(queue.push(outbound(4, false), LIMITS), Err(Refused::Full));
+        // Still refused when there is room again, because it would overtake message 3.
         let first = queue.take().expect("the first");
         queue.done(&first);
-        assert_eq!(queue.push(outbound(5, false), BOUND), Err(Refused::Full));
-        assert!(queue.push(outbound(6, true), BOUND).is_ok());
+        assert_eq!(queue.push(outbound(5, false), LIMITS), Err(Refused::Full));
+        assert!(queue.push(outbound(6, true), LIMITS).is_ok());
         assert_eq!(ids(&queue), ["2"]);
-        assert_eq!(queue.stored_from(BOUND), Some(3));
+        assert_eq!(queue.stored_from(LIMITS), Some(3));
         queue.refill(Vec::new(), 4, true);
-        assert_eq!(queue.stored_from(BOUND), Some(4), "the sixth was left too");
+        assert_eq!(queue.stored_from(LIMITS), Some(4), "the sixth was left too");
         queue.refill(Vec::new(), 7, true);
         assert!(!queue.has_stored());
-        // It was committed, and read from the outbox, before it came here.
-        assert!(queue.push(outbound(6, true), BOUND).is_ok());
-        assert!(queue.push(outbound(7, true), BOUND).is_ok());
+        // Message 6 was already read from the outbox, so pushing it does not queue it again.
+        assert!(queue.push(outbound(6, true), LIMITS).is_ok());
+        assert!(queue.push(outbound(7, true), LIMITS).is_ok());
         assert_eq!(ids(&queue), ["7"]);
         assert!(queue.close_if_idle());
     }
 
     #[test]
-    fn what_was_not_confirmed_comes_first_again() {
+    fn unconfirmed_stanzas_are_requeued_at_the_front() {
         let queue = queue();
         for id in 1..=2 {
-            assert!(queue.push(outbound(id, true), BOUND).is_ok());
+            assert!(queue.push(outbound(id, true), LIMITS).is_ok());
         }
-        let sent: Vec<Waiting> = std::iter::from_fn(|| queue.take()).collect();
+        let sent: Vec<QueuedStanza> = std::iter::from_fn(|| queue.take()).collect();
         assert!(!queue.close_if_idle(), "they are not confirmed");
         queue.put_back(sent.into_iter());
         assert_eq!(queue.give_up(|_, is_first| is_first).len(), 1);
@@ -362,7 +366,7 @@ mod tests {
     fn suspects_go_one_at_a_time() {
         let queue = queue();
         for id in 1..=2 {
-            assert!(queue.push(outbound(id, true), BOUND).is_ok());
+            assert!(queue.push(outbound(id, true), LIMITS).is_ok());
         }
         queue.send_singly(9);
         let first = queue.take().expect("the first");
@@ -372,19 +376,19 @@ mod tests {
     }
 
     #[test]
-    fn a_queue_that_parts_sends_no_more_than_what_the_outbox_lacks() {
-        let (queue, bound) = (
+    fn a_moving_queue_sends_only_up_to_its_last_unstored_stanza() {
+        let (queue, limits) = (
             queue(),
-            Bound {
+            QueueLimits {
                 stanzas: 9,
-                ..BOUND
+                ..LIMITS
             },
         );
         for (id, kept) in [(1, true), (2, false), (3, true), (4, true)] {
-            assert!(queue.push(outbound(id, kept), bound).is_ok());
+            assert!(queue.push(outbound(id, kept), limits).is_ok());
         }
-        queue.part();
-        assert_eq!(queue.push(outbound(5, true), bound), Err(Refused::Closed));
+        queue.close_for_move();
+        assert_eq!(queue.push(outbound(5, true), limits), Err(Refused::Closed));
         assert_eq!(ids(&queue), ["1", "2"]);
         assert_eq!(queue.depth(), (0, None));
     }
@@ -393,18 +397,18 @@ mod tests {
     fn all_queues_share_one_bound() {
         let all = Arc::<AtomicUsize>::default();
         let (one, other) = (Queue::new(all.clone()), Queue::new(all.clone()));
-        let bound = Bound {
+        let limits = QueueLimits {
             stanzas: 9,
             bytes: 10_000,
             all_bytes: 600,
         };
-        assert!(one.push(outbound(1, false), bound).is_ok());
-        assert!(one.push(outbound(2, false), bound).is_ok());
+        assert!(one.push(outbound(1, false), limits).is_ok());
+        assert!(one.push(outbound(2, false), limits).is_ok());
         assert!(
-            other.push(outbound(3, false), bound).is_ok(),
+            other.push(outbound(3, false), limits).is_ok(),
             "one always fits"
         );
-        assert_eq!(other.push(outbound(4, false), bound), Err(Refused::Full));
+        assert_eq!(other.push(outbound(4, false), limits), Err(Refused::Full));
         assert_eq!(ids(&one).len() + ids(&other).len(), 3);
         assert_eq!(all.load(Ordering::Relaxed), 0);
     }

@@ -1,7 +1,7 @@
 //! RFC 6120 §3.2, XEP-0368: finds a domain's servers in DNS, and connects to them with Happy Eyeballs (RFC 8305).
 //!
-//! The DNS records are controlled by strangers. They may therefore lead only to public addresses and to `federation.networks`, so
-//! that nobody can make this server connect to an internal service such as its own database.
+//! Anyone can publish DNS records. They may therefore lead only to public addresses and to `federation.networks`, so that nobody
+//! can make this server connect to an internal service such as its own database.
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -27,14 +27,14 @@ const RESOLV_CONF: &str = "/etc/resolv.conf";
 const SERVICES: [(&str, bool); 2] = [("_xmpps-server._tcp", true), ("_xmpp-server._tcp", false)];
 /// Port of a domain without records.
 const PORT: u16 = 5269;
-/// Most servers tried of one domain: some list hundreds.
+/// The most servers that are tried for one domain. Some list hundreds.
 const MAX_TARGETS: usize = 16;
-/// Most addresses tried of one server.
+/// The most addresses that are tried for one server.
 const MAX_ADDRESSES: usize = 8;
 /// RFC 8305 §3: how long the addresses of one family wait for those of the other.
-const OTHER_FAMILY: Duration = Duration::from_millis(50);
+const RESOLUTION_DELAY: Duration = Duration::from_millis(50);
 /// RFC 8305 §5: the delay before the next address is tried in parallel.
-const NEXT_ADDRESS: Duration = Duration::from_millis(250);
+const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 /// The TCP connect timeout for one server. The domain's other servers are tried only afterwards.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Follows the address in the error for a server in a private network.
@@ -50,7 +50,7 @@ pub struct Target {
     /// Whether TLS begins with the first byte.
     pub direct: bool,
     /// Whether the operator configured the address, which may then be in any network.
-    is_named: bool,
+    is_configured: bool,
 }
 
 impl fmt::Display for Target {
@@ -96,17 +96,17 @@ impl Finder {
 
     /// The resolver. It is rebuilt when the system's name servers change, or are first configured.
     fn dns(&self) -> Result<Arc<Dns>, NotFound> {
-        let written = std::fs::metadata(RESOLV_CONF).and_then(|file| file.modified());
-        let written = written.ok().filter(|_| self.server.is_none());
+        let modified = std::fs::metadata(RESOLV_CONF).and_then(|file| file.modified());
+        let modified = modified.ok().filter(|_| self.server.is_none());
         let mut known = self.dns.lock();
         if let Some((then, dns)) = &*known
-            && *then == written
+            && *then == modified
         {
             return Ok(dns.clone());
         }
         let dns = Dns::new(self.server).map_err(|reason| lookup_failed(RESOLV_CONF, &reason))?;
         let dns = Arc::new(dns);
-        *known = Some((written, dns.clone()));
+        *known = Some((modified, dns.clone()));
         Ok(dns)
     }
 
@@ -120,26 +120,26 @@ impl Finder {
                 host: ascii(named.address.as_ref().unwrap_or(&named.name)),
                 port: named.port(),
                 direct: named.tls == TlsMode::Direct,
-                is_named: named.address.is_some(),
+                is_configured: named.address.is_some(),
             }]);
         }
-        let own = Target {
+        let fallback = Target {
             host: ascii(domain),
             port: PORT,
             direct: false,
-            is_named: false,
+            is_configured: false,
         };
-        if address_of(&own.host).is_some() {
-            return Ok(vec![own]);
+        if address_of(&fallback.host).is_some() {
+            return Ok(vec![fallback]);
         }
         // Do not look up a name that is invalid in DNS.
-        let name = Name::from_ascii(format!("{}.{}.", SERVICES[0].0, own.host));
+        let name = Name::from_ascii(format!("{}.{}.", SERVICES[0].0, fallback.host));
         name.map_err(|error| {
             NotFound::Nothing(format!("{domain} is not a valid domain: {error}"))
         })?;
         let dns = self.dns()?;
         let [direct, starttls] = SERVICES.map(|(service, direct)| {
-            let name = format!("{service}.{}.", own.host);
+            let name = format!("{service}.{}.", fallback.host);
             let dns = dns.clone();
             async move {
                 let found = dns.lookup(&name, RecordType::SRV).await;
@@ -160,16 +160,16 @@ impl Finder {
             (true, Some(failed), true) => Err(failed),
             // §3.2.1, step 9. A missing address is not final here: the SRV records may exist.
             (true, Some(failed), false) => {
-                let found = addresses(&dns, &own.host, OTHER_FAMILY).await;
-                found.map(|_| vec![own]).map_err(|_| failed)
+                let found = addresses(&dns, &fallback.host, RESOLUTION_DELAY).await;
+                found.map(|_| vec![fallback]).map_err(|_| failed)
             }
             (true, None, true) => {
                 let what = format!("{domain} does not offer federation (its SRV target is \".\")");
                 Err(NotFound::Nothing(what))
             }
             (true, None, false) => {
-                addresses(&dns, &own.host, OTHER_FAMILY).await?;
-                Ok(vec![own])
+                addresses(&dns, &fallback.host, RESOLUTION_DELAY).await?;
+                Ok(vec![fallback])
             }
         }
     }
@@ -183,7 +183,7 @@ impl Finder {
             return self.connect_to(config, target, vec![address]).await;
         }
         let dns = self.dns()?;
-        let first = addresses(&dns, &target.host, OTHER_FAMILY).await?;
+        let first = addresses(&dns, &target.host, RESOLUTION_DELAY).await?;
         let failure = match self.connect_to(config, target, first.clone()).await {
             Ok(connected) => return Ok(connected),
             Err(failure) => failure,
@@ -207,12 +207,16 @@ impl Finder {
         found: Vec<IpAddr>,
     ) -> Result<TcpStream, NotFound> {
         let networks = &config.federation.networks;
-        let may = |ip: &IpAddr| target.is_named || is_allowed(*ip, networks);
-        let allowed: Vec<_> = found.iter().copied().filter(may).collect();
+        let is_permitted = |ip: &IpAddr| target.is_configured || is_allowed(*ip, networks);
+        let allowed: Vec<_> = found.iter().copied().filter(is_permitted).collect();
         if let (true, Some(first)) = (allowed.is_empty(), found.first()) {
             return Err(NotFound::Unknown(format!("{first} {NOT_PUBLIC}")));
         }
-        let connected = timeout(CONNECT_TIMEOUT, race(in_turns(allowed, target.port))).await;
+        let connected = timeout(
+            CONNECT_TIMEOUT,
+            race(interleave_families(allowed, target.port)),
+        )
+        .await;
         let connected = connected.unwrap_or_else(|_| Err("no answer".to_owned()));
         connected.map_err(NotFound::Unknown)
     }
@@ -240,7 +244,7 @@ fn services(found: Vec<RData>, direct: bool) -> Vec<(SRV, bool)> {
 /// returns numbers from 0 up to 1.
 fn in_order(found: Vec<(SRV, bool)>, mut random: impl FnMut() -> f64) -> Vec<Target> {
     let real = found.into_iter().filter(|(srv, _)| !srv.target.is_root());
-    let mut places: Vec<_> = real
+    let mut records: Vec<_> = real
         .map(|(srv, direct)| {
             // Sorting by an exponentially distributed wait is a weighted shuffle. Weight 0 keeps a very small chance.
             let weight = f64::from(srv.weight).max(0.01);
@@ -248,15 +252,15 @@ fn in_order(found: Vec<(SRV, bool)>, mut random: impl FnMut() -> f64) -> Vec<Tar
             (srv.priority, wait, srv, direct)
         })
         .collect();
-    places.sort_by(|one, other| one.0.cmp(&other.0).then(one.1.total_cmp(&other.1)));
+    records.sort_by(|one, other| one.0.cmp(&other.0).then(one.1.total_cmp(&other.1)));
     let mut targets: Vec<Target> = Vec::new();
-    for (_, _, srv, direct) in places {
+    for (_, _, srv, direct) in records {
         let host = srv.target.to_ascii();
         let target = Target {
             host: host.trim_end_matches('.').to_ascii_lowercase(),
             port: srv.port,
             direct,
-            is_named: false,
+            is_configured: false,
         };
         if targets.len() < MAX_TARGETS && !targets.contains(&target) {
             targets.push(target);
@@ -268,14 +272,14 @@ fn in_order(found: Vec<(SRV, bool)>, mut random: impl FnMut() -> f64) -> Vec<Tar
 /// Resolves a name. Once one address family has a result, the other is awaited for at most `time_limit`.
 async fn addresses(dns: &Dns, name: &str, time_limit: Duration) -> Result<Vec<IpAddr>, NotFound> {
     let full = format!("{name}.");
-    let asked = [RecordType::AAAA, RecordType::A].map(|kind| dns.lookup(&full, kind));
-    let mut asked: FuturesUnordered<_> = asked.into_iter().collect();
+    let lookups = [RecordType::AAAA, RecordType::A].map(|kind| dns.lookup(&full, kind));
+    let mut lookups: FuturesUnordered<_> = lookups.into_iter().collect();
     let (mut found, mut failed) = (Vec::new(), None);
     loop {
         let answer = if found.is_empty() {
-            asked.next().await
+            lookups.next().await
         } else {
-            timeout(time_limit, asked.next()).await.ok().flatten()
+            timeout(time_limit, lookups.next()).await.ok().flatten()
         };
         match answer {
             Some(Ok(data)) => found.extend(data.into_iter().filter_map(|data| match data {
@@ -295,12 +299,12 @@ async fn addresses(dns: &Dns, name: &str, time_limit: Duration) -> Result<Vec<Ip
 }
 
 /// Interleaves the address families, starting with IPv6.
-fn in_turns(found: Vec<IpAddr>, port: u16) -> Vec<SocketAddr> {
+fn interleave_families(found: Vec<IpAddr>, port: u16) -> Vec<SocketAddr> {
     let (six, four): (Vec<_>, Vec<_>) = found.into_iter().partition(IpAddr::is_ipv6);
     let ranked = |all: Vec<IpAddr>| all.into_iter().enumerate();
     let mut all: Vec<_> = ranked(six).chain(ranked(four)).collect();
-    // The sort keeps IPv6 before IPv4 where both have the same place.
-    all.sort_by_key(|(place, _)| *place);
+    // The sort is stable, so IPv6 stays before IPv4 at the same index.
+    all.sort_by_key(|(index, _)| *index);
     all.truncate(MAX_ADDRESSES);
     let all = all.into_iter().map(|(_, ip)| SocketAddr::new(ip, port));
     all.collect()
@@ -315,7 +319,7 @@ async fn race(addresses: Vec<SocketAddr>) -> Result<TcpStream, String> {
         trying.extend(left.next().map(connect_at));
         let next = match left.len() {
             0 => trying.next().await,
-            _ => match timeout(NEXT_ADDRESS, trying.next()).await {
+            _ => match timeout(ATTEMPT_DELAY, trying.next()).await {
                 Ok(next) => next,
                 Err(_) => continue,
             },

@@ -17,22 +17,22 @@ pub struct Terms {
     pub class: String,
 }
 
-/// The requirements for a stream, or `None` if it is forbidden. A stream is allowed if any account may use it; [`lets`] decides
-/// for each account.
-pub fn terms(config: &Config, ours: &str, theirs: &str, way: Direction) -> Option<Terms> {
+/// The requirements for a stream, or `None` if it is forbidden. A stream is allowed if any account may use it; [`allows_stanza`]
+/// decides for each account.
+pub fn terms(config: &Config, ours: &str, theirs: &str, direction: Direction) -> Option<Terms> {
     if !config.federation.enabled {
         return None;
     }
-    let mut is_wanted = false;
+    let mut is_allowed_for_some = false;
     let mut rule = None;
-    for one in fitting(config, ours, theirs, way) {
+    for one in matching(config, ours, theirs, direction) {
         if one.accounts.is_empty() && one.ban_lists.is_empty() {
             rule = Some(one);
             break;
         }
-        is_wanted |= one.allow;
+        is_allowed_for_some |= one.allow;
     }
-    let is_allowed = is_wanted || rule.is_none_or(|rule| rule.allow);
+    let is_allowed = is_allowed_for_some || rule.is_none_or(|rule| rule.allow);
     is_allowed.then(|| Terms {
         proof: rule
             .and_then(|rule| rule.proof)
@@ -48,35 +48,35 @@ pub fn terms(config: &Config, ours: &str, theirs: &str, way: Direction) -> Optio
 }
 
 /// Whether the local bare JID `ours` may exchange stanzas with `theirs` in this direction.
-pub(crate) fn lets(
+pub(crate) fn allows_stanza(
     config: &Config,
     lists: &BanLists,
     ours: &str,
     theirs: &Jid,
-    way: Direction,
+    direction: Direction,
 ) -> bool {
     let domain = ours.rsplit('@').next().unwrap_or(ours);
-    let mut fitting = fitting(config, domain, theirs.domain(), way);
-    let is_meant = |rule: &&FederationRule| {
+    let mut matching = matching(config, domain, theirs.domain(), direction);
+    let applies = |rule: &&FederationRule| {
         let mut on_lists = rule.ban_lists.iter();
         (rule.accounts.is_empty() || rule.accounts.iter().any(|account| account == ours))
             && (rule.ban_lists.is_empty()
-                || on_lists.any(|list| is_on(config, lists, list, theirs)))
+                || on_lists.any(|list| is_on_ban_list(config, lists, list, theirs)))
     };
-    config.federation.enabled && fitting.find(is_meant).is_none_or(|rule| rule.allow)
+    config.federation.enabled && matching.find(applies).is_none_or(|rule| rule.allow)
 }
 
-fn is_on(config: &Config, lists: &BanLists, list: &str, theirs: &Jid) -> bool {
+fn is_on_ban_list(config: &Config, lists: &BanLists, list: &str, theirs: &Jid) -> bool {
     let list = Source::of_rule(config, list);
     list.is_some_and(|list| lists.has(&list, &theirs.bare()))
 }
 
 /// The rules that match, ignoring their `accounts` and `ban_lists`.
-fn fitting<'a>(
+fn matching<'a>(
     config: &'a Config,
     ours: &str,
     theirs: &str,
-    way: Direction,
+    direction: Direction,
 ) -> impl Iterator<Item = &'a FederationRule> {
     // Rooms and services belong to the nearest host above them.
     let hosts = config.hosts.iter().map(|host| host.name.as_str());
@@ -86,7 +86,7 @@ fn fitting<'a>(
         let is_any = |names: &[String], fits: &dyn Fn(&str) -> bool| {
             names.is_empty() || names.iter().any(|name| fits(name))
         };
-        rule.direction.is_none_or(|only| only == way)
+        rule.direction.is_none_or(|only| only == direction)
             && is_any(&rule.hosts, &|name| name == host)
             && is_any(&rule.domains, &|name| is_within(theirs, name))
     })
@@ -108,13 +108,13 @@ mod tests {
     }
 
     /// Evaluates the rules without ban lists.
-    fn lets(config: &Config, ours: &str, theirs: &str, way: Direction) -> bool {
+    fn allows_stanza(config: &Config, ours: &str, theirs: &str, direction: Direction) -> bool {
         let theirs = Jid::parse(theirs).expect("a JID");
-        super::lets(config, &BanLists::default(), ours, &theirs, way)
+        super::allows_stanza(config, &BanLists::default(), ours, &theirs, direction)
     }
 
     #[test]
-    fn without_rules_all_may() {
+    fn everything_is_allowed_without_rules() {
         let mut config = config("");
         let terms_of =
             |config: &Config| terms(config, "a.example", "x.example", Direction::Incoming);
@@ -122,7 +122,7 @@ mod tests {
         assert_eq!(found.proof, ServerProof::Dialback);
         assert_eq!(found.min_version, TlsVersion::V1_2);
         assert_eq!(found.class, "server");
-        assert!(lets(
+        assert!(allows_stanza(
             &config,
             "me@a.example",
             "x.example",
@@ -130,7 +130,7 @@ mod tests {
         ));
         config.federation.enabled = false;
         assert_eq!(terms_of(&config), None);
-        assert!(!lets(
+        assert!(!allows_stanza(
             &config,
             "me@a.example",
             "x.example",
@@ -146,7 +146,7 @@ mod tests {
              [[federation.rules]]\ndirection = 'incoming'\ndomains = ['spam.example']\nallow = false\n\
              [[federation.rules]]\nhosts = ['b.a.example']\nallow = false",
         );
-        let find = |ours, theirs, way| terms(&config, ours, theirs, way);
+        let find = |ours, theirs, direction| terms(&config, ours, theirs, direction);
         for ours in ["a.example", "conference.a.example"] {
             let bank = find(ours, "chat.bank.example", Direction::Outgoing).expect("allowed");
             assert_eq!(bank.proof, ServerProof::Certificate);
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_name_who_is_meant() {
+    fn ban_lists_match_accounts_and_domains() {
         let config = config(
             "[[federation.rules]]\ndomains = ['good.spam.example']\n\
              [[federation.rules]]\ndirection = 'incoming'\nban_lists = ['pubsub.x/bans']\nallow = false",
@@ -177,37 +177,57 @@ mod tests {
         let items = "<items xmlns='x'><item id='cbfac86646b35646ab7bba41c0c1dc98e87326e9f6d499e7d206d2b4409704ca'/><item id='8bb6634ad532175e1c706063fd69b452bf51917f61150b14da6500c018cf8df4'/></items>";
         let items = Element::parse(items).expect("test input");
         lists.change(&list, News::of(&items), 9);
-        let may = |theirs: &str, way| {
+        let may = |theirs: &str, direction| {
             let theirs = Jid::parse(theirs).expect("a JID");
-            super::lets(&config, &lists, "me@a.example", &theirs, way)
+            super::allows_stanza(&config, &lists, "me@a.example", &theirs, direction)
         };
-        let way = Direction::Incoming;
+        let direction = Direction::Incoming;
         for listed in ["a@x.example/phone", "b@spam.example", "b@a.spam.example"] {
             assert!(
-                !may(listed, way) && may(listed, Direction::Outgoing),
+                !may(listed, direction) && may(listed, Direction::Outgoing),
                 "{listed}"
             );
         }
-        assert!(may("b@x.example", way) && may("b@good.spam.example", way));
+        assert!(may("b@x.example", direction) && may("b@good.spam.example", direction));
         // Ban lists filter senders, and do not forbid the stream.
-        assert!(terms(&config, "a.example", "spam.example", way).is_some());
+        assert!(terms(&config, "a.example", "spam.example", direction).is_some());
     }
 
     #[test]
-    fn a_stream_is_there_for_whoever_may() {
+    fn a_stream_is_allowed_if_any_account_may_use_it() {
         let config = config(
             "[[federation.rules]]\naccounts = ['boss@a.example']\ndomains = ['x.example']\n\
              [[federation.rules]]\ndomains = ['x.example']\nallow = false\nproof = 'certificate'\n\
              [[federation.rules]]\naccounts = ['child@a.example']\nallow = false",
         );
-        let way = Direction::Outgoing;
-        let found = terms(&config, "a.example", "x.example", way).expect("for one");
+        let direction = Direction::Outgoing;
+        let found = terms(&config, "a.example", "x.example", direction).expect("for one");
         assert_eq!(found.proof, ServerProof::Certificate);
-        assert!(lets(&config, "boss@a.example", "x.example", way));
-        assert!(!lets(&config, "other@a.example", "x.example", way));
-        assert!(!lets(&config, "a.example", "x.example", way));
-        assert!(terms(&config, "a.example", "y.example", way).is_some());
-        assert!(lets(&config, "other@a.example", "y.example", way));
-        assert!(!lets(&config, "child@a.example", "y.example", way));
+        assert!(allows_stanza(
+            &config,
+            "boss@a.example",
+            "x.example",
+            direction
+        ));
+        assert!(!allows_stanza(
+            &config,
+            "other@a.example",
+            "x.example",
+            direction
+        ));
+        assert!(!allows_stanza(&config, "a.example", "x.example", direction));
+        assert!(terms(&config, "a.example", "y.example", direction).is_some());
+        assert!(allows_stanza(
+            &config,
+            "other@a.example",
+            "y.example",
+            direction
+        ));
+        assert!(!allows_stanza(
+            &config,
+            "child@a.example",
+            "y.example",
+            direction
+        ));
     }
 }

@@ -83,7 +83,7 @@ impl Secrets {
         self.0.lock().in_order(clock::timestamp())
     }
 
-    /// Reads the secrets periodically. The keeper also rotates them when that is due.
+    /// Reads the secrets periodically. One cluster member, the keeper, also rotates them when they are a day old.
     pub async fn follow(&self, storage: &dyn Storage, is_keeper: impl Fn() -> bool) {
         loop {
             if let Err(error) = self.refresh(storage, is_keeper()).await {
@@ -93,21 +93,21 @@ impl Secrets {
         }
     }
 
-    async fn refresh(&self, storage: &dyn Storage, changes: bool) -> Result<(), Error> {
-        let mut kept = read(storage).await?;
-        if let Some(next) = kept.next(clock::timestamp()).filter(|_| changes) {
+    async fn refresh(&self, storage: &dyn Storage, may_rotate: bool) -> Result<(), Error> {
+        let mut stored = read(storage).await?;
+        if let Some(next) = stored.next(clock::timestamp()).filter(|_| may_rotate) {
             storage.meta_set(NAME, &next.to_bytes()).await?;
-            kept = next;
+            stored = next;
         }
-        *self.0.lock() = kept;
+        *self.0.lock() = stored;
         Ok(())
     }
 }
 
 async fn read(storage: &dyn Storage) -> Result<StoredSecret, Error> {
     let fresh = StoredSecret::fresh(clock::timestamp()).to_bytes();
-    let kept = StoredSecret::parse(&storage.meta_init(NAME, &fresh).await?);
-    kept.ok_or_else(|| Error::Corrupt(format!("{NAME} has the wrong length")))
+    let stored = StoredSecret::parse(&storage.meta_init(NAME, &fresh).await?);
+    stored.ok_or_else(|| Error::Corrupt(format!("{NAME} has the wrong length")))
 }
 
 #[cfg(test)]

@@ -20,16 +20,16 @@ use crate::failure::Failure;
 use crate::handle::StreamHandle;
 use crate::outgoing::Secure;
 use crate::pair::{Outcome, Pair};
-use crate::queue::Waiting;
+use crate::queue::QueuedStanza;
 
-/// Pairs of domains that one stream sends for; further ones open their own.
+/// The most domain pairs that one stream sends for. Additional pairs open their own streams.
 const PAIRS_MAX: usize = 16;
 /// The pause between an acknowledgement and the next request. Each costs both servers about as much as a message.
-const ASK_PAUSE: Duration = Duration::from_millis(100);
+const ACK_REQUEST_PAUSE: Duration = Duration::from_millis(100);
 /// The pause if the remote server has not handled all stanzas yet.
-const ASK_AGAIN: Duration = Duration::from_secs(1);
+const ACK_RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// After this many stanzas, an acknowledgement is requested without a pause.
-const ASK_STANZAS: u64 = 200;
+const ACK_REQUEST_STANZAS: u64 = 200;
 
 /// Whether the other server acknowledges (XEP-0198).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,14 +56,14 @@ pub struct Sending {
     /// The pairs for which this stream can send.
     pairs: Vec<Arc<Pair>>,
     acknowledges: Acknowledges,
-    /// Sent and not confirmed, in order, each with its place in `pairs`.
-    unconfirmed: VecDeque<(usize, Waiting)>,
+    /// The sent and unconfirmed stanzas in order, each with the index of its pair in `pairs`.
+    unconfirmed: VecDeque<(usize, QueuedStanza)>,
     /// How many stanzas were sent by this stream.
     sent: u64,
-    asked: Option<AckRequest>,
+    pending: Option<AckRequest>,
     /// The next acknowledgement is requested at this time, or when `sent` reaches this count.
-    ask_at: (Instant, u64),
-    /// Since when an answer that makes progress has been outstanding.
+    request_at: (Instant, u64),
+    /// Since when this side has been waiting for `<enabled/>`, or for an acknowledgement that confirms more stanzas.
     waits_since: Option<Instant>,
 }
 
@@ -77,13 +77,13 @@ impl Sending {
             acknowledges: Acknowledges::No,
             unconfirmed: VecDeque::new(),
             sent: 0,
-            asked: None,
-            ask_at: (Instant::now(), 0),
+            pending: None,
+            request_at: (Instant::now(), 0),
             waits_since: None,
         }
     }
 
-    /// Adds a domain pair, if this member is the remote domain's home. `proof` is how this server authenticated.
+    /// Adds a domain pair, unless another cluster member serves the remote domain. `proof` is how this server authenticated.
     pub fn carry(&mut self, (ours, theirs): (&str, &str), proof: &'static str) {
         let is_known = |pair: &Arc<Pair>| pair.from == ours && pair.to == theirs;
         if self.pairs.len() >= PAIRS_MAX || self.pairs.iter().any(is_known) {
@@ -98,7 +98,7 @@ impl Sending {
         // If the limit on pairs is reached, this pair has no queue and so nothing to send.
         let _ = match shared.peers.stay(shared.peers.slot_of_domain(theirs)) {
             Some(_stay) => shared.pair(ours, theirs, offer),
-            // The slot is about to open or is being released, so use only an existing pair.
+            // The domain is moving to or from this member, so use only an existing pair.
             None => shared
                 .pairs
                 .lock()
@@ -131,7 +131,7 @@ impl Sending {
         } else {
             Acknowledges::No
         };
-        (self.asked, self.waits_since) = (None, None);
+        (self.pending, self.waits_since) = (None, None);
     }
 
     /// Moves queued stanzas to the writer, and requests an acknowledgement if one is due. Returns whether any were moved.
@@ -152,15 +152,15 @@ impl Sending {
                 }
             }
         }
-        let is_due = self.ask_at.0 <= now || self.ask_at.1 <= self.sent;
-        if is_due && self.asked.is_none() && !self.unconfirmed.is_empty() {
-            self.ask(writer, now);
+        let is_due = self.request_at.0 <= now || self.request_at.1 <= self.sent;
+        if is_due && self.pending.is_none() && !self.unconfirmed.is_empty() {
+            self.request_ack(writer, now);
         }
         self.sent > before
     }
 
     /// XEP-0198 §4: requests an acknowledgement. Without XEP-0198, the answer to a ping shows that earlier stanzas were read.
-    fn ask(&mut self, writer: &mut Writer<Secure>, now: Instant) {
+    fn request_ack(&mut self, writer: &mut Writer<Secure>, now: Instant) {
         let mut ping = None;
         if self.acknowledges == Acknowledges::No {
             let mut unconfirmed = self.unconfirmed.iter().rev();
@@ -175,7 +175,7 @@ impl Sending {
             writer.send(Element::new("r", ns::SM).to_xml().as_bytes());
         }
         let sent = self.sent;
-        self.asked = Some(AckRequest { sent, ping });
+        self.pending = Some(AckRequest { sent, ping });
         self.waits_since.get_or_insert(now);
     }
 
@@ -183,8 +183,8 @@ impl Sending {
     /// written.
     pub fn check_liveness(&mut self, writer: &mut Writer<Secure>, now: Instant) {
         let answers = matches!(self.acknowledges, Acknowledges::From(_));
-        if answers && self.asked.is_none() && !self.pairs.is_empty() {
-            self.ask(writer, now);
+        if answers && self.pending.is_none() && !self.pairs.is_empty() {
+            self.request_ack(writer, now);
         } else {
             writer.send(b" ");
         }
@@ -207,27 +207,41 @@ impl Sending {
             let text = "more stanzas were acknowledged than were sent";
             return Err(StreamError::with_text(StreamCondition::UndefinedCondition, text).into());
         }
-        let is_behind = self.asked.take().is_some_and(|asked| asked.sent > up_to);
+        let is_behind = self
+            .pending
+            .take()
+            .is_some_and(|pending| pending.sent > up_to);
         self.confirm(up_to);
-        let pause = if is_behind { ASK_AGAIN } else { ASK_PAUSE };
-        self.ask_at = (now + pause, self.sent + ASK_STANZAS);
+        let pause = if is_behind {
+            ACK_RETRY_PAUSE
+        } else {
+            ACK_REQUEST_PAUSE
+        };
+        self.request_at = (now + pause, self.sent + ACK_REQUEST_STANZAS);
         Ok(())
     }
 
     /// Waits for the answer to the ping, and confirms the stanzas that were sent before it.
     pub async fn answered(&mut self) {
-        match self.asked.as_mut().and_then(|asked| asked.ping.as_mut()) {
+        match self
+            .pending
+            .as_mut()
+            .and_then(|pending| pending.ping.as_mut())
+        {
             // A closed channel counts as an answer.
             Some(ping) => drop((&mut ping.answer).await),
             None => std::future::pending().await,
         }
-        self.confirm_asked();
+        self.confirm_requested();
     }
 
-    fn confirm_asked(&mut self) {
-        if let Some(asked) = self.asked.take() {
-            self.confirm(asked.sent);
-            self.ask_at = (Instant::now() + ASK_PAUSE, self.sent + ASK_STANZAS);
+    fn confirm_requested(&mut self) {
+        if let Some(pending) = self.pending.take() {
+            self.confirm(pending.sent);
+            self.request_at = (
+                Instant::now() + ACK_REQUEST_PAUSE,
+                self.sent + ACK_REQUEST_STANZAS,
+            );
         }
     }
 
@@ -246,7 +260,7 @@ impl Sending {
             self.pairs[at].queue.done(&confirmed);
             if let Some(number) = confirmed.outbound.kept {
                 fault::reached(Point::OutboxConfirmed);
-                self.shared.cleared.add(number);
+                self.shared.pending_deletes.add(number);
             }
         }
     }
@@ -271,17 +285,17 @@ impl Sending {
             return Err(StreamError::with_text(StreamCondition::ConnectionTimeout, text).into());
         }
         // Some servers ignore pings. Then it must suffice that everything was written and the stream is still open.
-        self.confirm_asked();
+        self.confirm_requested();
         self.waits_since = None;
         Ok(())
     }
 
     /// The next deadline.
     pub fn wake_at(&self, time_limit: Duration) -> Option<Instant> {
-        let asks = self.asked.is_none() && !self.unconfirmed.is_empty();
-        let gives_up = self.waits_since.map(|since| since + time_limit);
-        let asks = asks.then_some(self.ask_at.0);
-        gives_up.into_iter().chain(asks).min()
+        let asks = self.pending.is_none() && !self.unconfirmed.is_empty();
+        let timeout_at = self.waits_since.map(|since| since + time_limit);
+        let asks = asks.then_some(self.request_at.0);
+        timeout_at.into_iter().chain(asks).min()
     }
 
     /// Whether all sent stanzas are confirmed.
@@ -296,18 +310,18 @@ impl Sending {
 
     /// Requeues the unconfirmed stanzas when the stream ends. `why` is reported to its pairs if the stream made no progress.
     pub fn leave(&mut self, why: Option<Failure>) {
-        let is_good = self.confirmed() > 0 || (self.is_settled() && !self.is_enabling());
+        let made_progress = self.confirmed() > 0 || (self.is_settled() && !self.is_enabling());
         for (at, waiting) in self.unconfirmed.drain(..).rev() {
             self.pairs[at].queue.put_back(std::iter::once(waiting));
         }
         for pair in self.pairs.drain(..) {
             let outcome = match &why {
-                _ if is_good => Some(Outcome::Good),
-                why => why.clone().map(Outcome::Nothing),
+                _ if made_progress => Some(Outcome::Progress),
+                why => why.clone().map(Outcome::Stalled),
             };
             pair.leave(&self.handle, outcome);
         }
-        self.asked = None;
+        self.pending = None;
     }
 }
 

@@ -43,8 +43,8 @@ impl Step {
 }
 
 /// Registers the queue metrics.
-pub(crate) fn show_in_metrics(shared: &Arc<Shared>) {
-    // Weak: metrics outlive a home.
+pub(crate) fn register_metrics(shared: &Arc<Shared>) {
+    // Weak, because the metrics outlive the federation service.
     let weak = Arc::downgrade(shared);
     shared.metrics.on_scrape(move |metrics| {
         let Some(shared) = weak.upgrade() else {
@@ -68,7 +68,7 @@ pub(crate) fn show_in_metrics(shared: &Arc<Shared>) {
 }
 
 impl Federation {
-    /// All pairs, by their domains.
+    /// The status of each pair of a local and a remote domain, sorted by the remote one.
     pub fn list(&self) -> Vec<PairInfo> {
         let mut all = BTreeMap::new();
         let pairs = self.0.pairs.lock().all();
@@ -132,7 +132,7 @@ impl Shared {
             return steps;
         }
         let opened = outgoing::connect(self, (from, to), false).await;
-        let how = opened.as_ref().map(|opened| match opened.known_by {
+        let how = opened.as_ref().map(|opened| match opened.own_auth {
             "external" => "the remote server accepted this server's certificate",
             _ => "the remote server verified this server by dialback",
         });
@@ -158,7 +158,7 @@ impl Shared {
             return Ok(());
         }
         Err(Failure::new(
-            Cause::WayBack,
+            Cause::ReverseConnection,
             format!(
                 "no answer within {seconds} s: {to} may be unable to connect to {from} (check SRV records and port 5269)"
             ),

@@ -33,7 +33,7 @@ use crate::intake::Intake;
 use crate::outgoing::Secure;
 use crate::oversized::{Oversized, Refusal};
 use crate::sending::Sending;
-use crate::verification::{How, Peer, Proof};
+use crate::verification::{AuthMethod, Peer, Proof};
 use crate::{Shared, rules};
 
 /// The limit on concurrent dialback checks per stream. Additional keys wait.
@@ -44,11 +44,11 @@ pub(crate) const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 const HEAD_START: Duration = Duration::from_millis(500);
 
 /// Why the stream's loop ended.
-enum Over {
+enum Exit {
     /// The peer closed the stream or caused an error, or the connection failed.
     Ended(StreamEnd),
     /// This server closes the stream, with an error condition unless it is a normal close.
-    Left(Option<StreamCondition>),
+    Closing(Option<StreamCondition>),
 }
 
 /// A stream with a remote server after the TLS handshake, with its authentication, sending and receiving state.
@@ -60,12 +60,12 @@ pub struct Stream {
     pub(crate) id: String,
     /// Set only on incoming streams.
     pub(crate) login: Option<Login>,
-    pub(crate) is_both_ways: bool,
+    pub(crate) is_bidirectional: bool,
     pub(crate) checks: FuturesUnordered<BoxFuture<'static, Checked>>,
     pub(crate) sending: Sending,
     pub(crate) handle: Arc<StreamHandle>,
     /// How the remote server authenticated each domain that we send to.
-    pub(crate) sends_by: Vec<Proof>,
+    pub(crate) outgoing_proofs: Vec<Proof>,
     config: Arc<Config>,
     intake: Intake,
     /// How many stanzas had come when acknowledgements were switched on (XEP-0198).
@@ -74,7 +74,7 @@ pub struct Stream {
     acknowledge_at: Option<u64>,
     /// No stanza is sent before this time.
     sends_from: Option<Instant>,
-    /// When to close the stream, so that the next one goes to its domain's home.
+    /// When to close the stream, so that the remote server reconnects to the cluster member that now serves its domain.
     ends_at: Option<Instant>,
     last_used: Instant,
     /// When the write buffer was last flushed, or stopped being empty.
@@ -99,11 +99,11 @@ impl Stream {
             peer,
             id: String::new(),
             login: None,
-            is_both_ways: false,
+            is_bidirectional: false,
             checks: FuturesUnordered::new(),
             sending: Sending::new(shared.clone(), handle.clone()),
             handle,
-            sends_by: Vec::new(),
+            outgoing_proofs: Vec::new(),
             config: shared.config.borrow().clone(),
             intake: Intake::new(shared.arrivals.clone()),
             counted_from: None,
@@ -118,7 +118,7 @@ impl Stream {
     }
 
     /// Whether any remote domain is authenticated to send on this stream.
-    pub(crate) fn is_proven(&self) -> bool {
+    pub(crate) fn is_authenticated(&self) -> bool {
         !self.handle.proven.lock().is_empty()
     }
 
@@ -128,11 +128,11 @@ impl Stream {
             return;
         };
         let (theirs, ours) = (proof.theirs.as_str(), proof.ours.as_str());
-        let is_it = |one: &Proof| one.theirs == theirs && one.ours == ours;
-        if self.handle.proven.lock().iter().any(is_it) {
+        let is_same = |one: &Proof| one.theirs == theirs && one.ours == ours;
+        if self.handle.proven.lock().iter().any(is_same) {
             return;
         }
-        if !self.is_proven() {
+        if !self.is_authenticated() {
             self.intake
                 .set_class(self.shared.policy.named_class(&terms.class));
             self.channel
@@ -154,22 +154,22 @@ impl Stream {
         );
         self.count("incoming", proof.how);
         self.shared.retry(theirs, ours);
-        if self.has_lost_its_home(theirs) {
+        if self.has_moved_away(theirs) {
             // The remote server would count an immediate close as a failed attempt.
             self.ends_at = Some(Instant::now() + CLOSE_TIMEOUT);
         }
-        let may = self.peer.allowed(&self.shared, &proof, Direction::Outgoing);
-        if self.is_both_ways && may.is_some() {
-            if self.counted_from.is_none() && self.sends_by.is_empty() {
+        let outgoing = self.peer.allowed(&self.shared, &proof, Direction::Outgoing);
+        if self.is_bidirectional && outgoing.is_some() {
+            if self.counted_from.is_none() && self.outgoing_proofs.is_empty() {
                 self.sends_from = Some(Instant::now() + HEAD_START);
             }
             self.sending.carry((ours, theirs), "their stream");
-            self.sends_by.push(proof);
+            self.outgoing_proofs.push(proof);
         }
     }
 
     /// Counts the stream in the metrics, under its first authentication method.
-    pub(crate) fn count(&mut self, direction: &'static str, how: How) {
+    pub(crate) fn count(&mut self, direction: &'static str, how: AuthMethod) {
         let metrics = &self.shared.metrics;
         let counted = || Counted::new(&metrics.server_streams(direction, how.as_str()));
         self.counted.get_or_insert_with(counted);
@@ -177,26 +177,26 @@ impl Stream {
 
     /// Runs the stream until it ends.
     pub async fn serve(mut self: Box<Self>) {
-        let over = self.run().await.unwrap_or_else(Over::Ended);
-        Box::pin(self.end(over)).await;
+        let exit = self.run().await.unwrap_or_else(Exit::Ended);
+        Box::pin(self.end(exit)).await;
     }
 
-    async fn run(&mut self) -> Result<Over, StreamEnd> {
+    async fn run(&mut self) -> Result<Exit, StreamEnd> {
         let (shared, handle) = (self.shared.clone(), self.handle.clone());
         let mut stopped = pin!(shared.stop.cancelled());
         let mut timer = pin!(sleep_until(Instant::now()));
         let mut changes = shared.config.clone();
         loop {
             let now = Instant::now();
-            if let Some(over) = self.turn(now)? {
-                return Ok(over);
+            if let Some(exit) = self.step(now)? {
+                return Ok(exit);
             }
             let wake_at = self.wake_at();
             // An early wake-up is cheaper than resetting the timer for each stanza.
             if timer.is_elapsed() || wake_at < timer.deadline() {
                 timer.as_mut().reset(wake_at);
             }
-            let reads = self.reads(now);
+            let may_read = self.may_read(now);
             let Channel { reader, writer } = &mut self.channel;
             let writes = writer.waiting() > 0;
             tokio::select! {
@@ -209,8 +209,8 @@ impl Stream {
                     }
                 }
                 () = self.intake.lanes.next() => self.on_handled(),
-                received = reader.received(), if reads => self.on_read(received?).await?,
-                () = handle.news.notified() => {}
+                received = reader.received(), if may_read => self.on_read(received?).await?,
+                () = handle.wake.notified() => {}
                 () = self.sending.answered() => {}
                 checked = next_checked(&mut self.checks) => self.on_checked(checked)?,
                 () = &mut timer => {}
@@ -220,7 +220,7 @@ impl Stream {
         }
     }
 
-    fn reads(&mut self, now: Instant) -> bool {
+    fn may_read(&mut self, now: Instant) -> bool {
         // Stop reading from a peer that does not read our answers.
         let unwritten_max = self.config.limits.stanza_bytes as usize + 4 * WRITE_HIGH_BYTES;
         self.intake.has_room(now)
@@ -229,16 +229,16 @@ impl Stream {
     }
 
     /// Sends queued stanzas and checks the deadlines. Returns the reason if the stream must end.
-    fn turn(&mut self, now: Instant) -> Result<Option<Over>, StreamEnd> {
+    fn step(&mut self, now: Instant) -> Result<Option<Exit>, StreamEnd> {
         if !Arc::ptr_eq(&self.config, &self.shared.config.borrow()) && !self.reconfigure() {
-            return Ok(Some(Over::Left(Some(StreamCondition::PolicyViolation))));
+            return Ok(Some(Exit::Closing(Some(StreamCondition::PolicyViolation))));
         }
         let settings = &self.config.federation;
         let time_limit = seconds(settings.answer_seconds);
         let writer = &mut self.channel.writer;
-        let was_written = writer.waiting() == 0;
+        let was_flushed = writer.waiting() == 0;
         let is_late = self.login.as_ref().is_some_and(|login| login.until <= now);
-        if (!was_written && self.last_written + time_limit <= now)
+        if (!was_flushed && self.last_written + time_limit <= now)
             || (is_late && self.handle.proven.lock().is_empty())
         {
             return Err(StreamCondition::ConnectionTimeout.into());
@@ -249,11 +249,11 @@ impl Stream {
             self.last_used = now;
         }
         let is_silent = self.last_written + seconds(settings.ping_seconds) <= now;
-        if (self.handle.take_doubt() || is_silent) && writer.waiting() == 0 {
+        if (self.handle.take_probe_request() || is_silent) && writer.waiting() == 0 {
             self.sending.check_liveness(writer, now);
             self.sending.shrink();
         }
-        if was_written && writer.waiting() > 0 {
+        if was_flushed && writer.waiting() > 0 {
             self.last_written = now;
         }
         if self.leaving.is_none() {
@@ -261,14 +261,17 @@ impl Stream {
             if self.shared.stop.is_cancelled() {
                 self.leaving = Some((now + CLOSE_TIMEOUT, Some(StreamCondition::SystemShutdown)));
             } else if is_unused
-                || self.handle.is_to_end()
+                || self.handle.must_close()
                 || self.ends_at.is_some_and(|at| at <= now)
             {
                 self.leaving = Some((now + CLOSE_TIMEOUT, None));
             }
         }
         let is_over = |(until, _): &(Instant, _)| self.sending.is_settled() || *until <= now;
-        Ok(self.leaving.filter(is_over).map(|(_, why)| Over::Left(why)))
+        Ok(self
+            .leaving
+            .filter(is_over)
+            .map(|(_, why)| Exit::Closing(why)))
     }
 
     /// The next deadline.
@@ -280,7 +283,7 @@ impl Stream {
             _ => self.last_written + time_limit,
         };
         let unused_at = self.last_used + seconds(settings.idle_seconds);
-        let login = self.login.as_ref().filter(|_| !self.is_proven());
+        let login = self.login.as_ref().filter(|_| !self.is_authenticated());
         let others = [
             Some(self.leaving.map_or(unused_at, |(until, _)| until)),
             login.map(|login| login.until),
@@ -295,7 +298,7 @@ impl Stream {
     /// Applies a reloaded configuration. Returns false if it forbids this stream.
     fn reconfigure(&mut self) -> bool {
         self.config = self.shared.config.borrow().clone();
-        let allowed = |proof, way| self.peer.allowed(&self.shared, proof, way);
+        let allowed = |proof, direction| self.peer.allowed(&self.shared, proof, direction);
         let proven = self.handle.proven.lock().clone();
         let theirs = proven.iter().map(|one| allowed(one, Direction::Incoming));
         let Some(terms) = theirs.collect::<Option<Vec<_>>>() else {
@@ -305,7 +308,7 @@ impl Stream {
             self.intake
                 .set_class(self.shared.policy.named_class(&terms.class));
         }
-        let mut ours = self.sends_by.iter();
+        let mut ours = self.outgoing_proofs.iter();
         ours.all(|one| allowed(one, Direction::Outgoing).is_some())
     }
 
@@ -324,16 +327,16 @@ impl Stream {
             }
             let bytes = std::mem::take(&mut self.channel.reader.bytes);
             self.intake.charge(bytes, now, &self.shared.metrics)?;
-            if self.reads(now) {
+            if self.may_read(now) {
                 next = self.channel.reader.buffered()?;
             }
         }
         Ok(())
     }
 
-    /// RFC 6120 §8.1: both addresses are there, the sender's domain is proven, and the other is ours.
+    /// RFC 6120 §8.1: accepts a stanza if it has both addresses, and its sender's domain is authenticated for the recipient's.
     fn on_stanza(&mut self, stanza: Stanza, now: Instant) -> Result<(), StreamEnd> {
-        if self.login.is_none() && !self.is_both_ways {
+        if self.login.is_none() && !self.is_bidirectional {
             // Some servers send errors back on a one-way stream. Ignore them, because their sender is not authenticated.
             self.intake.lanes.skip();
             return Ok(());
@@ -346,7 +349,7 @@ impl Stream {
         let lists = &self.shared.ban_lists;
         if self.shared.answers.take(&stanza) {
             self.intake.lanes.skip();
-        } else if rules::lets(
+        } else if rules::allows_stanza(
             &self.config,
             lists,
             to.bare_str(),
@@ -358,7 +361,7 @@ impl Stream {
             tracing::debug!(%from, %to, "a rule keeps this out");
             let error = StanzaError::new(StanzaCondition::NotAllowed);
             if let Some(reply) = error_reply(&stanza, &error) {
-                let _ = self.shared.way.send(Outbound::fleeting(reply));
+                let _ = self.shared.outbound.send(Outbound::fleeting(reply));
             }
             self.intake.lanes.skip();
         }
@@ -368,21 +371,21 @@ impl Stream {
     /// Fails unless the sender's domain has been authenticated for the recipient's.
     fn check_domains(&self, from: &Jid, to: &Jid) -> Result<(), StreamCondition> {
         let proven = self.handle.proven.lock();
-        let mut its = proven.iter().filter(|one| one.theirs == from.domain());
-        if its.clone().next().is_none() {
+        let mut proofs = proven.iter().filter(|one| one.theirs == from.domain());
+        if proofs.clone().next().is_none() {
             return Err(StreamCondition::InvalidFrom);
         }
-        if its.any(|one| one.ours == to.domain()) {
+        if proofs.any(|one| one.ours == to.domain()) {
             Ok(())
         } else {
             Err(StreamCondition::HostUnknown)
         }
     }
 
-    /// Any user of the remote server can cause a malformed address, so it costs the stanza and not the stream. A missing address
-    /// is the server's own fault.
+    /// Any user of the remote server can cause a malformed address, so only the stanza is refused. A missing address is the
+    /// server's own fault, and closes the stream.
     fn on_malformed(&mut self, stanza: &Stanza) -> Result<(), StreamEnd> {
-        if !(self.is_proven() && (stanza.bad_from() || stanza.bad_to())) {
+        if !(self.is_authenticated() && (stanza.bad_from() || stanza.bad_to())) {
             return Err(StreamCondition::ImproperAddressing.into());
         }
         tracing::debug!(?stanza, "refused a stanza with a malformed address");
@@ -390,7 +393,7 @@ impl Stream {
             && self.check_domains(&from, &to).is_ok()
             && let Some(reply) = malformed_reply(stanza)
         {
-            let _ = self.shared.way.send(Outbound::fleeting(reply));
+            let _ = self.shared.outbound.send(Outbound::fleeting(reply));
         }
         self.intake.lanes.skip();
         Ok(())
@@ -403,7 +406,7 @@ impl Stream {
                 let addresses = reply.to().zip(reply.from());
                 if addresses.is_some_and(|(theirs, ours)| self.check_domains(theirs, ours).is_ok())
                 {
-                    let _ = self.shared.way.send(Outbound::fleeting(reply));
+                    let _ = self.shared.outbound.send(Outbound::fleeting(reply));
                 }
             }
             Refusal::Silent => {}
@@ -413,11 +416,15 @@ impl Stream {
     }
 
     fn on_element(&mut self, element: &Element, now: Instant) -> Result<(), StreamEnd> {
-        let is_theirs = self.login.is_some();
+        let is_incoming = self.login.is_some();
         match (element.ns(), element.name()) {
-            (ns::DIALBACK, _) if is_theirs || self.is_both_ways => self.on_dialback(element)?,
-            (ns::BIDI, "bidi") if is_theirs => self.is_both_ways = true,
-            (ns::SM, "enable") if is_theirs && self.is_proven() && self.counted_from.is_none() => {
+            (ns::DIALBACK, _) if is_incoming || self.is_bidirectional => {
+                self.on_dialback(element)?
+            }
+            (ns::BIDI, "bidi") if is_incoming => self.is_bidirectional = true,
+            (ns::SM, "enable")
+                if is_incoming && self.is_authenticated() && self.counted_from.is_none() =>
+            {
                 self.send(&Element::new("enabled", ns::SM));
                 self.begin_to_count();
             }
@@ -435,14 +442,14 @@ impl Stream {
                 self.acknowledge();
             }
             (ns::SM, "a") => self.sending.on_acknowledged(element, now)?,
-            _ if is_theirs => return Err(StreamCondition::UnsupportedStanzaType.into()),
+            _ if is_incoming => return Err(StreamCondition::UnsupportedStanzaType.into()),
             // Some servers repeat their features.
             _ => {}
         }
         Ok(())
     }
 
-    /// XEP-0198 §4: in both directions.
+    /// XEP-0198 §4: starts counting stanzas for acknowledgements, in both directions.
     fn begin_to_count(&mut self) {
         self.counted_from = Some(self.intake.lanes.last());
         self.sending.set_acknowledges(true);
@@ -473,15 +480,15 @@ impl Stream {
     }
 
     /// Closes the stream, and reports the domains that may have missed stanzas or may resend some.
-    async fn end(&mut self, over: Over) {
+    async fn end(&mut self, exit: Exit) {
         let was_settled = self.sending.is_settled();
         let mut domains: Vec<String> = self.sending.pairs().iter().map(|p| p.to.clone()).collect();
-        let failure = match &over {
-            Over::Ended(end) => {
+        let failure = match &exit {
+            Exit::Ended(end) => {
                 tracing::debug!("a stream with another server ended: {end}");
                 Some(Failure::from(end)).filter(|_| self.login.is_none())
             }
-            Over::Left(_) => None,
+            Exit::Closing(_) => None,
         };
         self.sending.leave(failure);
         self.intake.handle_all().await;
@@ -490,22 +497,23 @@ impl Stream {
         // Some servers close a stream in the same way at shutdown as when it is idle. ejabberd sends an error if it is idle.
         let is_unused =
             self.last_used.elapsed() >= seconds(self.config.federation.idle_seconds) / 10 * 9;
-        let is_gap = !was_settled
-            || match &over {
-                Over::Left(_) => false,
-                Over::Ended(StreamEnd::Closed) => !is_unused,
-                Over::Ended(end) => !end.is_told(StreamCondition::ConnectionTimeout),
+        let may_have_missed = !was_settled
+            || match &exit {
+                Exit::Closing(_) => false,
+                Exit::Ended(StreamEnd::Closed) => !is_unused,
+                Exit::Ended(end) => !end.is_peer_error(StreamCondition::ConnectionTimeout),
             };
-        let (cleared, storage) = (&self.shared.cleared, &*self.shared.storage);
-        let is_clean = match over {
+        let (pending_deletes, storage) = (&self.shared.pending_deletes, &*self.shared.storage);
+        let is_clean = match exit {
             // A clean close promises that nothing is resent, even by the next reader of the outbox.
-            Over::Left(None)
-                if !(was_settled && (domains.is_empty() || cleared.write(storage).await)) =>
+            Exit::Closing(None)
+                if !(was_settled
+                    && (domains.is_empty() || pending_deletes.write(storage).await)) =>
             {
                 self.leave(Some(StreamCondition::ConnectionTimeout)).await
             }
-            Over::Left(why) => self.leave(why).await && why.is_none(),
-            Over::Ended(end) => {
+            Exit::Closing(why) => self.leave(why).await && why.is_none(),
+            Exit::Ended(end) => {
                 self.channel
                     .writer
                     .close_after(&end, &self.shared.metrics)
@@ -522,7 +530,7 @@ impl Stream {
         if self.counted_from.is_none() {
             self.intake.abandon_waiting();
         }
-        // The stream counts as open until then, because the next one may repeat stanzas that are not stored yet.
+        // Report the end only after this, because the next stream may repeat stanzas that are not stored yet.
         let handled = self.intake.lanes.end();
         self.shared.stop.run_until_cancelled(handled).await;
         for proof in std::mem::take(&mut *self.handle.proven.lock()) {
@@ -531,7 +539,7 @@ impl Stream {
                 .stream(&proof.theirs, &proof.ours, news);
             domains.push(proof.theirs);
         }
-        if is_gap {
+        if may_have_missed {
             domains
                 .iter()
                 .for_each(|domain| self.shared.arrivals.gap(domain));

@@ -18,7 +18,7 @@ pub const DOMAINS_MAX: usize = 1_000;
 
 /// How a remote server has authenticated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum How {
+pub enum AuthMethod {
     /// By the certificate of the stream.
     Certificate,
     /// By a key that a server with a certificate for the domain has confirmed.
@@ -27,20 +27,20 @@ pub enum How {
     Unproven,
 }
 
-impl How {
+impl AuthMethod {
     /// The name in logs, metrics and command output.
     pub fn as_str(self) -> &'static str {
         match self {
-            How::Certificate => "certificate",
-            How::Dialback => "dialback",
-            How::Unproven => "unproven-dialback",
+            AuthMethod::Certificate => "certificate",
+            AuthMethod::Dialback => "dialback",
+            AuthMethod::Unproven => "unproven-dialback",
         }
     }
 
-    fn meets(self, asked: ServerProof) -> bool {
-        match asked {
-            ServerProof::Certificate => self == How::Certificate,
-            ServerProof::Dialback => self != How::Unproven,
+    fn meets(self, required: ServerProof) -> bool {
+        match required {
+            ServerProof::Certificate => self == AuthMethod::Certificate,
+            ServerProof::Dialback => self != AuthMethod::Unproven,
             ServerProof::UnprovenDialback => true,
         }
     }
@@ -51,21 +51,21 @@ impl How {
 pub struct Proof {
     pub theirs: String,
     pub ours: String,
-    pub how: How,
+    pub how: AuthMethod,
 }
 
 /// The remote server's certificate chain and TLS version.
 pub struct Peer {
-    shown: PeerChain,
+    chain: PeerChain,
     version: ProtocolVersion,
     /// Caches whether the certificate is valid for a domain.
     certified: HashMap<String, bool>,
 }
 
 impl Peer {
-    pub fn new(shown: PeerChain, version: ProtocolVersion) -> Peer {
+    pub fn new(chain: PeerChain, version: ProtocolVersion) -> Peer {
         Peer {
-            shown,
+            chain,
             version,
             certified: HashMap::new(),
         }
@@ -83,7 +83,7 @@ impl Peer {
             return Err(too_many());
         }
         let authorities = shared.tls.server_authorities();
-        let proven = self.shown.proves(domain, &authorities, clock::now());
+        let proven = self.chain.proves(domain, &authorities, clock::now());
         if let Err(error) = &proven {
             tracing::debug!(domain, "no proof: {error}");
         }
@@ -96,10 +96,10 @@ impl Peer {
         &self,
         shared: &Shared,
         (theirs, ours): (&str, &str),
-        way: Direction,
+        direction: Direction,
     ) -> Option<Terms> {
         let config: Arc<_> = shared.config.borrow().clone();
-        let terms = rules::terms(&config, ours, theirs, way)?;
+        let terms = rules::terms(&config, ours, theirs, direction)?;
         let is_old =
             terms.min_version == TlsVersion::V1_3 && self.version != ProtocolVersion::TLSv1_3;
         Some(terms).filter(|_| !is_old)
@@ -107,14 +107,15 @@ impl Peer {
 
     /// The terms if the current rules allow stanzas in this direction with this proof. Dialback counts as unproven for outgoing
     /// stanzas, because a key does not rule out an eavesdropper.
-    pub fn allowed(&self, shared: &Shared, proof: &Proof, way: Direction) -> Option<Terms> {
-        let terms = self.terms(shared, (&proof.theirs, &proof.ours), way)?;
-        let how = match (way, proof.how) {
-            (Direction::Outgoing, How::Dialback) => How::Unproven,
+    pub fn allowed(&self, shared: &Shared, proof: &Proof, direction: Direction) -> Option<Terms> {
+        let terms = self.terms(shared, (&proof.theirs, &proof.ours), direction)?;
+        let how = match (direction, proof.how) {
+            (Direction::Outgoing, AuthMethod::Dialback) => AuthMethod::Unproven,
             (_, how) => how,
         };
-        let is_allowed =
-            how.meets(terms.proof) && shared.is_ours(&proof.ours) && !shared.is_ours(&proof.theirs);
+        let is_allowed = how.meets(terms.proof)
+            && shared.is_local_domain(&proof.ours)
+            && !shared.is_local_domain(&proof.theirs);
         is_allowed.then_some(terms)
     }
 }

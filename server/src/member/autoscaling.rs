@@ -17,14 +17,14 @@ use tokio::time::{sleep, timeout};
 
 /// The interval for retrying requests to AWS, and for checking the lifecycle state.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// How long a hook is answered again while AWS says that it is not open. AWS can open the launch hook after the member is ready,
-/// and opens the termination hook only after the load balancer has deregistered the instance.
+/// How long to retry completing a hook that AWS has not opened yet. AWS can open the launch hook after the member is ready, and
+/// opens the termination hook only after the load balancer has deregistered the instance.
 const HOOK_OPENS_WITHIN: Duration = Duration::from_secs(600);
 
 /// Tracks whether the Auto Scaling group is terminating this instance.
 pub(super) struct Machine {
     /// Set once the group is terminating this instance.
-    ends: watch::Receiver<Option<Arc<Group>>>,
+    terminating: watch::Receiver<Option<Arc<Group>>>,
 }
 
 impl Machine {
@@ -34,13 +34,13 @@ impl Machine {
         cluster: Arc<dyn ClusterCommands>,
         lifecycle: &Lifecycle,
     ) -> Machine {
-        let (told, ends) = watch::channel(None);
+        let (sender, terminating) = watch::channel(None);
         if config.machine == Some(Cloud::Aws) {
             let name = config.machine_group.clone().unwrap_or_default();
             let leave = Duration::from_secs(config.leave_seconds.into());
             let lifecycle = lifecycle.clone();
             tasks::spawn(async move {
-                let group = until_told(|| Group::of_this_machine(&name)).await;
+                let group = retry(|| Group::of_this_machine(&name)).await;
                 let launch = async {
                     // After a restart of only the server, the hook never opens.
                     if complete(&group, BEGINS).await {
@@ -52,14 +52,14 @@ impl Machine {
                 };
                 tokio::select! {
                     () = launch => {}
-                    () = until_it_ends(&group) => {}
+                    () = until_terminating(&group) => {}
                 }
                 tracing::info!(
                     "the Auto Scaling group is terminating this instance: leaving the cluster"
                 );
                 let group = Arc::new(group);
-                told.send_replace(Some(group.clone()));
-                if !leaves(&group, &*cluster, &lifecycle, leave).await {
+                sender.send_replace(Some(group.clone()));
+                if !leave_cluster(&group, &*cluster, &lifecycle, leave).await {
                     tracing::warn!(
                         "no other member took over within cluster.leave_seconds: stopping anyway"
                     );
@@ -67,13 +67,13 @@ impl Machine {
                 }
             });
         }
-        Machine { ends }
+        Machine { terminating }
     }
 
     /// Completes the termination hook if the instance is being terminated. Call it after the drain.
-    pub async fn let_go(&self) {
-        let ends = self.ends.borrow().clone();
-        let Some(group) = ends else { return };
+    pub async fn complete_termination(&self) {
+        let terminating = self.terminating.borrow().clone();
+        let Some(group) = terminating else { return };
         let completed = timeout(HOOK_OPENS_WITHIN, complete(&group, ENDS));
         if lifecycle::with_watchdog(completed).await != Ok(true) {
             tracing::warn!(
@@ -86,7 +86,7 @@ impl Machine {
 /// Completes a lifecycle hook as soon as it is open. Returns false if it does not open in time.
 async fn complete(group: &Group, hook: &str) -> bool {
     let began = Instant::now();
-    while !until_told(|| group.go_on(hook)).await {
+    while !retry(|| group.go_on(hook)).await {
         if began.elapsed() >= HOOK_OPENS_WITHIN {
             return false;
         }
@@ -96,15 +96,18 @@ async fn complete(group: &Group, hook: &str) -> bool {
 }
 
 /// Extends the launch hook while the member waits for an operator. Otherwise the group would keep replacing the instance.
-pub(super) async fn kept(config: &Cluster, waits: impl Fn() -> bool) -> Infallible {
+pub(super) async fn extend_launch_hook(
+    config: &Cluster,
+    is_waiting: impl Fn() -> bool,
+) -> Infallible {
     if config.machine != Some(Cloud::Aws) {
         return std::future::pending().await;
     }
     let name = config.machine_group.as_deref().unwrap_or_default();
     loop {
-        if waits() {
-            let told = async { Group::of_this_machine(name).await?.wait(BEGINS).await };
-            if let Err(why) = told.await {
+        if is_waiting() {
+            let result = async { Group::of_this_machine(name).await?.wait(BEGINS).await };
+            if let Err(why) = result.await {
                 tracing::debug!("cannot extend the Auto Scaling lifecycle hook: {why}");
             }
         }
@@ -112,7 +115,7 @@ pub(super) async fn kept(config: &Cluster, waits: impl Fn() -> bool) -> Infallib
     }
 }
 
-async fn until_it_ends(group: &Group) {
+async fn until_terminating(group: &Group) {
     loop {
         match group.ends().await {
             Ok(true) => return,
@@ -125,7 +128,7 @@ async fn until_it_ends(group: &Group) {
 
 /// Removes this member: another one takes its vote, and then tells it to drain. Until then, it keeps serving and extends the
 /// termination hook.
-async fn leaves(
+async fn leave_cluster(
     group: &Group,
     cluster: &dyn ClusterCommands,
     lifecycle: &Lifecycle,
@@ -149,11 +152,11 @@ async fn leaves(
 }
 
 /// Tries until it succeeds; each new reason is logged.
-async fn until_told<T, F: Future<Output = Result<T, String>>>(tell: impl Fn() -> F) -> T {
+async fn retry<T, F: Future<Output = Result<T, String>>>(request: impl Fn() -> F) -> T {
     let mut known = String::new();
     loop {
-        match tell().await {
-            Ok(told) => return told,
+        match request().await {
+            Ok(result) => return result,
             Err(why) if why == known => {}
             Err(why) => {
                 tracing::warn!("a request to AWS Auto Scaling failed, will retry: {why}");

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 const PREFIX: &str = "acme/";
-/// The lock of the run that orders certificates. Another run takes it if that one dies.
+/// The key of the lock that the process ordering certificates holds. Another member takes it if that process dies.
 const ORDERER: &[u8] = b"acme/orderer";
 /// The timeout for an operation on the Raft store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -27,11 +27,11 @@ pub struct SharedRecords {
     changes: watch::Sender<()>,
 }
 
-fn away(error: impl ToString) -> Error {
+fn unavailable(error: impl ToString) -> Error {
     Error::Away(error.to_string())
 }
 
-fn soon() -> Instant {
+fn deadline() -> Instant {
     Instant::now() + STORE_TIMEOUT
 }
 
@@ -57,39 +57,39 @@ impl SharedRecords {
         }
     }
 
-    /// Waits until this run has the lock for ordering.
-    pub async fn turn(&self) {
-        while !self.is_ours().await {
+    /// Waits until this process holds the lock for ordering certificates.
+    pub async fn acquire_lock(&self) {
+        while !self.try_lock().await {
             sleep(POLL_INTERVAL).await;
         }
         tracing::info!("this member now orders the certificates for the cluster");
     }
 
-    async fn is_ours(&self) -> bool {
-        let (Ok((there, _)), Some(own)) = (self.store.get(ORDERER), self.store.incarnation())
+    async fn try_lock(&self) -> bool {
+        let (Ok((entry, _)), Some(own)) = (self.store.get(ORDERER), self.store.incarnation())
         else {
             return false;
         };
-        let expect = match there {
-            Some(there) if !there.orphaned => return there.owner == Some(own),
-            Some(there) => Expect::Revision(there.revision),
+        let expect = match entry {
+            Some(entry) if !entry.orphaned => return entry.owner == Some(own),
+            Some(entry) => Expect::Revision(entry.revision),
             None => Expect::Absent,
         };
         let put = self
             .store
-            .put_if(ORDERER, Bytes::new(), expect, Some(own), soon());
+            .put_if(ORDERER, Bytes::new(), expect, Some(own), deadline());
         matches!(put.await, Ok(WriteOutcome::Written(_)))
     }
 
     /// Leaves ordering to another member.
     pub async fn leave(&self) {
-        if let (Ok((Some(there), _)), Some(own)) =
+        if let (Ok((Some(entry), _)), Some(own)) =
             (self.store.get(ORDERER), self.store.incarnation())
-            && there.owner == Some(own)
+            && entry.owner == Some(own)
         {
-            let expect = Expect::Revision(there.revision);
-            // Where that fails, the others find this run dead a moment later.
-            let _ = self.store.delete_if(ORDERER, expect, soon()).await;
+            let expect = Expect::Revision(entry.revision);
+            // If this fails, the lock becomes free a moment later, when this member's lease expires.
+            let _ = self.store.delete_if(ORDERER, expect, deadline()).await;
         }
     }
 }
@@ -97,11 +97,11 @@ impl SharedRecords {
 #[async_trait]
 impl Records for SharedRecords {
     async fn get(&self, key: &str) -> Result<Option<Versioned>, Error> {
-        let (there, _) = self
+        let (entry, _) = self
             .store
             .get(format!("{PREFIX}{key}").as_bytes())
-            .map_err(away)?;
-        Ok(there.map(|there| (there.value.to_vec(), there.revision.0)))
+            .map_err(unavailable)?;
+        Ok(entry.map(|entry| (entry.value.to_vec(), entry.revision.0)))
     }
 
     async fn put(&self, key: &str, value: Vec<u8>, version: u64) -> Result<u64, Error> {
@@ -112,15 +112,18 @@ impl Records for SharedRecords {
         let key = format!("{PREFIX}{key}");
         let put = self
             .store
-            .put_if(key.as_bytes(), value.into(), expect, None, soon());
-        match put.await.map_err(away)? {
+            .put_if(key.as_bytes(), value.into(), expect, None, deadline());
+        match put.await.map_err(unavailable)? {
             WriteOutcome::Written(revision) => Ok(revision.0),
             WriteOutcome::Conflict(_) => Err(Error::Changed),
         }
     }
 
     async fn catch_up(&self) -> Result<(), Error> {
-        self.store.read_barrier(soon()).await.map_err(away)?;
+        self.store
+            .read_barrier(deadline())
+            .await
+            .map_err(unavailable)?;
         Ok(())
     }
 

@@ -1,4 +1,5 @@
-//! Routes an authenticated client to its account's home: to a session on this member, or over a wire to another member.
+//! Routes an authenticated client to its account's *home*, the cluster member that serves the account's slot. If that is another
+//! member, the stream is forwarded over a *wire*, a byte stream between members.
 //!
 //! When the slot moves, the old home returns the stream to the member that has the socket, which forwards it to the new home.
 
@@ -30,13 +31,13 @@ pub(super) const CLIENT: u8 = b'c';
 /// the slot moves.
 pub(super) const CLIENT_SINCE: u8 = b'C';
 /// The rate at which the clients of a failed home are disconnected. Without a limit, they would all reconnect at once.
-const CUTS_PER_SECOND: u32 = 2_000;
+const DISCONNECTS_PER_SECOND: u32 = 2_000;
 /// How long a forwarded client waits for a new home to become ready.
 const HOME_READY_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often a waiting client checks for a link to its home.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// An account that returns within this time after a redirect is not redirected again: it may be unable to reach its home.
-const REDIRECTED: Duration = Duration::from_secs(600);
+const REDIRECT_COOLDOWN: Duration = Duration::from_secs(600);
 /// The number of redirected accounts that are remembered. At this limit, no more clients are redirected.
 const REDIRECTED_MAX: usize = 100_000;
 
@@ -46,26 +47,29 @@ pub(super) struct Redirects(Mutex<HashMap<BareJid, Instant>>);
 
 impl Redirects {
     /// Whether a client of this account may be redirected now. If so, records the redirect.
-    fn once(&self, account: &BareJid) -> bool {
+    fn try_redirect(&self, account: &BareJid) -> bool {
         let (mut all, now) = (self.0.lock(), Instant::now());
         if all.len() >= REDIRECTED_MAX {
-            all.retain(|_, at| now < *at + REDIRECTED);
+            all.retain(|_, at| now < *at + REDIRECT_COOLDOWN);
         }
-        let is_new = all.get(account).is_none_or(|at| now >= *at + REDIRECTED);
-        let may = is_new && all.len() < REDIRECTED_MAX;
-        if may {
+        let is_new = all
+            .get(account)
+            .is_none_or(|at| now >= *at + REDIRECT_COOLDOWN);
+        let is_allowed = is_new && all.len() < REDIRECTED_MAX;
+        if is_allowed {
             all.insert(account.clone(), now);
         }
-        may
+        is_allowed
     }
 }
 
 type Session = Pin<Box<dyn Future<Output = ()> + Send>>;
 
+/// What this member does with a client: serve it, relay it to another member, or disconnect it.
 enum Next {
     Session(Session),
     Relay(Transport, WireEnd),
-    Nowhere,
+    Disconnect,
 }
 
 impl Member {
@@ -74,7 +78,7 @@ impl Member {
     pub fn serve(self: Arc<Self>, authenticated: Authenticated) -> impl Future<Output = ()> + Send {
         // Boxed and freed before the client is served, so that it does not enlarge the task of every idle client.
         let next = Box::pin(self.clone().next(authenticated));
-        self.go(next)
+        self.drive(next)
     }
 
     /// Like [`Self::serve`], for a client forwarded by a member that has seen slot table revision `since`.
@@ -85,35 +89,40 @@ impl Member {
         socket: Transport,
     ) -> impl Future<Output = ()> + Send {
         self.clone()
-            .go(Box::pin(self.next_of(state, since, socket)))
+            .drive(Box::pin(self.next_for_forwarded(state, since, socket)))
     }
 
-    async fn go(self: Arc<Self>, mut next: BoxFuture<'static, Next>) {
+    async fn drive(self: Arc<Self>, mut next: BoxFuture<'static, Next>) {
         loop {
             let (mut client, home) = match next.await {
                 Next::Session(session) => return session.await,
                 Next::Relay(client, home) => (client, home),
-                Next::Nowhere => return,
+                Next::Disconnect => return,
             };
-            let stop = self.begun.lifecycle.soft_stop().clone();
+            let stop = self.setup.lifecycle.soft_stop().clone();
             let back = tokio::select! {
                 back = eider_cluster::relay(&mut client, home) => back,
                 () = stop.cancelled() => None,
             };
             let back = back.and_then(|mut state| Some((state.try_get_u64().ok()?, state)));
             let Some((since, state)) = back else {
-                return self.turn_to_be_cut().await;
+                return self.pace_disconnect().await;
             };
-            next = Box::pin(self.clone().next_of(state, since, client));
+            next = Box::pin(self.clone().next_for_forwarded(state, since, client));
         }
     }
 
     /// Decides where a client goes that another member has handed over with this `state`.
-    async fn next_of(self: Arc<Self>, state: Bytes, since: u64, socket: Transport) -> Next {
+    async fn next_for_forwarded(
+        self: Arc<Self>,
+        state: Bytes,
+        since: u64,
+        socket: Transport,
+    ) -> Next {
         match self.handed_on(state, since, socket).await {
             // Route it again: its slot may have moved meanwhile, or the sender may be a version without slots.
             Some(authenticated) => self.next(authenticated).await,
-            None => Next::Nowhere,
+            None => Next::Disconnect,
         }
     }
 
@@ -130,7 +139,7 @@ impl Member {
         );
         let stop = self.stop_for(socket.goes_back());
         stop.run_until_cancelled(seen).await?.ok()?;
-        let (parts, config) = (self.core()?.parts, self.begun.reloader.current());
+        let (parts, config) = (self.core()?.parts, self.setup.reloader.current());
         let home = Home {
             config: &config,
             storage: &*self.storage,
@@ -143,9 +152,9 @@ impl Member {
     /// A stopping member still returns forwarded streams until the hard stop, because their sockets are on other members.
     fn stop_for(&self, is_given_back: bool) -> &CancellationToken {
         if is_given_back {
-            self.begun.lifecycle.hard_stop()
+            self.setup.lifecycle.hard_stop()
         } else {
-            self.begun.lifecycle.soft_stop()
+            self.setup.lifecycle.soft_stop()
         }
     }
 
@@ -161,14 +170,14 @@ impl Member {
         let goes_back = authenticated.transport.goes_back();
         let stop = self.stop_for(goes_back && authenticated.goes_on.is_some());
         let Some(Ok(Some((view, link)))) = stop.run_until_cancelled(found).await else {
-            return Next::Nowhere;
+            return Next::Disconnect;
         };
         let Some(link) = link else {
             let serve =
                 |core: crate::server::core::Core| Box::pin(bind::serve(core.parts, authenticated));
             return self
                 .core()
-                .map_or(Next::Nowhere, |core| Next::Session(serve(core)));
+                .map_or(Next::Disconnect, |core| Next::Session(serve(core)));
         };
         if let Some(address) = self.redirect(&authenticated, link.peer.0) {
             return Next::Session(Box::pin(bind::send_on(authenticated, address)));
@@ -184,7 +193,7 @@ impl Member {
         } else {
             requests::purpose(CLIENT, &state)
         };
-        // If the socket is on a third member, the relay's credit must still mean that the bytes have reached it.
+        // If the socket is on a third member, bytes must count as delivered only once that member has confirmed them.
         client.confirm_writes(true);
         Next::Relay(client, link.open(purpose))
     }
@@ -212,7 +221,7 @@ impl Member {
         // A client that waits for the answer to its SASL2 login is forwarded, because a redirect would cost it a second login.
         let is_new =
             client.transport.is_socket() && client.goes_on.is_none() && client.inline.is_none();
-        let config = self.begun.reloader.current();
+        let config = self.setup.reloader.current();
         if !config.cluster.redirect || !is_new {
             return None;
         }
@@ -225,17 +234,20 @@ impl Member {
             .part?
             .client_address?;
         // The client will start TLS there in the same way as it did here.
-        let fits = config.listeners.expect_starttls(&address) == client.tls.by_starttls;
-        let may =
-            fits && !client.identity.anonymous && self.redirects.once(&client.identity.account);
-        may.then_some(address)
+        let has_same_tls_mode =
+            config.listeners.expect_starttls(&address) == client.tls.by_starttls;
+        let is_allowed = has_same_tls_mode
+            && !client.identity.anonymous
+            && self.redirects.try_redirect(&client.identity.account);
+        is_allowed.then_some(address)
     }
 
-    async fn turn_to_be_cut(&self) {
+    /// Delays a disconnection, to keep to `DISCONNECTS_PER_SECOND`.
+    async fn pace_disconnect(&self) {
         let turn = {
-            let mut next = self.cuts.lock();
+            let mut next = self.next_disconnect.lock();
             let turn = (*next).max(Instant::now());
-            *next = turn + Duration::from_secs(1) / CUTS_PER_SECOND;
+            *next = turn + Duration::from_secs(1) / DISCONNECTS_PER_SECOND;
             turn
         };
         tokio::time::sleep_until(turn.into()).await;
@@ -254,15 +266,15 @@ async fn give_back(state: Vec<u8>, mut client: Transport) -> std::io::Result<()>
 
 impl Onward for Member {
     fn can_carry(&self, wire: &Wire) -> bool {
-        wire.goes_back() || !self.begun.lifecycle.soft_stop().is_cancelled()
+        wire.goes_back() || !self.setup.lifecycle.soft_stop().is_cancelled()
     }
 
     fn carry(self: Arc<Self>, stream: BoxFuture<'static, Option<Authenticated>>) {
-        let tasks = self.begun.lifecycle.tasks().clone();
-        tasks.spawn(self.clone().go(Box::pin(async move {
+        let tasks = self.setup.lifecycle.tasks().clone();
+        tasks.spawn(self.clone().drive(Box::pin(async move {
             match stream.await {
                 Some(stream) => self.next(stream).await,
-                None => Next::Nowhere,
+                None => Next::Disconnect,
             }
         })));
     }

@@ -1,4 +1,5 @@
-//! The `eider cluster` commands that a running member answers, and the cluster's metrics.
+//! The `eider cluster` commands that a running member answers, and the cluster's metrics. A *name* is an account, a room or a
+//! remote domain. Names are hashed into *slots*, and a *pin* fixes a slot to one member.
 
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -15,7 +16,7 @@ use eider_base::clock;
 use eider_base::metrics::Metrics;
 use eider_base::slots::Slot;
 use eider_c2s::mirrors::Mirrors;
-use eider_cluster::{KeeperElection, Link, Rebalancer, Sight};
+use eider_cluster::{ClusterSnapshot, KeeperElection, Link, Rebalancer};
 use eider_core::peers::Peers;
 use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
@@ -28,31 +29,29 @@ use super::record;
 use super::requests::{self, COMMAND};
 
 /// The timeout for a query that only the leader can answer.
-const ANSWER: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The timeout for changing a pin, and for the read barrier before the store is saved.
-const BARRIER: Duration = Duration::from_secs(20);
+const STORE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The maximum number of pinned names. All are stored in one record.
 const PINS_MAX: usize = 100;
-/// Names that are shown as the busiest.
+/// The length of the list of busiest names.
 const BUSIEST: usize = 20;
-const STARTS: &str = "this member has not loaded the slot table yet; try again in a moment";
+const STILL_STARTING: &str = "this member has not loaded the slot table yet; try again in a moment";
 
 const SEEN_HERE: ClusterShow = ClusterShow { seen_here: true };
 
 /// Answers `eider cluster` commands from this member's view of the Raft store and the slot table.
 pub struct MemberCommands {
-    /// The store.
     pub store: Store,
     /// Knows the keeper and the links to other members.
     pub election: Arc<OnceCell<Arc<KeeperElection>>>,
-    /// Who has which slot.
-    pub spread: OnceCell<Arc<Rebalancer>>,
-    /// Which slot a name has.
+    /// Knows which member serves each slot.
+    pub rebalancer: OnceCell<Arc<Rebalancer>>,
+    /// Maps names to slots.
     pub peers: Peers,
-    /// What this member keeps of the sessions of others.
+    /// This member's backup copies of other members' sessions.
     pub mirrors: Arc<Mirrors>,
-    /// The server's files.
     pub data_directory: PathBuf,
 }
 
@@ -90,13 +89,13 @@ const ROLES: [Role; 6] = [
 impl MemberCommands {
     /// Has the metrics show the cluster as this member sees it.
     pub fn show(self: &Arc<Self>, metrics: &Metrics) {
-        // Weak: metrics outlive the store by the last scrape.
-        let operating = Arc::downgrade(self);
+        // Weak, because the metrics must not keep the store alive.
+        let cluster_commands = Arc::downgrade(self);
         metrics.on_scrape(move |metrics| {
-            let operating = operating.upgrade();
-            let status = operating.and_then(|of| Some((of.store.status().ok()?, of)));
-            if let Some((status, operating)) = status {
-                operating.measure(&status, metrics);
+            let cluster_commands = cluster_commands.upgrade();
+            let status = cluster_commands.and_then(|of| Some((of.store.status().ok()?, of)));
+            if let Some((status, cluster_commands)) = status {
+                cluster_commands.measure(&status, metrics);
             }
         });
     }
@@ -107,7 +106,7 @@ impl MemberCommands {
             let members = status.members.iter().filter(|member| member.role == of);
             metrics.members(role(of), members.count() as i64);
         }
-        let seen = self.seen(status);
+        let seen = self.local_status(status);
         for one in &seen.members {
             if one.role != role(Role::Removed) {
                 metrics.cluster_member_up.set(&[&one.member], one.up.into());
@@ -122,7 +121,7 @@ impl MemberCommands {
             .find(|one| one.member == seen.member)
             .map(|one| one.slots);
         let is_this = |member: &Option<String>| i64::from(member.as_ref() == Some(&seen.member));
-        for (level, value) in [
+        for (gauge, value) in [
             (&metrics.cluster_members_up, up as i64),
             (&metrics.cluster_members_unheard, own.unheard.len() as i64),
             (&metrics.cluster_deaths_borne, seen.deaths_borne.into()),
@@ -139,7 +138,7 @@ impl MemberCommands {
                 status.store_bytes.cast_signed(),
             ),
         ] {
-            level.get_or_create(&[]).set(value);
+            gauge.get_or_create(&[]).set(value);
         }
     }
 
@@ -179,7 +178,7 @@ impl MemberCommands {
             .unwrap_or_default()
     }
 
-    /// A name as it was typed, and its slot.
+    /// Parses a name that the operator typed, and returns its canonical form and its slot.
     fn named(&self, name: &str) -> Result<(String, Slot), Failure> {
         if let Some(slot) = self.peers.named_node(name) {
             return Ok((name.to_owned(), slot));
@@ -194,19 +193,22 @@ impl MemberCommands {
         })
     }
 
-    fn sight(&self) -> Option<Sight> {
-        self.spread.get()?.sight()
+    fn snapshot(&self) -> Option<ClusterSnapshot> {
+        self.rebalancer.get()?.snapshot()
     }
 
-    fn seen(&self, status: &Status) -> ClusterStatus {
-        let sight = self.sight();
+    fn local_status(&self, status: &Status) -> ClusterStatus {
+        let snapshot = self.snapshot();
         let count = |member: &MemberStatus, slots: &mut dyn Iterator<Item = Slot>| {
-            let has = sight.as_ref().zip(member.run);
-            let has = |slot: &Slot| has.is_some_and(|(sight, (run, _))| sight.home(*slot) == run.0);
+            let has = snapshot.as_ref().zip(member.run);
+            let has =
+                |slot: &Slot| has.is_some_and(|(snapshot, (run, _))| snapshot.home(*slot) == run.0);
             slots.filter(has).count() as u32
         };
         let pinned = |member: MemberId| {
-            let pins = sight.iter().flat_map(|sight| sight.table.pins.values());
+            let pins = snapshot
+                .iter()
+                .flat_map(|snapshot| snapshot.table.pins.values());
             let pins = pins.filter(|(pinned, _)| *pinned == member.0);
             pins.map(|(_, name)| name.clone()).collect()
         };
@@ -257,7 +259,7 @@ pub(super) async fn ask<O: Operation>(link: &Link, operation: O) -> Option<O::Ou
     let wire = link.open(requests::purpose(COMMAND, &[]));
     let asking = requests::command(wire, &request, &replies);
     let answer = async { tokio::join!(asking, answers.recv()).1 };
-    match timeout(ANSWER, answer).await {
+    match timeout(ANSWER_TIMEOUT, answer).await {
         Ok(Some(Reply::Done { result })) => serde_json::from_value(result).ok(),
         _ => None,
     }
@@ -267,7 +269,7 @@ impl ClusterCommands for MemberCommands {
     fn status(&self, seen_here: bool) -> BoxFuture<'_, Result<ClusterStatus, Failure>> {
         Box::pin(async move {
             let status = self.store.status().map_err(failure)?;
-            let mut seen = self.seen(&status);
+            let mut seen = self.local_status(&status);
             if !seen_here
                 && let Some(link) = self.leader(&status)
                 && let Some(leader) = ask(&link, SEEN_HERE).await
@@ -289,9 +291,9 @@ impl ClusterCommands for MemberCommands {
         Box::pin(async move {
             let Some(member) = member else {
                 let own = self.store.status().map_err(failure)?.member;
-                return self.take_out(own).await;
+                return self.remove_member(own).await;
             };
-            self.take_out(member_id(member)?).await
+            self.remove_member(member_id(member)?).await
         })
     }
 
@@ -303,17 +305,17 @@ impl ClusterCommands for MemberCommands {
         Box::pin(async move {
             // A pinned host may have been erased, and added again without `keep_together`.
             let stale = || {
-                let mut pins = self.sight()?.table.pins.into_iter();
+                let mut pins = self.snapshot()?.table.pins.into_iter();
                 let (slot, (_, name)) = pins.find(|(_, pin)| member.is_none() && pin.1 == typed)?;
                 Some((name, slot))
             };
             let (name, slot) = self.named(typed).or_else(|error| stale().ok_or(error))?;
             let member = member.map(member_id).transpose()?;
-            let (spread, sight) = self
-                .spread
+            let (rebalancer, snapshot) = self
+                .rebalancer
                 .get()
-                .zip(self.sight())
-                .ok_or_else(|| failure(STARTS))?;
+                .zip(self.snapshot())
+                .ok_or_else(|| failure(STILL_STARTING))?;
             if let Some(member) = member {
                 if slot == Slot::KEEPER {
                     let what = format!(
@@ -321,25 +323,25 @@ impl ClusterCommands for MemberCommands {
                     );
                     return Err(Failure::new(FailureKind::Usage, what));
                 }
-                if !sight.is_spread() {
+                if !snapshot.is_spread() {
                     let what = "one member has all slots: cluster.spread is off";
                     return Err(failure(what));
                 }
-                if sight.living.values().all(|one| one.member != member.0) {
+                if snapshot.living.values().all(|one| one.member != member.0) {
                     let what = format!("member {member} is down or does not exist");
                     return Err(
                         Failure::new(FailureKind::NotFound, what).hint("eider cluster status")
                     );
                 }
-                if sight.table.pins.len() >= PINS_MAX {
+                if snapshot.table.pins.len() >= PINS_MAX {
                     return Err(failure(format!(
                         "the limit of {PINS_MAX} pinned names is reached; unpin one first"
                     )));
                 }
             }
-            // Its host may be served no more, and its slot be another one by that.
+            // Find an existing pin by name: if its host was removed, the name now maps to a different slot.
             let bare = BareJid::parse(typed).map(|bare| bare.to_string()).ok();
-            let changed = spread.change(BARRIER, |table| {
+            let changed = rebalancer.change(STORE_TIMEOUT, |table| {
                 let same = table
                     .pins
                     .iter()
@@ -356,10 +358,10 @@ impl ClusterCommands for MemberCommands {
     }
 
     fn homes(&self, names: &[String]) -> Result<Vec<NameHome>, Failure> {
-        let sight = self.sight().ok_or_else(|| failure(STARTS))?;
+        let snapshot = self.snapshot().ok_or_else(|| failure(STILL_STARTING))?;
         let home = |name: &String| {
             let (name, slot) = self.named(name)?;
-            let home = sight.living.get(&sight.home(slot));
+            let home = snapshot.living.get(&snapshot.home(slot));
             Ok(NameHome {
                 name,
                 slot: slot.index() as u32,
@@ -396,7 +398,7 @@ impl ClusterCommands for MemberCommands {
 
     fn save(&self) -> BoxFuture<'_, Result<PathBuf, Failure>> {
         Box::pin(async move {
-            let deadline = Instant::now() + BARRIER;
+            let deadline = Instant::now() + STORE_TIMEOUT;
             self.store.read_barrier(deadline).await.map_err(failure)?;
             let seconds = clock::timestamp().0 / 1_000_000;
             let name = PathBuf::from(format!("saved-{seconds}"));

@@ -1,4 +1,6 @@
-//! Passes peer messages from other members to the part of the core that handles them, and reacts when slots change their home.
+//! Passes messages from other cluster members to the code that handles them, and reacts when *slots* (groups of accounts, rooms
+//! or domains) move to another member, their new *home*. A *run* is one process of a member, a *mirror* is a backup of another
+//! member's session, and a *seat* is a session's record of a room that it has joined.
 
 mod handlers;
 
@@ -33,7 +35,7 @@ use eider_xmpp::stanza::{Kind, Stanza, error_reply};
 use futures_util::future::BoxFuture;
 
 /// How long the mirrors of a dead run are kept. All its slots have a new home by then.
-const MIRRORS_KEPT: Duration = Duration::from_secs(120);
+const MIRROR_RETENTION: Duration = Duration::from_secs(120);
 
 /// The parts of the core that the handlers of peer messages use.
 pub(crate) struct Dispatcher {
@@ -98,11 +100,11 @@ impl Taker for Dispatcher {
                 .forget_where(|name| !peers.serves(peers.slot(name)));
             self.rosters.forget_all();
             self.repeat_presence(&failed);
-            // A room's home may have died before it told the accounts' homes whom to wake.
+            // A room's home may have died before it requested the push notifications for its last messages.
             self.parts.presence.push.recover(Slots::new());
             let (mirrors, dead) = (self.mirrors.clone(), dead.to_vec());
             tasks::spawn(async move {
-                tokio::time::sleep(MIRRORS_KEPT).await;
+                tokio::time::sleep(MIRROR_RETENTION).await;
                 dead.into_iter().for_each(|run| mirrors.forget(run));
             });
         }

@@ -1,4 +1,6 @@
-//! The cluster's callbacks into a member: becoming the keeper, taking and releasing slots, and accepting wires.
+//! The cluster's callbacks into a member: becoming the *keeper* (which runs components and maintenance), taking and releasing
+//! *slots* (groups of accounts, rooms or domains), and accepting *wires* (byte streams from other members). A *run* is one
+//! process of a member, and a slot's *home* is the run that serves it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,7 +22,7 @@ use tokio::time::Instant;
 use super::client_streams::{CLIENT, CLIENT_SINCE};
 use super::{EXIT_FENCED, Member, record, requests};
 use crate::server::core::Core;
-use crate::server::{self, Begun, session_transfer};
+use crate::server::{self, Setup, session_transfer};
 
 /// Wire kind (the first byte of a wire): the channel of peer messages from another member.
 pub(super) const PEER_CHANNEL: u8 = b'p';
@@ -36,7 +38,7 @@ const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Creates the channels to the other members. Each uses the direct link, or goes through the leader if there is none.
 pub(super) fn peers(
-    begun: &Begun,
+    setup: &Setup,
     run: eider_storage::Run,
     election: &Arc<OnceCell<Arc<KeeperElection>>>,
 ) -> Peers {
@@ -57,13 +59,13 @@ pub(super) fn peers(
         wire.cork();
         Some(Box::new(wire) as Box<dyn Pipe>)
     };
-    let (config, metrics) = (begun.reloader.watch(), begun.metrics.clone());
+    let (config, metrics) = (setup.reloader.watch(), setup.metrics.clone());
     let key = slots::key(run.cluster);
     let peers = Peers::new(own, key, config, metrics, Box::new(connect));
     let follow = peers.host_follower();
-    begun.reloader.in_turn(|config| {
+    setup.reloader.in_turn(|config| {
         follow(config);
-        begun.reloader.before(move |config| {
+        setup.reloader.before(move |config| {
             follow(config);
             Vec::new()
         });
@@ -85,11 +87,11 @@ impl Member {
     }
 
     /// Runs work on the main runtime and waits for it. On the cluster's runtime, it could delay the heartbeats.
-    async fn with_clients<T: Send + 'static>(
+    async fn on_main_runtime<T: Send + 'static>(
         &self,
         work: impl Future<Output = T> + Send + 'static,
     ) -> T {
-        match self.clients.spawn(work).await {
+        match self.main_runtime.spawn(work).await {
             Ok(done) => done,
             Err(error) if error.is_panic() => {
                 eider_cluster::Home::end(self, "a task that manages its slots panicked")
@@ -101,7 +103,7 @@ impl Member {
 
     /// Retries until the database operation succeeds. Returns `None` if the server is told to stop meanwhile, and exits if this
     /// run has been fenced.
-    async fn persist<T, F>(&self, mut attempt: impl FnMut() -> F) -> Option<T>
+    async fn retry<T, F>(&self, mut attempt: impl FnMut() -> F) -> Option<T>
     where
         F: Future<Output = Result<T, eider_storage::Error>>,
     {
@@ -118,36 +120,36 @@ impl Member {
             eider_cluster::Home::end(self, "the other members have declared it dead");
         }
         tracing::error!("cannot start serving yet, will retry: {error}");
-        let stop = self.begun.lifecycle.soft_stop();
+        let stop = self.setup.lifecycle.soft_stop();
         stop.run_until_cancelled(tokio::time::sleep(RETRY)).await
     }
 
     /// Starts the keeper's services (components and maintenance) as soon as the database allows it.
     async fn become_keeper(&self) -> Option<()> {
-        let _begins = self.begins.lock().await;
-        let (core, begun) = (self.core()?, &self.begun);
-        let opened = self.persist(|| async {
+        let _guard = self.takeover_lock.lock().await;
+        let (core, setup) = (self.core()?, &self.setup);
+        let opened = self.retry(|| async {
             self.storage.claim().await?;
             core.open_outbound().await
         });
-        let stop = begun.lifecycle.soft_stop();
+        let stop = setup.lifecycle.soft_stop();
         stop.run_until_cancelled(opened).await??;
         server::start_maintenance(
-            &begun.reloader,
+            &setup.reloader,
             &core,
             self.files.as_ref(),
-            &begun.lifecycle,
+            &setup.lifecycle,
         );
-        self.answer();
-        self.keeps.send_replace(true);
+        self.serve_commands();
+        self.is_keeper.send_replace(true);
         Some(())
     }
 
     /// Prepares to serve these slots: discards cached data about them, and restores their sessions.
     async fn take_slots(&self, slots: &Slots, runs: &BTreeSet<Run>) -> Option<()> {
-        let _begins = self.begins.lock().await;
+        let _guard = self.takeover_lock.lock().await;
         let core = self.core()?;
-        self.persist(|| self.storage.claim()).await?;
+        self.retry(|| self.storage.claim()).await?;
         let (domains, names): (Slots, Slots) = slots.iter().partition(|slot| slot.is_of_domains());
         let (domains, names) = (
             self.take_domains(&core, &domains),
@@ -159,10 +161,10 @@ impl Member {
 
     async fn take_domains(&self, core: &Core, slots: &Slots) -> Option<()> {
         if !slots.is_empty() {
-            // An account's messages to remote servers are cached for all domains together, so the cache lacks those for the new
-            // ones.
+            // Duplicate detection caches an account's outgoing messages for all domains together. That cache lacks the messages
+            // to the new domains.
             core.parts.resends.federation.forget_read(|_| true);
-            self.persist(|| core.take_up_domains(slots)).await?;
+            self.retry(|| core.take_up_domains(slots)).await?;
             tracing::info!(slots = slots.len(), "took over slots of remote domains");
         }
         Some(())
@@ -175,7 +177,8 @@ impl Member {
         Timestamp(micros.map_or(0, i64::from_be_bytes))
     }
 
-    /// Records the current time for later homes of the slots. If the write fails, they report absent clients early.
+    /// Records the time of a failover. Later homes of the slots use it to decide when to send unavailable presence for clients
+    /// that have not returned. If the write fails, they send it too early.
     fn note_takeover(&self) -> Timestamp {
         let (store, now) = (self.store.clone(), eider_base::clock::timestamp());
         tasks::spawn(async move {
@@ -221,16 +224,16 @@ impl Member {
             "took over slots of accounts and rooms"
         );
         let before = peers.views()?.borrow().clone();
-        let has_come = |slot, from| slots.contains(&slot) && before.home(slot) == from;
-        session_transfer::restore_anonymous(parts, core.dispatcher.anonymous.take(has_come));
-        let is_given = slots.iter().all(|slot| runs.contains(&before.home(*slot)));
-        let takeover = if is_given {
+        let has_moved_here = |slot, from| slots.contains(&slot) && before.home(slot) == from;
+        session_transfer::restore_anonymous(parts, core.dispatcher.anonymous.take(has_moved_here));
+        let is_handover = slots.iter().all(|slot| runs.contains(&before.home(*slot)));
+        let takeover = if is_handover {
             self.last_takeover()
         } else {
             self.note_takeover()
         };
-        let telling = parts.presence.look_for_left(slots, is_given, takeover);
-        tasks::spawn(parts.draining.clone().run_until_cancelled_owned(telling));
+        let notifying = parts.presence.look_for_left(slots, is_handover, takeover);
+        tasks::spawn(parts.draining.clone().run_until_cancelled_owned(notifying));
         Some(())
     }
 }
@@ -249,31 +252,34 @@ impl eider_cluster::Home for Member {
     fn begin(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let this = self.clone();
-            self.with_clients(async move { this.become_keeper().await })
+            self.on_main_runtime(async move { this.become_keeper().await })
                 .await;
         })
     }
 
     fn runtime(&self) -> tokio::runtime::Handle {
-        self.clients.clone()
+        self.main_runtime.clone()
     }
 
     fn opened(self: Arc<Self>, mut purpose: Bytes, end: WireEnd) {
         let Ok(kind) = purpose.try_get_u8() else {
             return;
         };
-        let (tasks, clients) = (self.begun.lifecycle.tasks().clone(), self.clients.clone());
+        let (tasks, main_runtime) = (
+            self.setup.lifecycle.tasks().clone(),
+            self.main_runtime.clone(),
+        );
         if kind == CLIENT || kind == CLIENT_SINCE {
             let since = (kind == CLIENT_SINCE).then(|| purpose.try_get_u64().ok());
             let since = since.flatten();
             let socket = Transport::relayed(end, since.is_some());
             let serving = self.serve_relayed(purpose, since.unwrap_or_default(), socket);
-            tasks.spawn_on(serving, &clients);
+            tasks.spawn_on(serving, &main_runtime);
         } else {
             // The drain must not wait for this task, because `eider trace` runs for as long as the server does.
-            let stop = self.begun.lifecycle.hard_stop().clone();
+            let stop = self.setup.lifecycle.hard_stop().clone();
             let serving = async move { self.serve_wire(kind, purpose, end).await };
-            clients.spawn(stop.run_until_cancelled_owned(serving));
+            main_runtime.spawn(stop.run_until_cancelled_owned(serving));
         }
     }
 }
@@ -285,11 +291,11 @@ impl Serving for Member {
         };
         match about.part {
             None => Standing::Unknown,
-            Some(part) if !part.spreads => Standing::Together,
+            Some(part) if !part.spreads => Standing::SpreadOff,
             // Members that cannot reach each other cannot deliver messages between their users.
             Some(_) if !about.unheard.is_empty() => Standing::Partitioned,
-            Some(part) if part.takes && about.unheard.is_empty() => Standing::Takes,
-            Some(_) => Standing::Waits,
+            Some(part) if part.takes && about.unheard.is_empty() => Standing::Ready,
+            Some(_) => Standing::NotReady,
         }
     }
 
@@ -297,14 +303,14 @@ impl Serving for Member {
         Box::pin(async move {
             let this = self.clone();
             let taken = async move { this.take_slots(&slots, &runs).await };
-            self.with_clients(taken).await.is_some()
+            self.on_main_runtime(taken).await.is_some()
         })
     }
 
     fn follow(self: Arc<Self>, view: View, opened: Slots) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let (peers, storage) = (self.peers.clone(), self.storage.clone());
-            self.with_clients(async move {
+            self.on_main_runtime(async move {
             let serves = |view: &View| view.homes.iter().any(|home| peers.is_own(*home));
             let had_slots = peers.views().is_some_and(|before| serves(&before.borrow()));
             let is_idle = had_slots && !serves(&view);
@@ -337,7 +343,7 @@ impl Serving for Member {
                     session_transfer::give_away(&core.parts, slots, time_limit, onward).await
                 }
             };
-            self.with_clients(giving).await
+            self.on_main_runtime(giving).await
         })
     }
 }

@@ -14,7 +14,7 @@ use tokio::sync::broadcast::{self};
 
 use super::requests::purpose;
 
-/// Wire kind (the first byte of a wire): results of login attempts.
+/// The first byte of a wire (a byte stream between members) that carries results of login attempts.
 pub const FAILED_LOGINS: u8 = b'f';
 
 /// How often new results are sent.
@@ -23,7 +23,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 const PERIODS: usize = 16;
 
 /// Sends this member's results to all others while the server runs.
-pub async fn tell(election: Arc<KeeperElection>, attempts: Arc<Attempts>) {
+pub async fn share(election: Arc<KeeperElection>, attempts: Arc<Attempts>) {
     let news = broadcast::Sender::<Arc<str>>::new(PERIODS);
     let mut known: Vec<Arc<Link>> = Vec::new();
     loop {
@@ -38,14 +38,14 @@ pub async fn tell(election: Arc<KeeperElection>, attempts: Arc<Attempts>) {
         let is_known = |link: &Arc<Link>| known.iter().any(|known| Arc::ptr_eq(known, link));
         for link in links.iter().filter(|link| !is_known(link)) {
             let wire = link.open(purpose(FAILED_LOGINS, &[]));
-            tasks::spawn(tell_one(wire, attempts.all(now), news.subscribe()));
+            tasks::spawn(send_to_member(wire, attempts.all(now), news.subscribe()));
         }
         known = links;
     }
 }
 
 /// Sends one member all known results, and then each new batch. An older version ignores them.
-async fn tell_one(
+async fn send_to_member(
     mut wire: WireEnd,
     all: String,
     mut news: broadcast::Receiver<Arc<str>>,

@@ -9,15 +9,15 @@ use eider_storage::Members;
 
 use super::lost_cluster::LostCluster;
 use super::{EXIT_FENCED, autoscaling, unsupported};
-use crate::server::{Begun, Error, database};
+use crate::server::{Error, Setup, database};
 
-/// Finds the cluster, or founds it. `None` if the server is told to stop meanwhile.
-pub(super) async fn join(begun: &Begun) -> Result<Option<(Arc<Members>, Joined)>, Error> {
-    let lifecycle = &begun.lifecycle;
+/// Joins the cluster, or creates it. `None` if the server is told to stop meanwhile.
+pub(super) async fn join(setup: &Setup) -> Result<Option<(Arc<Members>, Joined)>, Error> {
+    let lifecycle = &setup.lifecycle;
     let joining = async {
-        let members = database::members(&begun.reloader, lifecycle).await?;
+        let members = database::members(&setup.reloader, lifecycle).await?;
         lifecycle.begin("looking for the cluster".to_owned());
-        let joined = found(begun, &members).await;
+        let joined = open_and_join(setup, &members).await;
         if let Err(Error::Cluster(removed @ eider_cluster::Error::Removed(_))) = &joined {
             tracing::warn!("this member is exiting: {removed}");
             std::process::exit(EXIT_FENCED);
@@ -33,15 +33,15 @@ pub(super) async fn join(begun: &Begun) -> Result<Option<(Arc<Members>, Joined)>
     }
 }
 
-async fn found(begun: &Begun, members: &Arc<Members>) -> Result<Joined, Error> {
-    let config = begun.reloader.current();
+async fn open_and_join(setup: &Setup, members: &Arc<Members>) -> Result<Joined, Error> {
+    let config = setup.reloader.current();
     let opened = eider_cluster::open(&config, members.clone()).await?;
-    let lost = LostCluster::new(members.clone(), &opened, &begun.program);
-    begun.commands.send_replace(Answers::Recovery(lost.clone()));
-    let waits = |what| begun.lifecycle.begin(lost.advice().unwrap_or(what));
+    let lost = LostCluster::new(members.clone(), &opened, &setup.program);
+    setup.commands.send_replace(Answers::Recovery(lost.clone()));
+    let report = |what| setup.lifecycle.begin(lost.advice().unwrap_or(what));
     tokio::select! {
-        joined = opened.join(&config, waits) => Ok(joined?),
+        joined = opened.join(&config, report) => Ok(joined?),
         never = lost.follow() => match never {},
-        never = autoscaling::kept(&config.cluster, || lost.advice().is_some()) => match never {},
+        never = autoscaling::extend_launch_hook(&config.cluster, || lost.advice().is_some()) => match never {},
     }
 }

@@ -21,7 +21,7 @@ use tokio::time::{Instant, sleep};
 /// After this long without a sign, no member is running. Each announces its address every ten seconds.
 const SILENCE: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-const PROGRESS: Duration = Duration::from_secs(1);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Watches the database for signs of other members while this member waits to join, and answers `eider cluster recover`.
 pub(super) struct LostCluster {
@@ -30,52 +30,52 @@ pub(super) struct LostCluster {
     own: MemberId,
     program: String,
     /// `None`: the database did not answer, or belongs to no cluster.
-    watched: Mutex<Option<Watched>>,
+    watched: Mutex<Option<Observation>>,
 }
 
 /// The signs of life in the database. They are compared with earlier readings and not with a clock, so stale rows or a restored
 /// database can neither fake nor hide a running member.
 #[derive(Debug, Clone, PartialEq)]
 struct Signs {
-    /// Its UUID, and who may found it.
+    /// The cluster's UUID, and the id of the member that may create it.
     founding: ([u8; 16], u64),
     /// The addresses that members have announced.
     announced: Vec<(String, Timestamp)>,
-    /// From where members are connected.
+    /// The addresses from which members are connected to the database.
     connected: Vec<String>,
 }
 
-/// How the signs have changed.
+/// The latest signs, and when they last showed activity.
 #[derive(Debug, Clone, PartialEq)]
-struct Watched {
+struct Observation {
     signs: Signs,
     /// When the watch began, or the signs last changed or showed a connected member.
     since: Instant,
     /// The addresses of the members that were active at that time.
-    heard: Vec<String>,
+    active: Vec<String>,
 }
 
-impl Watched {
-    fn new(before: Option<&Watched>, signs: Signs, now: Instant) -> Watched {
-        let mut heard = signs.connected.clone();
+impl Observation {
+    fn new(before: Option<&Observation>, signs: Signs, now: Instant) -> Observation {
+        let mut active = signs.connected.clone();
         let before = before.filter(|before| before.signs.founding == signs.founding);
         if let Some(before) = before {
             let news = signs.announced.iter();
             let news = news.filter(|sign| !before.signs.announced.contains(sign));
-            heard.extend(news.map(|(address, _)| address.clone()));
-            if heard.is_empty() && before.signs == signs {
+            active.extend(news.map(|(address, _)| address.clone()));
+            if active.is_empty() && before.signs == signs {
                 return before.clone();
             }
         }
-        Watched {
+        Observation {
             signs,
             since: now,
-            heard,
+            active,
         }
     }
 
-    /// The remaining silence after which the cluster counts as lost.
-    fn rest(&self, now: Instant) -> Duration {
+    /// How much longer the silence must last until the cluster counts as lost.
+    fn remaining(&self, now: Instant) -> Duration {
         SILENCE.saturating_sub(now - self.since)
     }
 
@@ -102,7 +102,8 @@ impl LostCluster {
             let signs = self.signs().await.ok().flatten();
             {
                 let mut watched = self.watched.lock();
-                *watched = signs.map(|signs| Watched::new(watched.as_ref(), signs, Instant::now()));
+                *watched =
+                    signs.map(|signs| Observation::new(watched.as_ref(), signs, Instant::now()));
             }
             let advice = self.advice();
             if let (Some(advice), false) = (&advice, reported) {
@@ -114,7 +115,7 @@ impl LostCluster {
     }
 
     async fn signs(&self) -> Result<Option<Signs>, Error> {
-        if !self.waits() {
+        if !self.is_waiting() {
             return Ok(None);
         }
         let Some(founding) = self.members.founding().await? else {
@@ -128,15 +129,15 @@ impl LostCluster {
     }
 
     /// Whether this member is new, and has found no cluster yet.
-    fn waits(&self) -> bool {
+    fn is_waiting(&self) -> bool {
         self.store.belonging().cluster.is_none()
     }
 
     /// The advice for the operator, once the cluster counts as lost.
     pub(super) fn advice(&self) -> Option<String> {
         let watched = self.watched.lock();
-        let lost = watched.as_ref().filter(|_| self.waits())?;
-        lost.rest(Instant::now()).is_zero().then(|| {
+        let lost = watched.as_ref().filter(|_| self.is_waiting())?;
+        lost.remaining(Instant::now()).is_zero().then(|| {
             format!(
                 "waiting for cluster {}, but no member is running; if the disks of all members are lost, create a new \
                  cluster with: {} cluster recover",
@@ -146,8 +147,8 @@ impl LostCluster {
         })
     }
 
-    /// Replaces `old` with a new cluster for this member to found. All runs of the old one are fenced, including any that
-    /// register while the row changes.
+    /// Replaces `old` with a new cluster that this member will create. All processes of the old one are locked out of the
+    /// database, including any that register meanwhile.
     async fn replace(&self, old: ClusterId) -> Result<ClusterId, Failure> {
         let new = raft_store::mint(&SystemRandom);
         self.members.kill_all(old.0).await?;
@@ -174,26 +175,26 @@ impl Recovery for LostCluster {
     ) -> BoxFuture<'a, Result<String, Failure>> {
         Box::pin(async move {
             loop {
-                if !self.waits() {
+                if !self.is_waiting() {
                     return Err(running("a new cluster"));
                 }
                 let watched = self.watched.lock().clone();
-                let rest = watched.as_ref().map(|seen| seen.rest(Instant::now()));
+                let remaining = watched.as_ref().map(|seen| seen.remaining(Instant::now()));
                 if let Some(seen) = watched {
                     let cluster = seen.cluster();
                     if replaces.is_some_and(|replaces| replaces != cluster.to_string()) {
                         let what = format!("the database belongs to another cluster, {cluster}");
                         return Err(Failure::new(FailureKind::Failed, what));
                     }
-                    if rest.is_some_and(|rest| rest.is_zero()) {
+                    if remaining.is_some_and(|remaining| remaining.is_zero()) {
                         return self.replace(cluster).await.map(|new| new.to_string());
                     }
-                    if !seen.heard.is_empty() {
-                        return Err(lives(&seen.heard));
+                    if !seen.active.is_empty() {
+                        return Err(still_running(&seen.active));
                     }
                 }
-                let seconds = rest.unwrap_or(SILENCE).as_secs();
-                let what = match rest {
+                let seconds = remaining.unwrap_or(SILENCE).as_secs();
+                let what = match remaining {
                     Some(_) => "seconds until it is certain that no member is running",
                     None => "seconds to wait once the database answers",
                 };
@@ -209,14 +210,14 @@ impl Recovery for LostCluster {
                         "the command was cancelled",
                     ));
                 }
-                sleep(PROGRESS).await;
+                sleep(PROGRESS_INTERVAL).await;
             }
         })
     }
 }
 
-fn lives(heard: &[String]) -> Failure {
-    let what = format!("members of the cluster are running: {}", heard.join(", "));
+fn still_running(active: &[String]) -> Failure {
+    let what = format!("members of the cluster are running: {}", active.join(", "));
     Failure::new(FailureKind::Failed, what).hint(format!(
         "make them reachable from this machine; if their disks are lost too, stop them and retry after {} seconds",
         SILENCE.as_secs()
@@ -238,48 +239,48 @@ mod tests {
         }
     }
 
-    /// What is heard of and how long that takes, after these signs, ten seconds between two of them.
+    /// Observes these signs ten seconds apart. Returns the active members, and the seconds until the cluster counts as lost.
     fn after(all: &[Signs]) -> (Vec<String>, u64) {
-        let begun = Instant::now();
-        let mut watched: Option<Watched> = None;
-        let mut now = begun;
+        let start = Instant::now();
+        let mut watched: Option<Observation> = None;
+        let mut now = start;
         for signs in all {
             now += Duration::from_secs(10);
-            watched = Some(Watched::new(watched.as_ref(), signs.clone(), now));
+            watched = Some(Observation::new(watched.as_ref(), signs.clone(), now));
         }
         let watched = watched.expect("there are signs");
-        (watched.heard.clone(), watched.rest(now).as_secs())
+        (watched.active.clone(), watched.remaining(now).as_secs())
     }
 
     #[test]
-    fn rows_that_nobody_renews_are_no_members() {
+    fn stale_announcements_do_not_count_as_activity() {
         let all = vec![signs(1, &[("a:1", i64::MAX), ("b:1", 5)]); 4];
         assert_eq!(after(&all[..1]), (vec![], 30));
         assert_eq!(after(&all), (vec![], 0));
     }
 
     #[test]
-    fn who_says_where_it_is_lives() {
+    fn a_renewed_announcement_counts_as_activity() {
         let (before, renewed) = (
             signs(1, &[("a:1", 9), ("b:1", 5)]),
             signs(1, &[("a:1", 9), ("b:1", 6)]),
         );
-        let heard = vec!["b:1".to_owned()];
+        let active = vec!["b:1".to_owned()];
         assert_eq!(
             after(&[before.clone(), renewed.clone()]),
-            (heard.clone(), 30)
+            (active.clone(), 30)
         );
         assert_eq!(
             after(&[before.clone(), renewed.clone(), renewed]),
-            (heard, 20)
+            (active, 20)
         );
-        // The database was set back, and nobody has reached it yet.
+        // The database was restored from a backup, and no member has reconnected yet.
         let back = signs(1, &[("a:1", 2)]);
         assert_eq!(after(&[before.clone(), before, back]).1, 30);
     }
 
     #[test]
-    fn who_is_connected_lives_however_silent_it_is() {
+    fn an_open_connection_counts_as_activity() {
         let connected = Signs {
             connected: vec!["10.0.0.5".to_owned()],
             ..signs(1, &[])
@@ -291,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_that_has_begun_is_given_time() {
+    fn a_new_cluster_restarts_the_wait() {
         let all = [signs(1, &[]), signs(1, &[]), signs(2, &[])];
         assert_eq!(after(&all), (vec![], 30));
     }

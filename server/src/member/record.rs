@@ -1,7 +1,7 @@
 //! The record that each member publishes about itself in the Raft store: its version, configuration, certificates, clock and
 //! health.
 //!
-//! The record lasts as long as the member's run, and is rewritten whenever its content changes.
+//! The record lasts as long as the member's process (its *run*), and is rewritten whenever its content changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -36,7 +36,7 @@ const RETRY: Duration = Duration::from_secs(1);
 /// The timeout for a write to the Raft store.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of hosts whose certificates are published. The size of a record is limited.
-const HOSTS: usize = 200;
+const HOSTS_MAX: usize = 200;
 /// A smaller change of the clock offset is not published.
 const CLOCK_TOLERANCE_MS: u64 = 100;
 
@@ -56,7 +56,7 @@ struct OwnRecord {
 
 /// Starts a task that keeps this member's record up to date until the server stops.
 pub(super) fn keep(member: &Member, members: &Arc<Members>, streams: &StreamParts) {
-    let (calls, store) = (member.begun.calls.clone(), member.store.clone());
+    let (calls, store) = (member.setup.calls.clone(), member.store.clone());
     calls.join(move || all(&store).filter_map(|about| about.turn).collect());
     let mut record = OwnRecord {
         store: member.store.clone(),
@@ -65,7 +65,7 @@ pub(super) fn keep(member: &Member, members: &Arc<Members>, streams: &StreamPart
         config: streams.config.clone(),
         tls: streams.tls.clone(),
         election: member.election.clone(),
-        readiness: member.begun.lifecycle.readiness(),
+        readiness: member.setup.lifecycle.readiness(),
         settled: Instant::now()
             + Duration::from_secs(streams.config.borrow().cluster.settle_seconds.into()),
     };
@@ -95,7 +95,7 @@ fn all(store: &Store) -> impl Iterator<Item = About> {
     members.filter_map(|one| of(store, one.member))
 }
 
-/// Keeps the level behind [`Peers::all_support`] up to date.
+/// Tracks the highest feature level that all members support, for [`Peers::all_support`].
 async fn poll_common_level(store: Store, peers: Peers) {
     let mut common = FeatureLevel::V0_1;
     loop {
@@ -135,15 +135,15 @@ impl OwnRecord {
             let config = self.config.borrow_and_update().clone();
             let about = self.collect_about(&config, published.clock).await;
             let is_degraded = about.degraded.is_some();
-            let waits = about.part.as_ref().is_some_and(|part| !part.takes);
+            let is_settling = about.part.as_ref().is_some_and(|part| !part.takes);
             let settles = self.settled.saturating_duration_since(Instant::now());
-            let mut pause = if waits {
+            let mut pause = if is_settling {
                 REFRESH_INTERVAL.min(settles)
             } else {
                 REFRESH_INTERVAL
             };
             if about != published {
-                match self.tell(&about).await {
+                match self.publish(&about).await {
                     Ok(()) => published = about,
                     Err(error) => {
                         tracing::debug!("the others do not know yet how this member is: {error}");
@@ -170,7 +170,7 @@ impl OwnRecord {
         }
     }
 
-    /// The listeners are closed, so other members must neither redirect clients here nor pass their vote here.
+    /// Updates the record at shutdown, so that other members neither redirect clients here nor pass their Raft vote here.
     async fn withdraw(&self) {
         let own = self.store.status().ok();
         let Some(mut about) = own.and_then(|own| of(&self.store, own.member)) else {
@@ -184,11 +184,11 @@ impl OwnRecord {
         if part.client_address.take().is_some() || had_relay || !part.spreads {
             part.takes_vote = false;
             // Without a majority, this write must not delay the shutdown.
-            let _ = tokio::time::timeout(RETRY, self.tell(&about)).await;
+            let _ = tokio::time::timeout(RETRY, self.publish(&about)).await;
         }
     }
 
-    async fn tell(&self, about: &About) -> Result<(), raft_store::Error> {
+    async fn publish(&self, about: &About) -> Result<(), raft_store::Error> {
         let own = self.store.status()?;
         let (key, deadline) = (key(own.member), Instant::now() + WRITE_TIMEOUT);
         let run = own.incarnation;
@@ -231,24 +231,24 @@ impl OwnRecord {
     }
 
     fn certificates(&self, config: &Config) -> BTreeMap<String, Certificate> {
-        let shown = self.tls.current();
+        let presented = self.tls.current();
         let local = eider_tls::local::directory(&config.data_directory);
-        let tell = |host: &String| {
-            let shown = shown.for_domain(host)?;
+        let describe = |host: &String| {
+            let presented = presented.for_domain(host)?;
             // Certificates from the shared local CA differ between members by design, so they are not compared.
-            if shown.source.starts_with(&local) {
+            if presented.source.starts_with(&local) {
                 return None;
             }
-            let digest = shown.end_point.as_deref().unwrap_or_default();
+            let digest = presented.end_point.as_deref().unwrap_or_default();
             let digest = digest.first_chunk().copied().map(u64::from_be_bytes);
             let certificate = Certificate {
                 digest: digest.map_or(String::new(), |digest| format!("{digest:016x}")),
-                until: date(Timestamp::from_system(shown.not_after)),
+                until: date(Timestamp::from_system(presented.not_after)),
             };
             Some((host.clone(), certificate))
         };
         let hosts = config.hosts.iter().map(|host| &host.name);
-        hosts.take(HOSTS).filter_map(tell).collect()
+        hosts.take(HOSTS_MAX).filter_map(describe).collect()
     }
 
     /// Measures this machine's clock offset. Keeps the published value while it is still accurate.
@@ -259,7 +259,7 @@ impl OwnRecord {
         };
         let now = clock_offset(local, database, began.elapsed());
         published
-            .filter(|published| holds(*published, now))
+            .filter(|published| is_still_accurate(*published, now))
             .or(Some(now))
     }
 }
@@ -275,7 +275,7 @@ fn clock_offset(local: Timestamp, database: Timestamp, took: Duration) -> Clock 
 }
 
 /// Whether the published clock offset is as accurate as the new measurement.
-fn holds(published: Clock, now: Clock) -> bool {
+fn is_still_accurate(published: Clock, now: Clock) -> bool {
     published.ahead_ms.abs_diff(now.ahead_ms) <= CLOCK_TOLERANCE_MS
         && published.within_ms <= now.within_ms + CLOCK_TOLERANCE_MS
 }
@@ -285,7 +285,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_is_told_as_exactly_as_it_is_known() {
+    fn clock_offset_includes_its_uncertainty() {
         let at = |seconds: i64| Timestamp(seconds * 1_000_000);
         let clock = |ahead_ms, within_ms| Clock {
             ahead_ms,
@@ -295,8 +295,14 @@ mod tests {
         assert_eq!(quick, clock(3_001, 101));
         let slow = clock_offset(at(995), at(1_000), Duration::from_secs(2));
         assert_eq!(slow, clock(-4_000, 1_100));
-        assert!(holds(clock(40, 101), clock(-40, 105)));
-        assert!(!holds(clock(80, 101), clock(-80, 101)), "it goes astray");
-        assert!(!holds(slow, clock(-4_000, 101)), "it is known better");
+        assert!(is_still_accurate(clock(40, 101), clock(-40, 105)));
+        assert!(
+            !is_still_accurate(clock(80, 101), clock(-80, 101)),
+            "it goes astray"
+        );
+        assert!(
+            !is_still_accurate(slow, clock(-4_000, 101)),
+            "it is known better"
+        );
     }
 }

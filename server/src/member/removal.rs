@@ -1,4 +1,4 @@
-//! Removes a member from the cluster permanently. A running member releases its slots first, so that its sessions continue.
+//! Removes a member from the cluster permanently. A running member first moves its sessions to the other members.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,17 +14,17 @@ use tokio::time::{Instant, sleep};
 use super::commands::{MemberCommands, ask, failure};
 
 /// How long to wait for a member to shut down.
-const DRAIN: Duration = Duration::from_secs(30);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The timeout for a removal, which waits for the member's leases to expire.
-const REMOVAL: Duration = Duration::from_secs(20);
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);
 
 impl MemberCommands {
     /// Removes a member. If it is running and the others can do without its vote, it is first asked to shut down gracefully.
-    pub(super) async fn take_out(&self, member: MemberId) -> Result<(), Failure> {
+    pub(super) async fn remove_member(&self, member: MemberId) -> Result<(), Failure> {
         let status = self.store.status().map_err(failure)?;
         let found = status.members.iter().find(|one| one.member == member);
-        if can_go(&status, member) {
+        if can_stop(&status, member) {
             if member == status.member
                 && let Some(other) = self.links().pop()
             {
@@ -38,7 +38,7 @@ impl MemberCommands {
                 self.drain(&link).await;
             }
         }
-        let deadline = Instant::now() + REMOVAL;
+        let deadline = Instant::now() + REMOVAL_TIMEOUT;
         if member == status.member {
             return self.store.leave(deadline).await.map_err(failure);
         }
@@ -49,22 +49,22 @@ impl MemberCommands {
     /// Asks a member to shut down, and waits. If it does not, it is removed anyway.
     async fn drain(&self, link: &Arc<Link>) {
         ask(link, ClusterDrain { member: None }).await;
-        let deadline = Instant::now() + DRAIN;
-        let is_there = || self.links().iter().any(|known| known.peer == link.peer);
-        while is_there() && Instant::now() < deadline {
+        let deadline = Instant::now() + DRAIN_TIMEOUT;
+        let is_linked = || self.links().iter().any(|known| known.peer == link.peer);
+        while is_linked() && Instant::now() < deadline {
             sleep(POLL_INTERVAL).await;
         }
     }
 }
 
-/// Whether the cluster can spare the member. If no other can take its vote, it keeps running.
-fn can_go(status: &Status, member: MemberId) -> bool {
+/// Whether the member can shut down before its removal: it has no Raft vote, or the cluster can replace or spare that vote.
+fn can_stop(status: &Status, member: MemberId) -> bool {
     let votes = |one: &&MemberStatus| matches!(one.role, Role::Leader | Role::Voter);
-    let heir = |one: &&MemberStatus| {
+    let can_take_vote = |one: &&MemberStatus| {
         one.role == Role::Learner && one.member != member && one.run.is_some_and(|(_, up)| up)
     };
     let members = || status.members.iter();
     let has_vote = members().filter(votes).any(|one| one.member == member);
     // Five voters may become three.
-    !has_vote || members().filter(votes).count() >= 5 || members().any(|one| heir(&one))
+    !has_vote || members().filter(votes).count() >= 5 || members().any(|one| can_take_vote(&one))
 }

@@ -1,5 +1,5 @@
-//! Requests that a member forwards over a wire: registrations and operator commands to the keeper, and BOSH requests to all
-//! members.
+//! Requests that one cluster member forwards to another over a *wire* (a byte stream between members). Registrations and most
+//! operator commands go to the *keeper*, the member that runs the singleton services. BOSH requests go to all members.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -50,10 +50,10 @@ pub fn purpose(kind: u8, payload: &[u8]) -> Bytes {
 }
 
 /// The keeper election, once it has started.
-type Known = Arc<OnceCell<Arc<KeeperElection>>>;
+type SharedElection = Arc<OnceCell<Arc<KeeperElection>>>;
 
 /// A wire to the keeper. Returns `None` if no keeper is found in time, or if this member is the keeper.
-async fn wire(election: &Known, kind: u8, payload: &[u8]) -> Option<WireEnd> {
+async fn wire(election: &SharedElection, kind: u8, payload: &[u8]) -> Option<WireEnd> {
     let election = election.get()?;
     match timeout(REQUEST_TIMEOUT, election.found()).await.ok()? {
         KeeperLocation::There(link) => Some(link.open(purpose(kind, payload))),
@@ -76,7 +76,7 @@ pub struct Registrations {
     /// Access rules.
     pub policy: Arc<Policy>,
     /// Finds the keeper.
-    pub election: Known,
+    pub election: SharedElection,
     /// Returns the local handler if this member is the keeper.
     pub local: Arc<dyn Fn() -> Option<Arc<dyn BeforeLogin>> + Send + Sync>,
 }
@@ -96,19 +96,19 @@ impl BeforeLogin for Registrations {
             if let Some(local) = (self.local)() {
                 return local.answer(host, peer, request).await;
             }
-            let asker = RegistrationRequest {
+            let payload = RegistrationRequest {
                 host: host.to_owned(),
                 peer,
                 stanza: String::from_utf8_lossy(request.as_bytes()).into_owned(),
             };
-            let asker = serde_json::to_vec(&asker).expect("texts");
-            let (mut answer, mut is_whole) = (Vec::new(), false);
-            if let Some(home) = wire(&self.election, REGISTRATION, &asker).await {
+            let payload = serde_json::to_vec(&payload).expect("texts");
+            let (mut answer, mut is_complete) = (Vec::new(), false);
+            if let Some(home) = wire(&self.election, REGISTRATION, &payload).await {
                 let mut home = home.take(ANSWER_BYTES);
                 let reading = home.read_to_end(&mut answer);
-                is_whole = matches!(timeout(REQUEST_TIMEOUT, reading).await, Ok(Ok(_)));
+                is_complete = matches!(timeout(REQUEST_TIMEOUT, reading).await, Ok(Ok(_)));
             }
-            if !is_whole {
+            if !is_complete {
                 // Discard an incomplete answer.
                 answer.clear();
             } else if answer.is_empty() {
@@ -122,7 +122,7 @@ impl BeforeLogin for Registrations {
 }
 
 /// Answers a forwarded registration request. Sends nothing if the stanza is not one.
-pub async fn register(registration: &dyn BeforeLogin, payload: &[u8], mut asker: WireEnd) {
+pub async fn register(registration: &dyn BeforeLogin, payload: &[u8], mut requester: WireEnd) {
     let Ok(forwarded) = serde_json::from_slice::<RegistrationRequest>(payload) else {
         return;
     };
@@ -134,24 +134,24 @@ pub async fn register(registration: &dyn BeforeLogin, payload: &[u8], mut asker:
         .await;
     if let Some(answer) = answer {
         // The requester may be gone.
-        let _ = asker.write_all(answer.as_bytes()).await;
+        let _ = requester.write_all(answer.as_bytes()).await;
     }
-    // A shutdown would wait until a client has taken the answer.
-    asker.close();
+    // `shutdown` would wait until the other member has read the answer.
+    requester.close();
 }
 
 /// Forwards an operation to the keeper, a home or a named member.
-pub struct AtHome {
+pub struct MemberForwarder {
     pub config: ConfigWatch,
     pub members: Arc<MemberCommands>,
-    pub election: Known,
+    pub election: SharedElection,
     pub peers: Peers,
     /// Whether this member is the keeper.
-    pub keeps: bool,
+    pub is_keeper: bool,
 }
 
-impl AtHome {
-    /// A wire to the home of an account; `None` if that is this member.
+impl MemberForwarder {
+    /// A wire to the member that serves an account. `None` if that is this member, and `Some(None)` if it is unreachable.
     fn to_home(&self, account: &str) -> Option<Option<WireEnd>> {
         let slot = self.peers.slot(Jid::parse(account).ok()?.bare_str());
         let home = self.peers.views()?.borrow().home(slot);
@@ -160,22 +160,24 @@ impl AtHome {
     }
 }
 
-impl CommandForwarder for AtHome {
+impl CommandForwarder for MemberForwarder {
     fn ask<'a>(&'a self, request: &'a Request, replies: &'a Replies) -> BoxFuture<'a, bool> {
         Box::pin(async move {
             let config = self.config.borrow().clone();
-            let place = request.0.destination(&config);
+            let destination = request.0.destination(&config);
             let route = match request.declaration().placement {
-                Placement::Home => place.and_then(|name| self.to_home(name)),
-                Placement::Member => match place.map_or(Ok(None), |id| self.members.link_to(id)) {
-                    Ok(link) => link.map(|link| Some(link.open(purpose(COMMAND, &[])))),
-                    Err(failure) => {
-                        // The asker may be gone.
-                        let _ = replies.send(Reply::Failed { failure }).await;
-                        return true;
+                Placement::Home => destination.and_then(|name| self.to_home(name)),
+                Placement::Member => {
+                    match destination.map_or(Ok(None), |id| self.members.link_to(id)) {
+                        Ok(link) => link.map(|link| Some(link.open(purpose(COMMAND, &[])))),
+                        Err(failure) => {
+                            // The asker may be gone.
+                            let _ = replies.send(Reply::Failed { failure }).await;
+                            return true;
+                        }
                     }
-                },
-                Placement::Keeper | Placement::SessionOrKeeper if !self.keeps => {
+                }
+                Placement::Keeper | Placement::SessionOrKeeper if !self.is_keeper => {
                     Some(wire(&self.election, COMMAND, &[]).await)
                 }
                 Placement::Here | Placement::Keeper | Placement::SessionOrKeeper => None,
@@ -272,12 +274,12 @@ impl BoshForwarder for OtherMembers {
 }
 
 /// Answers a forwarded BOSH request. Sends nothing if its session is not here.
-pub async fn bosh(bosh: &Bosh, request: &[u8], mut asker: WireEnd) {
+pub async fn bosh(bosh: &Bosh, request: &[u8], mut requester: WireEnd) {
     if let Some(answer) = bosh.ask(request).await {
         // A requester that is gone repeats the request.
-        let _ = asker.write_all(&answer).await;
+        let _ = requester.write_all(&answer).await;
     }
-    asker.close();
+    requester.close();
 }
 
 #[cfg(test)]
@@ -314,7 +316,7 @@ mod tests {
     #[test]
     fn a_registration_keeps_its_json() {
         let pinned = r#"{"host":"h","peer":"192.0.2.1:4711","stanza":"<iq/>"}"#;
-        let asker: RegistrationRequest = serde_json::from_str(pinned).expect("it is read");
-        assert_eq!(serde_json::to_string(&asker).expect("JSON"), pinned);
+        let payload: RegistrationRequest = serde_json::from_str(pinned).expect("it is read");
+        assert_eq!(serde_json::to_string(&payload).expect("JSON"), pinned);
     }
 }

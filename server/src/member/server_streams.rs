@@ -1,6 +1,7 @@
 //! Routes the incoming streams of remote servers and external components.
 //!
-//! Any member accepts them. A server's stream is forwarded to the home of its domain, and a component's stream to the keeper.
+//! Any cluster member accepts them. A server's stream is forwarded to the member that serves its domain (the *home*), and a
+//! component's stream to the *keeper*, the member that serves all components. A *wire* is a byte stream between members.
 
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -30,11 +31,11 @@ use crate::server::listeners::StreamKind;
 pub(crate) const COMPONENT: u8 = b'k';
 /// The same for a remote server, if either member does not support domain slots.
 pub(crate) const SERVER: u8 = b's';
-/// A remote server whose TLS terminates at the sender.
+/// Wire kind: a remote server whose TLS terminates at the forwarding member.
 pub(crate) const SERVER_HANDED: u8 = b'S';
 /// The delay between attempts to reach a domain's home.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// How long the home of a stream is given to end it when the member with its socket stops.
+/// How long a stopping member waits for the home to close a stream that it relays.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Describes a forwarded connection to the keeper.
@@ -47,19 +48,19 @@ struct RelayedConnection {
 
 /// The handlers for streams of remote servers and components.
 #[derive(Clone)]
-pub(crate) struct Hosts {
+pub(crate) struct StreamHandlers {
     pub servers: Arc<Federation>,
     pub components: Arc<Components>,
 }
 
-impl Hosts {
+impl StreamHandlers {
     /// The connection handler for a single server.
-    pub(crate) fn meet(
+    pub(crate) fn accept_stream(
         self,
     ) -> impl Fn(Admitted, StreamKind) -> BoxFuture<'static, ()> + Clone + use<> {
         move |connection, stream_kind| {
-            let hosts = self.clone();
-            let (servers, components) = (hosts.servers, Some(hosts.components));
+            let handlers = self.clone();
+            let (servers, components) = (handlers.servers, Some(handlers.components));
             Box::pin(async move {
                 drop(serve(&servers, components, connection.into(), stream_kind).await)
             })
@@ -121,14 +122,14 @@ async fn serve(
 
 impl Member {
     /// Serves or forwards a connection from a local listener.
-    pub async fn meet(&self, connection: Admitted, stream_kind: StreamKind) -> Option<()> {
-        let (place, views) = (self.election.get()?.found().await, self.peers.views()?);
-        let is_keepers = |keeper: &Link| match stream_kind {
+    pub async fn accept_stream(&self, connection: Admitted, stream_kind: StreamKind) -> Option<()> {
+        let (location, views) = (self.election.get()?.found().await, self.peers.views()?);
+        let goes_to_keeper = |keeper: &Link| match stream_kind {
             StreamKind::Server(_) => !views.borrow().runs.contains(&keeper.peer.0),
             StreamKind::Component(_) => true,
         };
-        match place {
-            KeeperLocation::There(keeper) if is_keepers(&keeper) => {
+        match location {
+            KeeperLocation::There(keeper) if goes_to_keeper(&keeper) => {
                 self.relay(connection, stream_kind, &keeper).await
             }
             KeeperLocation::Here | KeeperLocation::There(_) => {
@@ -139,14 +140,14 @@ impl Member {
     }
 
     /// Serves a connection that another member has forwarded.
-    pub async fn meet_relayed(&self, kind: u8, said: &Bytes, wire: WireEnd) -> Option<()> {
+    pub async fn accept_relayed(&self, kind: u8, state: &Bytes, wire: WireEnd) -> Option<()> {
         let socket = Box::new(wire);
         if kind == SERVER_HANDED {
             let servers = self.core()?.dispatcher.servers.clone();
             // If the domain's home is not here, the wire is dropped and the sender tries again.
-            return servers.accept_handed(said, socket).await.map(drop);
+            return servers.accept_handed(state, socket).await.map(drop);
         }
-        let RelayedConnection { peer, direct } = serde_json::from_slice(said).ok()?;
+        let RelayedConnection { peer, direct } = serde_json::from_slice(state).ok()?;
         let stream_kind = match (kind, direct) {
             (COMPONENT, true) => StreamKind::Component(WebTls::Direct),
             (COMPONENT, false) => StreamKind::Component(WebTls::None),
@@ -168,8 +169,8 @@ impl Member {
     ) -> Option<()> {
         let core = self.core()?;
         let servers = core.dispatcher.servers.clone();
-        let components = core.hosts().map(|hosts| hosts.components);
-        // The writer ends once nobody holds it.
+        let components = core.stream_handlers().map(|handlers| handlers.components);
+        // Do not hold the core while the stream runs: the archive writer stops only when its last handle is dropped.
         drop(core);
         let onward = serve(&servers, components, connection, stream_kind).await?;
         self.hand_on(&servers, onward).await
@@ -187,32 +188,32 @@ impl Member {
             StreamKind::Component(tls) => (COMPONENT, tls == WebTls::Direct),
         };
         let peer = connection.peer;
-        let said = serde_json::to_vec(&RelayedConnection { peer, direct }).ok()?;
-        let mut wire = keeper.open(requests::purpose(kind, &said));
+        let state = serde_json::to_vec(&RelayedConnection { peer, direct }).ok()?;
+        let mut wire = keeper.open(requests::purpose(kind, &state));
         let relaying = tokio::io::copy_bidirectional(&mut connection.socket, &mut wire);
-        let stop = self.begun.lifecycle.soft_stop();
+        let stop = self.setup.lifecycle.soft_stop();
         stop.run_until_cancelled(relaying).await.map(drop)
     }
 
-    /// Finds the home of a server's domain, which may be on its way from one member to another.
+    /// Forwards a stream to its domain's home. Retries while the domain is moving between members.
     async fn hand_on(&self, servers: &Federation, mut onward: Onward) -> Option<()> {
-        let seconds = self.begun.reloader.current().federation.attempt_seconds;
+        let seconds = self.setup.reloader.current().federation.attempt_seconds;
         let deadline = Instant::now() + Duration::from_secs(seconds.into());
         let (slot, _permit) = (
             self.peers.slot_of_domain(&onward.domain),
             onward.permit.take(),
         );
-        let stop = self.begun.lifecycle.soft_stop();
+        let stop = self.setup.lifecycle.soft_stop();
         while Instant::now() < deadline && !stop.is_cancelled() {
             if self.peers.serves(slot) {
                 onward = servers
-                    .accept_handed(&onward.said, onward.connection)
+                    .accept_handed(&onward.state, onward.connection)
                     .await?;
                 continue;
             }
             let home = self.peers.views()?.borrow().home(slot);
             if let Some(link) = self.election.get()?.link(home) {
-                let mut wire = link.open(requests::purpose(SERVER_HANDED, &onward.said));
+                let mut wire = link.open(requests::purpose(SERVER_HANDED, &onward.state));
                 // A member that accepts the stream answers its header.
                 if let Ok(first) = timeout_at(deadline, wire.read_u8()).await.ok()? {
                     onward.connection.write_u8(first).await.ok()?;
@@ -224,11 +225,11 @@ impl Member {
         None
     }
 
-    /// Passes its bytes on. The home ends the stream cleanly when this member stops.
+    /// Relays a stream to its domain's home. When this member stops, it asks the home to close the stream cleanly.
     async fn relay_handed(&self, onward: Onward, (home, wire): (Run, WireEnd)) -> Option<()> {
-        drop(onward.said);
+        drop(onward.state);
         let mut relaying = pin!(eider_cluster::relay(onward.connection, wire));
-        let stop = self.begun.lifecycle.soft_stop();
+        let stop = self.setup.lifecycle.soft_stop();
         if stop.run_until_cancelled(&mut relaying).await.is_none() {
             let domain = onward.domain;
             let request = FederationRequest::Close { domain };
@@ -247,7 +248,7 @@ mod tests {
     #[test]
     fn a_relayed_connection_keeps_its_json() {
         let pinned = r#"{"peer":"192.0.2.1:4711","direct":true}"#;
-        let said: RelayedConnection = serde_json::from_str(pinned).expect("it is read");
-        assert_eq!(serde_json::to_string(&said).expect("JSON"), pinned);
+        let state: RelayedConnection = serde_json::from_str(pinned).expect("it is read");
+        assert_eq!(serde_json::to_string(&state).expect("JSON"), pinned);
     }
 }

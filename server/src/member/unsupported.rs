@@ -18,11 +18,11 @@ use super::record;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Followed by a member's id. Beside an unsupported member, a keeper of 0.1.0 writes `keeper` there and sends the notifications
-/// of all pubsub nodes, unless another member has written `slots`.
+/// A key prefix in the Raft store, followed by a member's id. If an unsupported member is running, a 0.1.0 keeper writes `keeper`
+/// there and sends the notifications of all pubsub nodes itself. Writing `slots` prevents that.
 const NODE_CLAIM: &str = "pubsub/";
 
-/// The runs of unsupported members whose lease has not expired.
+/// The processes (runs) of unsupported members that have not been declared dead.
 fn runs(store: &Store, own: Run) -> Vec<(MemberId, Run)> {
     let unsupported = |member: MemberId| {
         let (found, _) = store.get(&record::key(member)).ok()?;
@@ -71,8 +71,8 @@ async fn claim_nodes(store: &Store, own: Run) -> Result<(), raft_store::Error> {
     written.await.map(drop)
 }
 
-/// Fences unsupported members that start later, which makes them exit. If this member exited instead, one outdated machine could
-/// stop the whole cluster.
+/// Locks unsupported members that start later out of the database, which makes them exit. If this member exited instead, one
+/// outdated machine could stop the whole cluster.
 pub(super) async fn fence(store: Store, members: Arc<Members>, own: Run) {
     while claim_nodes(&store, own).await.is_err() {
         sleep(POLL_INTERVAL).await;

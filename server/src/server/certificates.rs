@@ -19,9 +19,9 @@ use super::Error;
 use crate::member::certificate_store::SharedRecords;
 
 /// Starts serving the stored certificates to clients, and challenge responses to the CA.
-pub async fn show(vault: &Vault, reloader: &Arc<Reloader>, tls: &Arc<TlsContext>) {
-    let (context, turns) = (tls.clone(), reloader.clone());
-    let take = move |host: &str, issued: &[acme::Issued]| match turns
+pub async fn serve_stored(vault: &Vault, reloader: &Arc<Reloader>, tls: &Arc<TlsContext>) {
+    let (context, own_reloader) = (tls.clone(), reloader.clone());
+    let take = move |host: &str, issued: &[acme::Issued]| match own_reloader
         .in_turn(|config| context.take(config, host, issued, clock::now()))
     {
         Ok(findings) => report(&findings),
@@ -47,22 +47,22 @@ pub async fn share(
     let records = SharedRecords::new(store.clone());
     let seal = Seal::new(reloader.current().cluster.secret(), acme::PURPOSE);
     let vault = Vault::new(records.clone(), seal);
-    show(&vault, reloader, tls).await;
+    serve_stored(&vault, reloader, tls).await;
     order(vault, reloader, lifecycle, Some(records.clone()));
     records
 }
 
-/// Orders and renews what is missing, until the server stops. In a cluster one member does, the one that has the turn.
+/// Orders and renews certificates until the server stops. In a cluster, only the member that holds the lock does so.
 pub fn order(
     vault: Vault,
     reloader: &Reloader,
     lifecycle: &Lifecycle,
-    all: Option<Arc<SharedRecords>>,
+    shared: Option<Arc<SharedRecords>>,
 ) {
     let (config, stop) = (reloader.watch(), lifecycle.soft_stop().clone());
     let order = async move {
-        if let Some(all) = &all {
-            all.turn().await;
+        if let Some(shared) = &shared {
+            shared.acquire_lock().await;
         }
         acme::run(vault, config).await;
     };

@@ -17,9 +17,9 @@ use eider_uploads::store::Files;
 use eider_xep::disco;
 use eider_xep::preauth::TokenRegistration;
 
-use super::{Begun, extensions};
+use super::{Setup, extensions};
 
-impl Begun {
+impl Setup {
     /// The HTTP routes of the web listeners.
     pub(crate) fn pages(
         &self,

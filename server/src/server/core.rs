@@ -53,7 +53,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::member::dispatch::Dispatcher;
-use crate::member::server_streams::Hosts;
+use crate::member::server_streams::StreamHandlers;
 use crate::server::extensions::{ExtensionParts, Extensions};
 use crate::server::keys::{ids, secret};
 use crate::server::session_transfer;
@@ -153,12 +153,12 @@ impl Core {
         })
     }
 
-    /// Starts serving components, and resumes delivery from the outbox for the keeper's slot. On a single server, that slot also
-    /// contains all remote domains.
+    /// Starts serving components, and resumes sending their stored messages. A single server does the same for all remote
+    /// domains. In a cluster, only one member, the keeper, calls this.
     ///
     /// # Errors
     /// If a database query fails.
-    pub(crate) async fn open_outbound(&self) -> Result<Hosts, eider_storage::Error> {
+    pub(crate) async fn open_outbound(&self) -> Result<StreamHandlers, eider_storage::Error> {
         let (parts, storage) = (&self.parts, &self.parts.storage);
         let components = Arc::new(Components::new(ComponentsParts {
             config: parts.config.clone(),
@@ -174,7 +174,7 @@ impl Core {
         components.take_up().await?;
         let _ = self.outbound.components.set(components.clone());
         let servers = self.dispatcher.servers.clone();
-        Ok(Hosts {
+        Ok(StreamHandlers {
             servers,
             components,
         })
@@ -198,24 +198,24 @@ impl Core {
         let mut taken = Vec::new();
         session_transfer::take(&self.parts, |_| true, &mut Vec::new(), &mut taken).await?;
         let waiting = session_transfer::restore(&self.parts, taken);
-        self.tell_of_left(self.parts.presence.left_records(|_| true).await?);
+        self.announce_lost_sessions(self.parts.presence.left_records(|_| true).await?);
         self.parts.presence.gap_in([Slot::KEEPER]);
         self.parts.presence.push.recover([Slot::KEEPER].into());
-        self.look_after().await;
+        self.start_background_tasks().await;
         self.parts.router.pubsub().start();
         Ok(waiting)
     }
 
-    /// Sends unavailable presence for those sessions of the last run whose users do not return in time.
-    fn tell_of_left(&self, left: Vec<SessionRecord>) {
+    /// Sends unavailable presence for the sessions from before the restart whose users do not return in time.
+    fn announce_lost_sessions(&self, left: Vec<SessionRecord>) {
         let (presence, draining) = (self.parts.presence.clone(), self.parts.draining.clone());
-        let due = tokio::time::Instant::now() + presence.return_time();
-        let telling = async move { presence.tell_of_left(left, due).await };
-        tasks::spawn(draining.run_until_cancelled_owned(telling));
+        let deadline = tokio::time::Instant::now() + presence.return_time();
+        let sending = async move { presence.tell_of_left(left, deadline).await };
+        tasks::spawn(draining.run_until_cancelled_owned(sending));
     }
 
     /// Starts the background tasks for presence, ban lists and rooms.
-    pub(crate) async fn look_after(&self) {
+    pub(crate) async fn start_background_tasks(&self) {
         // Stop this at the drain: presence of sessions that end then may not be delivered, so the next run must send it again.
         let (presence, draining) = (self.parts.presence.clone(), self.parts.draining.clone());
         tasks::spawn(draining.run_until_cancelled_owned(presence.look_after()));
@@ -224,8 +224,8 @@ impl Core {
     }
 
     /// The handlers for streams of remote servers and components. Returns `None` on a member that is not the keeper.
-    pub(crate) fn hosts(&self) -> Option<Hosts> {
-        Some(Hosts {
+    pub(crate) fn stream_handlers(&self) -> Option<StreamHandlers> {
+        Some(StreamHandlers {
             servers: self.outbound.servers.clone(),
             components: self.outbound.components.get()?.clone(),
         })
@@ -247,7 +247,7 @@ async fn reconfigure(parts: Arc<SessionParts>) {
 }
 
 /// Builds the rosters, and the presence service that depends on them.
-fn presence_over(
+fn build_presence(
     ground: &Ground,
     sessions: &Arc<Sessions>,
     cache: &Arc<AccountCache>,
@@ -304,7 +304,7 @@ async fn base(
     let sessions = Arc::new(sessions);
     let cache = AccountCache::new(storage.clone(), config.clone(), peers.clone());
     let cache = Arc::new(cache.with_barriers(ground.policy.barriers.clone()));
-    let (rosters, presence) = presence_over(ground, &sessions, &cache, remote_domains);
+    let (rosters, presence) = build_presence(ground, &sessions, &cache, remote_domains);
     let notices = Notices::load(storage.clone(), sessions.clone()).await?;
     let base = ExtensionParts {
         answers: ground.answers.clone(),
@@ -404,7 +404,7 @@ async fn build_dispatcher(
         metrics: parts.metrics.clone(),
         ban_lists: parts.router.rooms().ban_lists().clone(),
         answers: remote_domains.answers().clone(),
-        way: remote_domains.clone(),
+        outbound: remote_domains.clone(),
         peers: ground.peers.clone(),
     });
     Ok(Dispatcher {
@@ -425,7 +425,7 @@ async fn build_dispatcher(
     })
 }
 
-async fn rooms_over(
+async fn build_rooms(
     parts: &ExtensionParts,
     delivery: &Arc<LocalDelivery>,
     writer: &Writer,
@@ -455,7 +455,7 @@ async fn extend(
     writer: &Writer,
     remote_domains: &Arc<RemoteDomains>,
 ) -> Result<(Extensions, Rooms, PubsubServices, Arc<Routes>), eider_storage::Error> {
-    let rooms = rooms_over(&parts, delivery, writer, remote_domains).await?;
+    let rooms = build_rooms(&parts, delivery, writer, remote_domains).await?;
     let (extensions, mut routes) = Extensions::build(&parts);
     routes.extend(rooms.routes());
     let pubsub = PubsubServices::new(PubsubParts {

@@ -14,7 +14,7 @@ const RETRY: Duration = Duration::from_secs(1);
 /// The most distinct errors that are logged while waiting. The first is often a timeout, and a later one its cause.
 const REASONS_MAX: usize = 8;
 
-/// The database settings for a member's run, or for a single server. A rejected password is reread from the configuration.
+/// The database settings. `run` identifies a cluster member's process. A rejected password is reread from the configuration.
 fn settings(reloader: &Arc<Reloader>, run: Option<Run>) -> Config {
     let config = reloader.current();
     let mut settings = match run {
@@ -72,7 +72,7 @@ where
     }
 }
 
-/// Opens the database for a run of a cluster's member.
+/// Opens the database for a cluster member's process.
 pub(crate) async fn open_for(
     reloader: &Arc<Reloader>,
     run: Run,
@@ -80,7 +80,7 @@ pub(crate) async fn open_for(
     eider_storage::open(&settings(reloader, Some(run))).await
 }
 
-/// What members of a cluster find each other by, once the database answers.
+/// Waits for the database, and opens the tables through which cluster members find each other.
 pub(crate) async fn members(
     reloader: &Arc<Reloader>,
     lifecycle: &Lifecycle,

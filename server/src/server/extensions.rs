@@ -76,7 +76,7 @@ pub struct ExtensionParts {
 
 /// The extensions that are also used outside IQ routing.
 pub struct Extensions {
-    /// Pubsub on accounts, and what clients want of it.
+    /// PEP (XEP-0163): each account's own pubsub service.
     pub pep: Arc<Pep>,
     /// The avatar's hash in presence.
     pub avatars: Arc<Avatars>,
@@ -94,7 +94,7 @@ pub struct Extensions {
     pub sourced: Arc<SourcedAccounts>,
     /// Applies shared groups to their members.
     pub groups: Arc<SharedGroups>,
-    /// Changes accounts and ends sessions, for whoever administers.
+    /// Changes accounts and ends sessions, for administrative commands.
     pub changes: AccountChanges,
 }
 
@@ -187,7 +187,7 @@ fn file_proxy(parts: &ExtensionParts) -> Arc<FileProxy> {
     ))
 }
 
-/// Builds the two ways in which users get an account.
+/// Builds in-band registration and invitations.
 fn registration(parts: &ExtensionParts) -> (Arc<Registration>, Arc<Invitations>) {
     let invitations = Arc::new(Invitations::new(
         parts.config.clone(),
@@ -207,7 +207,7 @@ fn registration(parts: &ExtensionParts) -> (Arc<Registration>, Arc<Invitations>)
     (Arc::new(registration), invitations)
 }
 
-/// Extensions that need nothing or the database alone.
+/// The routes of the extensions that depend on no other extension.
 fn plain_routes(parts: &ExtensionParts) -> Vec<Route> {
     let mut routes = eider_xep::ping::routes();
     routes.extend(eider_xep::carbons::routes());

@@ -9,7 +9,7 @@ use eider_core::account::changes::{AccountChanges, Change, Error};
 use eider_storage::Storage;
 
 /// The database entry that records the account's creation.
-const MADE: &str = "first_account";
+const CREATED_KEY: &str = "first_account";
 /// The retry delay while the database is unavailable.
 const RETRY: Duration = Duration::from_secs(5);
 
@@ -24,8 +24,8 @@ pub(super) async fn make(storage: &dyn Storage, changes: &AccountChanges, reload
         Ok(account) => account,
         Err(failure) => return tracing::error!("first_account.address: {failure}"),
     };
-    let once = async || -> Result<bool, Error> {
-        if storage.meta_get(MADE).await?.is_some() {
+    let try_create = async || -> Result<bool, Error> {
+        if storage.meta_get(CREATED_KEY).await?.is_some() {
             return Ok(false);
         }
         let add = Change::Add(Secret::reveal(password).to_owned());
@@ -35,11 +35,11 @@ pub(super) async fn make(storage: &dyn Storage, changes: &AccountChanges, reload
             Ok(_) | Err(Error::Exists(_)) => {}
             Err(error) => return Err(error),
         }
-        storage.meta_set(MADE, address.as_bytes()).await?;
+        storage.meta_set(CREATED_KEY, address.as_bytes()).await?;
         Ok(true)
     };
     loop {
-        match once().await {
+        match try_create().await {
             Ok(true) => return tracing::info!(account = address, "created the first account"),
             Ok(false) => return,
             Err(Error::Storage(error)) => {

@@ -16,7 +16,7 @@ use tokio::sync::watch;
 
 use super::core::Core;
 use super::keys::secret;
-use super::{Begun, Error};
+use super::{Error, Setup};
 
 /// The database entry with the secret for TURN passwords.
 const TURN_SECRET: &str = "turn_secret";
@@ -41,12 +41,12 @@ pub(crate) fn bind(config: &Config) -> Result<(Vec<listener::Bound>, Vec<String>
         let what = format!("{listener}, {}:{}", settings.address, settings.port);
         let bound = match listener::bind(&config.listeners, listener) {
             Err(error) if config.listeners.is_unnamed(listener) => {
-                let whom = match listener {
+                let consequence = match listener {
                     Listener::S2s(_) => "remote servers cannot connect",
                     Listener::Component(_) => "components cannot connect",
                     Listener::C2s(_) | Listener::Web(_) => "browsers cannot connect",
                 };
-                tracing::warn!("{whom}: {what}: {error}");
+                tracing::warn!("{consequence}: {what}: {error}");
                 continue;
             }
             bound => bound.map_err(Error::system(what))?,
@@ -59,38 +59,38 @@ pub(crate) fn bind(config: &Config) -> Result<(Vec<listener::Bound>, Vec<String>
 
 /// Starts the built-in STUN and TURN server if it is enabled, and returns a description of each of its listeners.
 pub(crate) async fn start_relay(
-    begun: &Begun,
+    setup: &Setup,
     storage: &dyn Storage,
     tls: &Arc<TlsContext>,
 ) -> Result<Vec<String>, Error> {
-    if !begun.reloader.current().calls.enabled {
+    if !setup.reloader.current().calls.enabled {
         return Ok(Vec::new());
     }
     let secret = secret::<32>(storage, TURN_SECRET).await?;
-    let started = (begun.calls).start(begun.reloader.watch(), tls.clone(), &begun.metrics, &secret);
+    let started = (setup.calls).start(setup.reloader.watch(), tls.clone(), &setup.metrics, &secret);
     started
         .await
         .map_err(Error::system("cannot start the TURN server"))
 }
 
 /// Starts the SOCKS5 proxy if it is enabled, and returns a description of its listener.
-pub(crate) fn start_file_proxy(begun: &Begun, core: &Core) -> Result<Option<String>, Error> {
-    let settings = begun.reloader.current().file_proxy.clone();
+pub(crate) fn start_file_proxy(setup: &Setup, core: &Core) -> Result<Option<String>, Error> {
+    let settings = setup.reloader.current().file_proxy.clone();
     let what = format!("file_proxy, {}:{}", settings.address, settings.port);
-    let listen = || core.extensions.file_proxy.listen(&begun.lifecycle);
+    let listen = || core.extensions.file_proxy.listen(&setup.lifecycle);
     let listening = settings.enabled.then(listen).transpose();
     listening.map_err(Error::system(what))
 }
 
 /// Accepts connections on every listener while `open` is true. `router` handles HTTP requests, `serve` authenticated clients, and
-/// `meet` remote servers and components.
+/// `accept_stream` remote servers and components.
 pub(crate) fn accept<S, F, M, G>(
     listeners: Vec<listener::Bound>,
     open: &watch::Receiver<bool>,
     streams: &Arc<StreamParts>,
     lifecycle: &Lifecycle,
     router: Router,
-    (serve, meet): (S, M),
+    (serve, accept_stream): (S, M),
 ) where
     S: Fn(Authenticated) -> F + Clone + Send + Sync + 'static,
     F: Future<Output = ()> + Send + 'static,
@@ -102,31 +102,31 @@ pub(crate) fn accept<S, F, M, G>(
         let listeners = &streams.config.borrow().listeners.clone();
         let (open, serve) = (open.clone(), serve.clone());
         match bound.listener {
-            Listener::C2s(place) => {
-                let mode = listeners.c2s[place].tls;
+            Listener::C2s(index) => {
+                let mode = listeners.c2s[index].tls;
                 let begin = move |parts, connection| listener::xmpp(parts, connection, mode);
                 tasks::spawn(listener::serve(bound, open, streams, tasks, (begin, serve)));
             }
-            Listener::Web(place) => {
-                let (tls, router) = (listeners.web[place].tls, router.clone());
+            Listener::Web(index) => {
+                let (tls, router) = (listeners.web[index].tls, router.clone());
                 let begin = move |parts, connection| {
-                    web::begin(parts, connection, (place, tls), router.clone())
+                    web::begin(parts, connection, (index, tls), router.clone())
                 };
                 tasks::spawn(listener::serve(bound, open, streams, tasks, (begin, serve)));
             }
             Listener::S2s(_) | Listener::Component(_) => {
                 let kind = match bound.listener {
-                    Listener::Component(place) => {
-                        StreamKind::Component(listeners.component[place].tls)
+                    Listener::Component(index) => {
+                        StreamKind::Component(listeners.component[index].tls)
                     }
-                    Listener::S2s(place) => StreamKind::Server(listeners.s2s[place].tls),
+                    Listener::S2s(index) => StreamKind::Server(listeners.s2s[index].tls),
                     Listener::C2s(_) | Listener::Web(_) => {
                         unreachable!("client listeners are handled above")
                     }
                 };
-                let meet = meet.clone();
+                let accept_stream = accept_stream.clone();
                 let begin = move |_, connection| {
-                    let served = meet(connection, kind);
+                    let served = accept_stream(connection, kind);
                     async move {
                         served.await;
                         None
@@ -138,7 +138,7 @@ pub(crate) fn accept<S, F, M, G>(
     }
 }
 
-/// Sessions of BOSH, each with its stream among the tasks; `serve` has those that have logged in.
+/// Creates the BOSH service. Each BOSH session logs in on its own task, and is then passed to `serve`.
 pub(crate) fn bosh<S, F>(
     streams: &Arc<StreamParts>,
     lifecycle: &Lifecycle,
@@ -152,7 +152,7 @@ where
     let (parts, tasks) = (streams.clone(), lifecycle.tasks().clone());
     let begin = move |accepted| {
         let (parts, serve) = (parts.clone(), serve.clone());
-        // Boxed: see the same in `listener::serve`.
+        // Boxed, so that a session does not keep the memory that its login needed.
         let negotiating = Box::pin(async move { stream::negotiate(&parts, accepted).await });
         tasks.spawn(async move {
             if let Some(authenticated) = negotiating.await {

@@ -1,4 +1,4 @@
-//! Connects the parts of a server to its metrics. Each scrape asks them for their sizes, so that stanzas pay nothing for it.
+//! Connects the parts of a server to its metrics. Sizes are read at each scrape, which adds no cost to handling stanzas.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,12 +11,12 @@ use eider_base::metrics::Metrics;
 use eider_config::Config;
 use eider_tls::{TlsContext, acme};
 
-use super::Begun;
+use super::Setup;
 use super::core::Core;
 
 /// Registers the core's metrics, and starts recording their history.
-pub(super) fn start(begun: &Begun, core: &Core, tls: &Arc<TlsContext>) {
-    let (metrics, storage) = (&begun.metrics, &core.parts.storage);
+pub(super) fn start(setup: &Setup, core: &Core, tls: &Arc<TlsContext>) {
+    let (metrics, storage) = (&setup.metrics, &core.parts.storage);
     health::show_queues(metrics, &core.parts.sessions);
     health::show_pools(metrics, storage.clone());
     core.parts.writer.show(metrics);
@@ -41,7 +41,7 @@ pub(super) fn start(begun: &Begun, core: &Core, tls: &Arc<TlsContext>) {
         extensions.sourced.sources.measure(metrics);
         extensions.avatars.measure(metrics);
     });
-    let (config, tls) = (begun.reloader.watch(), tls.clone());
+    let (config, tls) = (setup.reloader.watch(), tls.clone());
     metrics.on_scrape(move |metrics| {
         let config = config.borrow().clone();
         let hosts: Vec<&str> = config.hosts.iter().map(|host| host.name.as_str()).collect();
@@ -50,10 +50,10 @@ pub(super) fn start(begun: &Begun, core: &Core, tls: &Arc<TlsContext>) {
         measure_disk(metrics, &config.data_directory);
     });
 
-    let stop = begun.lifecycle.soft_stop().clone();
+    let stop = setup.lifecycle.soft_stop().clone();
     // The drain waits for this task, so that its last rows are stored before the database closes.
     let recording = recorder::run(metrics.clone(), storage.clone(), stop);
-    begun.lifecycle.tasks().spawn(recording);
+    setup.lifecycle.tasks().spawn(recording);
 }
 
 /// Reports, for each host, the certificate that expires first among those of its names.

@@ -23,15 +23,15 @@ pub(super) async fn serve(
     let mut lines = Vec::new();
     let (internal, health) = (&config.listeners.http, &config.listeners.health);
     if internal.enabled {
-        let (listener, place) = bind("listeners.http", internal.socket_addresses()).await?;
-        let _ = state.links.listener.set(place);
+        let (listener, address) = bind("listeners.http", internal.socket_addresses()).await?;
+        let _ = state.links.listener.set(address);
         tasks::spawn(http::serve(listener, state.clone(), metrics.clone()));
         lines.push(format!(
-            "http {place} /metrics /healthz /readyz /console /api/v1"
+            "http {address} /metrics /healthz /readyz /console /api/v1"
         ));
     }
     if health.enabled {
-        let (listener, place) = bind("listeners.health", health.socket_addresses()).await?;
+        let (listener, address) = bind("listeners.health", health.socket_addresses()).await?;
         let stop = lifecycle.hard_stop().clone();
         let metrics = health.metrics.then(|| metrics.clone());
         let router = http::for_load_balancers(metrics, lifecycle.clone());
@@ -41,7 +41,7 @@ pub(super) async fn serve(
                 () = stop.cancelled() => {}
             }
         });
-        lines.push(format!("health {place} /healthz /readyz"));
+        lines.push(format!("health {address} /healthz /readyz"));
     }
     Ok(lines)
 }
@@ -55,8 +55,8 @@ async fn bind(
     let failed = Error::system(format!("{key}, {}", first.unwrap_or_default()));
     let listener = TcpListener::bind(&*addresses).await;
     let bound = listener.and_then(|listener| {
-        let place = listener.local_addr()?;
-        Ok((listener, place))
+        let address = listener.local_addr()?;
+        Ok((listener, address))
     });
     bound.map_err(failed)
 }

@@ -1,4 +1,5 @@
-//! Saves and restores sessions when they change process: in a slot move, across a restart, and from mirrors after a failover.
+//! Saves and restores sessions when they change process: across a restart, when their *slot* (a group of accounts) moves to
+//! another cluster member, and after a failover, from their *mirrors* (backups on another member).
 //!
 //! `docs/internals/failover.md` lists the steps of a slot move.
 
@@ -60,8 +61,8 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, taken: Taken) -> usize {
     let now = clock::timestamp();
     let limit = parts.config.borrow().limits.session_queue_bytes as usize;
     let waiting = taken.iter().filter(|one| one.0.expires_at > now).count();
-    // If any session is restored, the expired ones are too, because it has seen their presence. They then end like any session
-    // whose client does not return, so their unavailable presence precedes that of a new login.
+    // Expired sessions are restored along with the others, which have seen their presence. They then end like any session whose
+    // client does not return, so their unavailable presence precedes that of a new login.
     if waiting == 0 && !parts.sessions.peers.is_member() {
         return 0;
     }
@@ -84,7 +85,7 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, taken: Taken) -> usize {
     }
     // If two sessions have the same full JID, the mirrored one is older and must lose.
     all.sort_by_key(|(_, restored)| restored.mirrored.is_some());
-    // Register all sessions before starting any: catching up depends on the debts that all sessions of the account hold.
+    // Register all sessions before starting any: offline delivery must know which messages are already in their queues.
     all.retain(|(saved, restored)| enter(parts, &saved.id, restored, &paid[&saved.account]));
     for (_, restored) in all {
         let session = Session::restored(parts.clone(), restored);
@@ -137,7 +138,7 @@ fn enter(parts: &SessionParts, id: &str, restored: &Restored, paid: &Acknowledge
 }
 
 /// Tells the sessions to end as in a shutdown, and waits until they have.
-pub(crate) async fn ended_all(sessions: &[Arc<SessionHandle>]) {
+pub(crate) async fn drain_sessions(sessions: &[Arc<SessionHandle>]) {
     for handle in sessions {
         let _ = handle.mailbox.control(Control::Drain);
     }
@@ -147,12 +148,12 @@ pub(crate) async fn ended_all(sessions: &[Arc<SessionHandle>]) {
 }
 
 /// Tells a session to stop reading, and waits until it has finished its inbox. A session that cannot move is ended.
-async fn at_rest(handle: &Arc<SessionHandle>, onward: Arc<dyn Onward>) {
+async fn quiesce(handle: &Arc<SessionHandle>, onward: Arc<dyn Onward>) {
     let (done, can_move) = oneshot::channel();
     let done = Some(done);
     let _ = (handle.mailbox).control(Control::Part(Box::new(Parting { done, onward })));
     if can_move.await != Ok(true) {
-        ended_all(std::slice::from_ref(handle)).await;
+        drain_sessions(std::slice::from_ref(handle)).await;
     }
 }
 
@@ -174,28 +175,28 @@ pub(crate) async fn give_away(
     let sessions = sessions_of(parts, &slots);
     let quiet = sessions
         .iter()
-        .map(|one| timeout(time_limit, at_rest(one, onward.clone())));
+        .map(|one| timeout(time_limit, quiesce(one, onward.clone())));
     for (handle, quiet) in sessions.iter().zip(join_all(quiet).await) {
         if quiet.is_err() {
             slots.remove(&slot(handle));
         }
     }
-    let stay_but = |slots: &Slots| {
+    let resume_all_except = |slots: &Slots| {
         for handle in sessions.iter().filter(|one| !slots.contains(&slot(one))) {
             let _ = handle.mailbox.control(Control::Stay);
         }
     };
-    stay_but(&slots);
+    resume_all_except(&slots);
     slots = &slots - &peers.flush_slots(&slots, time_limit).await;
-    stay_but(&slots);
+    resume_all_except(&slots);
     // Work in a slot may be waiting for a closed slot, here or on another member. Such a slot stays, and the others move.
     slots = peers.close(&slots, time_limit).await;
     if !slots.is_empty() && parts.writer.settled().await {
-        leave_closed(parts, &slots).await;
+        save_closed_slots(parts, &slots).await;
     } else {
         slots.clear();
     }
-    stay_but(&slots);
+    resume_all_except(&slots);
     slots
 }
 
@@ -206,14 +207,14 @@ fn sessions_of(parts: &SessionParts, slots: &Slots) -> Vec<Arc<SessionHandle>> {
 }
 
 /// Stores the rooms and saves the sessions of slots that are closed and idle.
-async fn leave_closed(parts: &SessionParts, slots: &Slots) {
+async fn save_closed_slots(parts: &SessionParts, slots: &Slots) {
     let peers = &parts.sessions.peers;
     parts.router.rooms().close_slots(slots).await;
     // Save disconnected sessions last, so that their state includes the final acknowledgements of the connected ones.
     let (connected, waiting): (Vec<_>, Vec<_>) =
         (sessions_of(parts, slots).into_iter()).partition(|one| one.has_stream());
-    ended_all(&connected).await;
-    ended_all(&waiting).await;
+    drain_sessions(&connected).await;
+    drain_sessions(&waiting).await;
     parts
         .sessions
         .forget_left(|name| slots.contains(&peers.slot(name)));

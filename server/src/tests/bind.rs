@@ -71,8 +71,9 @@ async fn session_that_waits(server: &mut Server, core: &Core) -> (Arc<SessionHan
     (handle, id)
 }
 
-/// The session's task runs on this thread: it finds both orders at once.
-async fn meets(resume_first: bool, end: impl Fn() -> Control) {
+/// Sends a session both a resumption and the command `end`, and checks that the resumption fails cleanly. The session's task runs
+/// on this thread, so it receives both commands together.
+async fn race_resumption(resume_first: bool, end: impl Fn() -> Control) {
     let mut server = Server::start(|_| {}).await;
     let core = core(&server).await;
     let (handle, previd) = session_that_waits(&mut server, &core).await;
@@ -86,12 +87,12 @@ async fn meets(resume_first: bool, end: impl Fn() -> Control) {
         failed,
     };
     let resume = Control::Resume(Box::new((wire(authenticated), resume)));
-    let mut orders = vec![end(), resume];
+    let mut commands = vec![end(), resume];
     if resume_first {
-        orders.reverse();
+        commands.reverse();
     }
-    for order in orders {
-        assert!(handle.mailbox.control(order).is_ok(), "it still waits");
+    for command in commands {
+        assert!(handle.mailbox.control(command).is_ok(), "it still waits");
     }
     assert!(returned.await.is_ok(), "the stream returns to its binding");
     handle.ended().cancelled().await;
@@ -99,19 +100,19 @@ async fn meets(resume_first: bool, end: impl Fn() -> Control) {
 }
 
 #[tokio::test]
-async fn a_resumption_behind_a_kick_is_told() {
-    meets(false, || Control::Kick(Kick::Administrator)).await;
+async fn a_resumption_just_after_a_kick_fails_cleanly() {
+    race_resumption(false, || Control::Kick(Kick::Administrator)).await;
 }
 
 #[tokio::test]
-async fn a_resumption_before_a_kick_is_told() {
-    meets(true, || Control::Kick(Kick::Administrator)).await;
+async fn a_resumption_just_before_a_kick_fails_cleanly() {
+    race_resumption(true, || Control::Kick(Kick::Administrator)).await;
 }
 
 #[tokio::test]
-async fn a_resumption_beside_a_new_session_of_the_resource_is_told() {
-    meets(false, || Control::Replaced).await;
-    meets(true, || Control::Replaced).await;
+async fn a_resumption_that_races_with_a_replacement_fails_cleanly() {
+    race_resumption(false, || Control::Replaced).await;
+    race_resumption(true, || Control::Replaced).await;
 }
 
 fn available(full: &str, account: AccountId) -> Arc<SessionHandle> {
@@ -123,7 +124,7 @@ fn available(full: &str, account: AccountId) -> Arc<SessionHandle> {
 }
 
 #[tokio::test]
-async fn who_logs_in_again_after_a_restart_is_seen_after_the_old_session_has_gone() {
+async fn an_expired_session_goes_offline_before_its_resource_is_reused() {
     let server = Server::start(|_| {}).await;
     let core = core(&server).await;
     let saved = |full: &str, expires_at| {

@@ -111,7 +111,7 @@ impl Binding {
         self.inline.as_ref()?;
         let bound = Element::new("bound", ns::BIND2);
         if self.account.is_some() {
-            // Then the inline `<enabled/>` announces the longer time of a device with push notifications.
+            // Done now, so that the inline `<enabled/>` announces the longer resumption time of a device with push.
             self.parts.presence.push.extend_resumption(handle).await;
         }
         let Some(account) = self.account.filter(|_| handle.fetches_owed()) else {
@@ -125,7 +125,8 @@ impl Binding {
 
     /// Like `record_resource`, after a resumption: the session may have been bound by a classic login.
     pub(super) async fn record_resumed(&self) {
-        // A revocation between the login and the resumption has missed this session, if that had another password.
+        // If the device password was revoked between login and resumption, the revocation missed this session, which may have
+        // been recorded under a different password at that time.
         if let Some(handle) = self.resumed.as_ref()
             && self.grounds.device_password.is_some()
             && let Some(kick) = self.revoked().await

@@ -1,4 +1,5 @@
-//! Stops IQs between two parties if one blocks the other (XEP-0016, XEP-0191), and all stanzas that would cross a host's barrier.
+//! Stops IQs between two parties if one blocks the other (XEP-0016, XEP-0191). Also stops all stanzas that would cross a
+//! *barrier*: a configured restriction on the domains that a host may communicate with.
 
 use std::sync::Arc;
 
@@ -33,7 +34,8 @@ impl Router {
         true
     }
 
-    /// XEP-0016 §2.13: stops an IQ to another account that the sender's list denies. Only the sender's home knows that list.
+    /// XEP-0016 §2.13: stops an IQ to another account if the sender's privacy list denies it. In a cluster, only the member that
+    /// serves the sender knows that list.
     pub(super) fn denied(
         &self,
         from: &Arc<SessionHandle>,
@@ -70,13 +72,13 @@ impl Router {
             return None;
         }
         // Remote users have no block list on this server.
-        let known = |bare: &str, domain: &str| match config.host(domain) {
+        let lookup = |bare: &str, domain: &str| match config.host(domain) {
             Some(_) => self.cache.cached(bare),
             None => Some(None),
         };
         let (Some(sender), Some(recipient)) = (
-            known(from.bare.as_str(), from.bare.domain()),
-            known(to.bare_str(), to.domain()),
+            lookup(from.bare.as_str(), from.bare.domain()),
+            lookup(to.bare_str(), to.domain()),
         ) else {
             return Some(self.load(from, stanza, vec![from.bare.clone(), to.bare()]));
         };

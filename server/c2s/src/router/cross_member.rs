@@ -1,4 +1,6 @@
-//! Stanzas whose addressee has its home on another member: forwarding them, and handling them on that member.
+//! Forwards stanzas to the cluster member that serves their addressee (its *home*), and handles them on that member. Such a
+//! message is stored in two steps: first the *recipient's side* at the recipient's home, then the *sender's side* at the
+//! sender's. A `Doubt` marks a message that may be a resend, and must be checked against the stored messages.
 
 use std::sync::Arc;
 
@@ -39,7 +41,7 @@ impl Router {
     /// Marks a message as a possible duplicate if its client may have sent it before. The recipient's home must check for
     /// itself: the recipient's side is committed first, so it can exist although the sender's archive has nothing.
     fn doubt(&self, from: &SessionHandle, own: &Message) -> Option<Doubt> {
-        let failed = self.said_before(from, own)?;
+        let failed = self.resend_suspects(from, own)?;
         let began = Timestamp::from_system(from.since).minus_seconds(RESEND_WINDOW_SECONDS);
         let since = failed.iter().map(|session| session.since).min();
         Some(Doubt {
@@ -51,7 +53,7 @@ impl Router {
 
     /// Whether the recipient's side of a message may be stored without the sender's, because the two had different homes when
     /// it was first sent. Such a message takes the cross-member path again, even if they now share a home.
-    pub(super) fn may_be_half_done(
+    pub(super) fn may_be_partly_stored(
         &self,
         from: &SessionHandle,
         stanza: &Stanza,
@@ -62,13 +64,13 @@ impl Router {
             watch.forget_if_over(Instant::now());
             watch.suspects(stanza).is_some()
         };
-        let has_side = matches!(to, Destination::Account(_) | Destination::Remote);
-        self.sessions.peers.is_member() && has_side && is_suspect()
+        let has_recipient_side = matches!(to, Destination::Account(_) | Destination::Remote);
+        self.sessions.peers.is_member() && has_recipient_side && is_suspect()
     }
 
     /// The account in whose rows or resend keys a duplicate of this message would be found: the recipient's, or the sender's if
     /// the message is for a remote server. `None` if nothing is stored for the message.
-    async fn known_by(&self, message: &mut Message) -> Option<AccountId> {
+    async fn duplicate_check_account(&self, message: &mut Message) -> Option<AccountId> {
         if message.outward.and_then(Outward::kept).is_none() {
             return message.rows.first().map(|row| row.owner);
         }
@@ -86,7 +88,7 @@ impl Router {
         (slot, own): (Slot, Message),
         turn: Turn,
     ) -> Step {
-        if let Some(step) = self.sent_before(from, stanza, &own) {
+        if let Some(step) = self.check_duplicate(from, stanza, &own) {
             return step;
         }
         let request = messages::Message {
@@ -97,7 +99,7 @@ impl Router {
         };
         let (done, handled) = oneshot::channel();
         let (writer, from) = (self.writer.weak(), from.clone());
-        let then = move |reply| match (reply, writer.upgrade()) {
+        let on_reply = move |reply| match (reply, writer.upgrade()) {
             (Some(Verdict::Accepted), Some(writer)) => keep_own(&writer, own, from.weight(), done),
             (Some(Verdict::Refused(reply)), _) => {
                 answer(&from, reply);
@@ -106,7 +108,7 @@ impl Router {
             // Dropping `done` unanswered tells the sender that the message may have arrived.
             _ => drop(done),
         };
-        self.sessions.peers.send(slot, &request, then);
+        self.sessions.peers.send(slot, &request, on_reply);
         Step::Committing(handled)
     }
 
@@ -129,16 +131,16 @@ impl Router {
             Ok(Next::End(reply)) => return receipt.answer(Verdict::Refused(reply)),
             Ok(_) | Err(_) => return,
         };
-        let owner = self.known_by(&mut message).await;
+        let owner = self.duplicate_check_account(&mut message).await;
         if let Some(owner) = owner.filter(|_| is_doubtful) {
-            let look = || doubts.look(&message.stanza, (owner, true), |seen| seen);
-            let (mut seen, under_way) = (look(), self.config.borrow().limits.under_way());
+            let check_seen = || doubts.look(&message.stanza, (owner, true), |seen| seen);
+            let (mut seen, max_in_flight) = (check_seen(), self.config.borrow().limits.under_way());
             while seen == Seen::Unknown {
                 let is_read = self.writer.settled().await;
-                if !is_read || doubts.load(from, to, owner, under_way).await.is_err() {
+                if !is_read || doubts.load(from, to, owner, max_in_flight).await.is_err() {
                     return;
                 }
-                seen = look();
+                seen = check_seen();
             }
             if seen == Seen::Again {
                 self.metrics.resends_recognised.inc();
@@ -163,8 +165,8 @@ impl Router {
         slot: Slot,
         own: &Message,
     ) -> Step {
-        let is_to_all = own.stanza.message_type() == MessageType::Groupchat;
-        let doubt = is_to_all.then(|| self.doubt(from, own)).flatten();
+        let is_groupchat = own.stanza.message_type() == MessageType::Groupchat;
+        let doubt = is_groupchat.then(|| self.doubt(from, own)).flatten();
         let who = self.sessions.who(from);
         let request = messages::RoomMessage {
             who,
@@ -189,8 +191,8 @@ impl Router {
         doubt: Option<Doubt>,
         receipt: Receipt,
     ) {
-        let is_to_all = stanza.message_type() == MessageType::Groupchat;
-        let failed = doubt.filter(|_| is_to_all).map(|doubt| lineage(&doubt));
+        let is_groupchat = stanza.message_type() == MessageType::Groupchat;
+        let failed = doubt.filter(|_| is_groupchat).map(|doubt| lineage(&doubt));
         let mut next = own_side(stanza, kept);
         while let Some(message) = next.take() {
             match self.rooms.message(from, message, failed.clone()) {

@@ -13,11 +13,11 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::delegation;
 use eider_xmpp::stanza::{Child, Stanza, iq_result};
 
-use super::pending_requests::within_time;
+use super::pending_requests::answer_or_timeout;
 use super::{Router, answer, refuse};
 
 /// The component that answers requests with this payload in the place of a host.
-fn managing<'c>(
+fn managing_component<'c>(
     config: &'c Config,
     host: &str,
     payload: &Child<'_>,
@@ -34,7 +34,7 @@ fn managing<'c>(
 
 impl Router {
     /// Forwards a request if it is delegated, and returns whether it is. The answer is awaited in the background.
-    pub(super) fn is_delegated(
+    pub(super) fn forward_if_delegated(
         &self,
         config: &Config,
         from: &Arc<SessionHandle>,
@@ -45,7 +45,7 @@ impl Router {
         if config.components.is_empty() {
             return false;
         }
-        let Some(component) = managing(config, to.domain(), payload) else {
+        let Some(component) = managing_component(config, to.domain(), payload) else {
             return false;
         };
         // The server answers the component's own requests, and those that it makes for accounts (from a bare JID).
@@ -53,7 +53,7 @@ impl Router {
         if is_acting || component.names().any(|name| name == from.bare.domain()) {
             return false;
         }
-        let Some((id, answered)) = self.asks.expect(&from.bare) else {
+        let Some((id, answered)) = self.pending_requests.expect(&from.bare) else {
             let error = StanzaError::over("delegated_requests").kind(ErrorType::Wait);
             refuse(from, stanza, &error);
             return true;
@@ -73,9 +73,9 @@ impl Router {
         }
         let (from, stanza) = (from.clone(), stanza.clone());
         tasks::spawn(async move {
-            // The request must not count against the account's next session.
+            // Stop when the session ends, so that the request no longer counts against the account's limit.
             let reply = tokio::select! {
-                reply = within_time(answered) => reply,
+                reply = answer_or_timeout(answered) => reply,
                 () = from.ended().cancelled() => None,
             };
             match reply.and_then(|reply| delegation::answer(&request, &reply)) {

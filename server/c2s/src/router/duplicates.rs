@@ -20,9 +20,9 @@ use super::filters::refusal;
 use super::{After, Router, Step, answer, read_first};
 
 impl Router {
-    /// The step for a message that the account has sent before, or that cannot be checked until its earlier messages are
-    /// loaded. `None` if the message is new.
-    pub(super) fn sent_before(
+    /// Checks whether the account has sent this message before. Returns `None` if it is new. Otherwise returns a step that drops
+    /// the duplicate, or that loads the earlier messages and has this one routed again.
+    pub(super) fn check_duplicate(
         &self,
         from: &Arc<SessionHandle>,
         stanza: &Stanza,
@@ -48,8 +48,12 @@ impl Router {
         }
     }
 
-    /// If the message may be a duplicate, the earlier sessions whose messages a room must compare it with.
-    pub(super) fn said_before(&self, from: &SessionHandle, message: &Message) -> Option<Lineage> {
+    /// If the message may be a resend, returns the sender's earlier sessions, which may have sent the original.
+    pub(super) fn resend_suspects(
+        &self,
+        from: &SessionHandle,
+        message: &Message,
+    ) -> Option<Lineage> {
         if from.account.is_none() {
             return self.resends.federation.suspects(&from.full, &message.to);
         }
@@ -66,8 +70,8 @@ impl Router {
         account: AccountId,
         message: Message,
     ) -> Step {
-        let (stamped, keeps) = (message.stanza.clone(), !message.over_bound);
-        let then = |seen| match seen {
+        let (stamped, will_be_stored) = (message.stanza.clone(), !message.over_bound);
+        let on_checked = |seen| match seen {
             Seen::New => self.submit(from, message),
             Seen::Again => {
                 self.metrics.resends_recognised.inc();
@@ -81,7 +85,7 @@ impl Router {
             Seen::Unknown => {
                 let (resends, writer) = (self.resends.clone(), self.writer.clone());
                 let (sender, to) = (message.from, message.to);
-                let under_way = self.config.borrow().limits.under_way();
+                let max_in_flight = self.config.borrow().limits.under_way();
                 read_first(from, stanza, move || {
                     let (resends, writer) = (resends.clone(), writer.clone());
                     let (sender, to) = (sender.clone(), to.clone());
@@ -89,7 +93,7 @@ impl Router {
                         settled(&writer).await?;
                         resends
                             .federation
-                            .load(&sender, &to, account, under_way)
+                            .load(&sender, &to, account, max_in_flight)
                             .await
                     }
                 })
@@ -97,7 +101,7 @@ impl Router {
         };
         self.resends
             .federation
-            .look(&stamped, (account, keeps), then)
+            .look(&stamped, (account, will_be_stored), on_checked)
     }
 
     /// Waits for the decision of a filter or a restriction. A refusal is not sent for a duplicate of a stored message.
@@ -155,11 +159,11 @@ async fn is_stored(
     from: &SessionHandle,
     stanza: &Stanza,
 ) -> bool {
-    let unread = match &*from.resends.lock() {
+    let not_loaded = match &*from.resends.lock() {
         Watch::Suspect(suspicion) => Some(suspicion.as_ref().clone()),
         Watch::No | Watch::Window(_) => None,
     };
-    if let Some((account, why)) = from.account.zip(unread)
+    if let Some((account, why)) = from.account.zip(not_loaded)
         && writer.settled().await
         && let Ok(window) = resends.load(account, why).await
     {

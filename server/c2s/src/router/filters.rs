@@ -1,6 +1,7 @@
 //! Asks the hooks that filter messages and room joins, before a stanza is routed (`core/src/hooks/filters.rs`).
 //!
-//! The member that has read a stanza asks once, and holds no slot of the recipient meanwhile.
+//! In a cluster, only the member that first receives a stanza calls the hook. It does not keep the recipient from moving to
+//! another member while it waits.
 
 use std::sync::Arc;
 
@@ -28,8 +29,8 @@ pub(super) fn refusal(stanza: &Stanza, error: &StanzaError) -> Option<Stanza> {
 }
 
 impl Router {
-    /// The future that decides on a session's stanza, if its account's restrictions or a hook must. An allowed stanza must then
-    /// be routed.
+    /// Checks a session's stanza against the account's restrictions and the filter hooks. Returns `None` if neither applies. The
+    /// future yields `After::Reroute` if the stanza is allowed.
     pub fn filter(
         &self,
         from: &Arc<SessionHandle>,
@@ -46,7 +47,7 @@ impl Router {
         if check.is_none() && question.is_none() {
             return None;
         }
-        // The hook may belong to the host beyond the barrier.
+        // Check the barriers between hosts first, because the hook may belong to a host that must not see this stanza.
         if self.refuse_separated(from, stanza) {
             return Some(Box::pin(std::future::ready(After::Done)));
         }
@@ -78,15 +79,18 @@ impl Router {
         let is_for_account =
             config.component(from.domain()).is_some() && wraps_message(&config, stanza);
         let wrapped = is_for_account.then(|| privilege::message(stanza)).flatten();
-        let asked = wrapped.as_ref().unwrap_or(stanza);
+        let filtered = wrapped.as_ref().unwrap_or(stanza);
         let hooks = &self.sessions.hooks;
-        let sender = asked.from().unwrap_or(from);
-        let Some(question) = hooks.about_stanza(sender, asked, None) else {
+        let sender = filtered.from().unwrap_or(from);
+        let Some(question) = hooks.about_stanza(sender, filtered, None) else {
             return true;
         };
         // No hook sees a stanza that a barrier stops.
         let barriers = &self.policy.barriers;
-        if asked.to().is_some_and(|to| barriers.separates(sender, to)) {
+        if filtered
+            .to()
+            .is_some_and(|to| barriers.separates(sender, to))
+        {
             let error = separated();
             self.metrics.stanza_error(&error);
             refuse(&self.remote_domains.visitor(from), stanza, &error);

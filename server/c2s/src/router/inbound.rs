@@ -1,5 +1,5 @@
 //! Routes stanzas from remote servers and components. They take the same path as stanzas from clients: the same pipeline, the
-//! same writer and the same replies.
+//! same writer and the same replies. In a cluster, they are first forwarded to the member that serves the addressee, its *home*.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ use smallvec::smallvec;
 use super::privileged::wraps_message;
 use super::{After, Router, Step, Turn, refuse};
 
-fn may_be_kept(stanza: &Stanza) -> bool {
+fn may_be_stored(stanza: &Stanza) -> bool {
     stanza.kind() == Kind::Message && stanza.message_type() != MessageType::Error
 }
 
@@ -82,18 +82,20 @@ impl InboundRoute for Router {
         })
     }
 
-    fn stream(&self, theirs: &str, ours: &str, news: StreamNews) {
-        self.resends.federation.stream(theirs, ours, news);
+    fn stream(&self, remote_domain: &str, local_domain: &str, news: StreamNews) {
+        self.resends
+            .federation
+            .stream(remote_domain, local_domain, news);
         if news == StreamNews::Began {
-            self.presence.met(theirs);
-            let domain = theirs.to_owned();
+            self.presence.met(remote_domain);
+            let domain = remote_domain.to_owned();
             (self.sessions.peers).tell_all(|| Some(messages::Met { domain }));
         }
     }
 
-    fn gap(&self, theirs: &str) {
-        self.presence.gap(theirs);
-        let domain = theirs.to_owned();
+    fn gap(&self, remote_domain: &str) {
+        self.presence.gap(remote_domain);
+        let domain = remote_domain.to_owned();
         (self.sessions.peers).tell_all(|| Some(messages::Gap { domain }));
     }
 }
@@ -106,7 +108,7 @@ impl Router {
         };
         let (is_for_account, new) = {
             let config = self.config.borrow();
-            let new = self.arrives_for_new(&config, &stanza);
+            let new = self.unknown_recipient(&config, &stanza);
             (wraps_message(&config, &stanza), new)
         };
         if let Some(account) = new
@@ -120,15 +122,16 @@ impl Router {
             .flatten();
         let name = wrapped.as_ref().and_then(Stanza::from).unwrap_or(to);
         let peers = &self.sessions.peers;
-        // Only the keeper follows ban lists.
+        // Ban lists are handled by the keeper, the member that runs the cluster's singleton services.
         let entered = if self.rooms.ban_lists().is_notice(to, &stanza) {
             peers.enter_slot(Slot::KEEPER)
         } else {
             peers.enter(name)
         };
         match entered {
-            // Hold the slot and the lane, because a stream on another member may carry the same message.
-            Ok(_stay) if may_be_kept(&stanza) => {
+            // Keep the addressee on this member, and handle one message of this sender at a time, because a stream on another
+            // member may carry the same message.
+            Ok(_stay) if may_be_stored(&stanza) => {
                 let _lane = peers.lane_of_arrivals(from).await;
                 self.resends.federation.untell(from);
                 self.arrive_locally(stanza, Turn::Admitted).await;
@@ -145,7 +148,7 @@ impl Router {
                 };
                 let answer = peers.ask(slot, &arrived);
                 if arrived.route().is_lasting {
-                    // It can wait for its home without limit, and must not block the stream meanwhile.
+                    // This request may wait for the addressee's home indefinitely, and must not block the stream.
                     handled([answer]).await;
                 } else if answer.get().await.is_none() {
                     self.unconfirmed(&self.remote_domains.visitor(from), &stanza);
@@ -154,10 +157,11 @@ impl Router {
         }
     }
 
-    /// Handles a stanza that the member with its stream has forwarded. The peer message keeps the addressee's slot here.
+    /// Handles a stanza forwarded by `run`, the process that received it. `doubt` is set if the stanza may be a duplicate. The
+    /// addressee cannot move to another member meanwhile.
     pub async fn arrive_from_member(&self, stanza: Stanza, run: Run, doubt: Option<Doubt>) {
         let sides = stanza.from().zip(stanza.to());
-        let Some((from, to)) = sides.filter(|_| may_be_kept(&stanza)) else {
+        let Some((from, to)) = sides.filter(|_| may_be_stored(&stanza)) else {
             return self.arrive_locally(stanza, Turn::Admitted).await;
         };
         let doubts = &self.resends.federation;
@@ -174,10 +178,10 @@ impl Router {
 
     /// Passes a reply to the local task that waits for it. Returns false if there is none.
     pub fn is_awaited(&self, reply: &Stanza) -> bool {
-        self.remote_domains.answers().take(reply) || self.asks.is_answered(reply)
+        self.remote_domains.answers().take(reply) || self.pending_requests.is_answered(reply)
     }
 
-    /// The rarer branches are boxed, because every message allocates and copies this future.
+    /// Handles a stanza on this member. The rarer branches are boxed, because every message allocates and copies this future.
     async fn arrive_locally(&self, stanza: Stanza, turn: Turn) {
         let (Some(from), Some(to)) = (stanza.from(), stanza.to()) else {
             return;
@@ -195,14 +199,14 @@ impl Router {
             }
             return;
         }
-        // A chat message that does not fit is read from storage later.
+        // Chat messages need not wait: if the session's queue is full, they are read from storage later.
         if matches!(destination, Destination::Account(_))
             && stanza.message_type() != MessageType::Chat
         {
             self.pace(to, &stanza).await;
         }
         if stanza.kind() == Kind::Iq && to.is_domain() && request_kind(&stanza).is_none() {
-            // Any home may have asked in the name of a host or a service.
+            // Broadcast the response, because any member may have sent the request for a host or a service.
             (self.sessions.peers).tell_all(|| {
                 Some(messages::Answer {
                     stanza: stanza.clone(),
@@ -210,7 +214,7 @@ impl Router {
             });
         }
         if let Some(component) = config.component(from.domain())
-            && Box::pin(self.is_privileged(&config, component, &stanza)).await
+            && Box::pin(self.handle_privileged(&config, component, &stanza)).await
         {
             return;
         }
@@ -225,7 +229,7 @@ impl Router {
                     refused => refused,
                 }
             }
-            _ => self.strangers(&config, from, to, &stanza).await,
+            _ => self.limit_strangers(&config, from, to, &stanza).await,
         };
         if let Err(error) = checked {
             self.metrics.stanza_error(&error);
@@ -237,7 +241,7 @@ impl Router {
             }
             return;
         }
-        self.take(&visitor, &stanza, turn).await;
+        self.route_and_wait(&visitor, &stanza, turn).await;
     }
 
     /// Waits until the connected clients at this address have room for a stanza.
@@ -262,15 +266,15 @@ impl Router {
         }
     }
 
-    /// Applies the rate limits for strangers to a stanza that a user would read.
-    async fn strangers(
+    /// Applies the rate limits for senders who are not the recipient's contacts. Only stanzas that a user would see count.
+    async fn limit_strangers(
         &self,
         config: &Config,
         from: &Jid,
         to: &Jid,
         stanza: &Stanza,
     ) -> Result<(), StanzaError> {
-        let is_read = match stanza.kind() {
+        let is_visible = match stanza.kind() {
             Kind::Message => {
                 let kind = stanza.message_type();
                 // Pages of an archive, and headlines of pubsub nodes, come because the account has asked.
@@ -286,7 +290,7 @@ impl Router {
         };
         let is_gateway = config.component(from.domain()).is_some();
         let is_for_account = matches!(Destination::of(config, to), Destination::Account(_));
-        if !is_read || is_gateway || !is_for_account {
+        if !is_visible || is_gateway || !is_for_account {
             return Ok(());
         }
         let account = to.bare();
@@ -320,7 +324,12 @@ impl Router {
     }
 
     /// Routes a stanza whose sender has no local session, and waits until it is handled.
-    pub(super) async fn take(&self, from: &Arc<SessionHandle>, stanza: &Stanza, turn: Turn) {
+    pub(super) async fn route_and_wait(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+        turn: Turn,
+    ) {
         loop {
             match self.route(from, stanza, turn) {
                 Step::Done => return,
@@ -348,14 +357,14 @@ impl Router {
 
     /// Relays a stanza between a component and another component or a remote server. Only the outbox may store it.
     async fn pass_on(&self, stanza: Stanza) {
-        let is_kept = match stanza.kind() {
+        let must_be_stored = match stanza.kind() {
             Kind::Message => offline::storable(&stanza, stanza.message_type()),
             Kind::Presence => stanza
                 .type_attr()
                 .is_some_and(|kind| kind.contains("subscribe")),
             Kind::Iq => false,
         };
-        let passed = if is_kept {
+        let passed = if must_be_stored {
             self.remote_domains.keep(stanza.clone()).await
         } else {
             self.remote_domains

@@ -1,4 +1,4 @@
-//! Routes IQ requests and responses on the member that is their addressee's home.
+//! Routes IQ requests and responses. In a cluster, this runs on the member that serves the addressee.
 
 use std::sync::Arc;
 
@@ -69,7 +69,7 @@ impl Router {
         }
     }
 
-    /// RFC 6121 §8.5.3: delivered as it is, or `service-unavailable`.
+    /// RFC 6121 §8.5.3: delivers an IQ to a full JID, or answers with `service-unavailable`.
     fn iq_to_resource(
         &self,
         config: &Config,
@@ -97,7 +97,7 @@ impl Router {
         Step::Done
     }
 
-    /// A request to the server or an account; results and errors end here.
+    /// Handles an IQ to the server, a service or a bare JID. A result or an error goes to the code that sent the request.
     fn request(
         &self,
         target: Target,
@@ -108,7 +108,7 @@ impl Router {
         stanza: &Stanza,
     ) -> Step {
         let Some(set) = request_kind(stanza) else {
-            if !self.asks.is_answered(stanza) {
+            if !self.pending_requests.is_answered(stanza) {
                 self.pep.answered(from, stanza);
             }
             return Step::Done;
@@ -117,7 +117,7 @@ impl Router {
             return Step::Done;
         };
         if !matches!(target, Target::Component(_))
-            && self.is_delegated(config, from, to, stanza, &payload)
+            && self.forward_if_delegated(config, from, to, stanza, &payload)
         {
             return Step::Done;
         }

@@ -1,6 +1,6 @@
-//! Creates the account of a recipient who is in the host's account source, but has never logged in.
+//! Creates the account of a recipient who has never logged in, but exists in the host's account source (for example, LDAP).
 //!
-//! The member that has read the stanza asks the source, and holds no slot or lane of the cluster meanwhile.
+//! In a cluster, the member that first receives the stanza queries the source. It holds no cluster lock while it waits.
 
 use std::sync::Arc;
 
@@ -62,7 +62,7 @@ impl Router {
     }
 
     /// The recipient of a stanza from a remote server or a component, if it may have to be created.
-    pub(super) fn arrives_for_new(&self, config: &Config, stanza: &Stanza) -> Option<BareJid> {
+    pub(super) fn unknown_recipient(&self, config: &Config, stanza: &Stanza) -> Option<BareJid> {
         let to = recipient(config, stanza)?;
         let exists = matches!(self.cache.cached(to.bare_str()), Some(Some(_)));
         let is_separated = |from: &Jid| self.policy.barriers.separates(from, to);

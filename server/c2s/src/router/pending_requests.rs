@@ -15,12 +15,12 @@ use tokio::time::timeout;
 /// The most pending requests in total.
 const PENDING_MAX: usize = 10_000;
 /// The most pending requests of one account or component.
-const PER_ASKER_MAX: usize = 100;
+const PER_REQUESTER_MAX: usize = 100;
 /// How long an answer may take.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 struct Pending {
-    asker: BareJid,
+    requester: BareJid,
     waiter: oneshot::Sender<Stanza>,
 }
 
@@ -30,18 +30,21 @@ pub struct PendingRequests(Mutex<HashMap<String, Pending, RandomState>>);
 
 impl PendingRequests {
     /// Registers a request, and returns its id and the receiver of its answer. `None` if a limit is reached.
-    pub fn expect(&self, asker: &BareJid) -> Option<(String, oneshot::Receiver<Stanza>)> {
+    pub fn expect(&self, requester: &BareJid) -> Option<(String, oneshot::Receiver<Stanza>)> {
         let mut pending = self.0.lock();
         // Drop the requests that have timed out or were cancelled.
-        pending.retain(|_, one| !one.waiter.is_closed());
-        let of_one = pending.values().filter(|one| one.asker == *asker).count();
-        if pending.len() >= PENDING_MAX || of_one >= PER_ASKER_MAX {
+        pending.retain(|_, request| !request.waiter.is_closed());
+        let own_count = pending
+            .values()
+            .filter(|request| request.requester == *requester)
+            .count();
+        if pending.len() >= PENDING_MAX || own_count >= PER_REQUESTER_MAX {
             return None;
         }
         let (waiter, answer) = oneshot::channel();
         let id = token();
-        let asker = asker.clone();
-        pending.insert(id.clone(), Pending { asker, waiter });
+        let requester = requester.clone();
+        pending.insert(id.clone(), Pending { requester, waiter });
         Some((id, answer))
     }
 
@@ -51,19 +54,19 @@ impl PendingRequests {
         pending.is_some_and(|pending| pending.waiter.send(reply.clone()).is_ok())
     }
 
-    /// Reports their number.
+    /// Reports the number of pending requests.
     pub fn measure(&self, metrics: &Metrics) {
         let waiting = self
             .0
             .lock()
             .values()
-            .filter(|one| !one.waiter.is_closed())
+            .filter(|request| !request.waiter.is_closed())
             .count();
         metrics.limit("privileged_requests", waiting, PENDING_MAX);
     }
 }
 
 /// The answer, if it comes in time.
-pub async fn within_time(answer: oneshot::Receiver<Stanza>) -> Option<Stanza> {
+pub async fn answer_or_timeout(answer: oneshot::Receiver<Stanza>) -> Option<Stanza> {
     timeout(RESPONSE_TIMEOUT, answer).await.ok()?.ok()
 }

@@ -23,7 +23,7 @@ use eider_xmpp::stanza::{Kind, MessageType, Stanza, error_reply, iq_result};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
-use super::pending_requests::within_time;
+use super::pending_requests::answer_or_timeout;
 use super::{Router, Turn};
 
 /// Captures the immediate reply to a stanza that a component sends on somebody's behalf.
@@ -60,7 +60,7 @@ pub(super) fn wraps_message(config: &Config, stanza: &Stanza) -> bool {
 
 impl Router {
     /// Handles a component's stanza if it needs a privilege, and returns whether it does.
-    pub(super) async fn is_privileged(
+    pub(super) async fn handle_privileged(
         &self,
         config: &Config,
         component: &ExternalComponent,
@@ -71,9 +71,9 @@ impl Router {
         };
         let done = match (stanza.kind(), Destination::of(config, to)) {
             _ if wraps_message(config, stanza) => {
-                let what = "send messages for accounts";
+                let action = "send messages for accounts";
                 let granted = (component.privileges.messages, "privileges.messages");
-                let is_allowed = permits(config, (component, to.domain()), granted, what);
+                let is_allowed = permits(config, (component, to.domain()), granted, action);
                 match privilege::message(stanza).filter(|_| is_allowed) {
                     Some(message) => self.message_for(to, &message).await,
                     None => Err(forbidden()),
@@ -165,9 +165,9 @@ impl Router {
         let from = from.filter(|from| from.domain() == to.domain());
         let captured = Arc::<CapturedReply>::default();
         let acting = self.acting(&from.ok_or_else(forbidden)?, &captured).await?;
-        // Its clients get a carbon copy.
+        // The account's clients get a carbon copy, so wait until they have room for it.
         self.pace(&acting.full, message).await;
-        self.take(&acting, message, Turn::Now).await;
+        self.route_and_wait(&acting, message, Turn::Now).await;
         let refused = captured.0.lock().take();
         let error = refused.and_then(|refused| refused.child("error", ns::CLIENT));
         error.map_or(Ok(()), |error| Err(StanzaError::from_element(&error)))
@@ -180,8 +180,8 @@ impl Router {
         host: &str,
         request: &Stanza,
     ) -> Result<(), StanzaError> {
-        let refused = |what: String| {
-            log_refusal(component, "upload_account", &what);
+        let refused = |action: String| {
+            log_refusal(component, "upload_account", &action);
             forbidden()
         };
         let account = component.upload_account.as_deref();
@@ -196,7 +196,7 @@ impl Router {
             }
             _ => error,
         })?;
-        self.take(&acting, request, Turn::Now).await;
+        self.route_and_wait(&acting, request, Turn::Now).await;
         let reply = captured.0.lock().take();
         let reply = reply.ok_or_else(|| StanzaError::new(StanzaCondition::InternalServerError))?;
         self.remote_domains.tell(reply);
@@ -207,21 +207,21 @@ impl Router {
     async fn roster_for(
         &self,
         account: &BareJid,
-        asked: &Stanza,
+        original: &Stanza,
         payload: Element,
     ) -> Result<(), StanzaError> {
-        let payload = match request_kind(asked) {
+        let payload = match request_kind(original) {
             // Drop the version, which would cause separate pushes. A component keeps no copy, and needs the whole roster.
             Some(false) => Element::new("query", ns::ROSTER),
             _ => payload,
         };
         let request = Element::new("iq", ns::CLIENT)
-            .with_attr("type", asked.type_attr().unwrap_or_default())
+            .with_attr("type", original.type_attr().unwrap_or_default())
             .with_attr("id", "roster")
             .with_child(payload);
         let captured = Arc::<CapturedReply>::default();
         let acting = self.acting(account, &captured).await?;
-        self.take(&acting, &Stanza::from_element(&request), Turn::Now)
+        self.route_and_wait(&acting, &Stanza::from_element(&request), Turn::Now)
             .await;
         let reply = captured.0.lock().take();
         let reply = reply.ok_or_else(|| StanzaError::new(StanzaCondition::InternalServerError))?;
@@ -229,7 +229,7 @@ impl Router {
             return Err(StanzaError::from_element(&error));
         }
         let payload = reply.children().next().map(|payload| payload.element());
-        self.remote_domains.tell(iq_result(asked, payload));
+        self.remote_domains.tell(iq_result(original, payload));
         Ok(())
     }
 
@@ -238,34 +238,37 @@ impl Router {
     async fn request_for(
         &self,
         account: &BareJid,
-        asked: &Stanza,
+        original: &Stanza,
         request: &Stanza,
     ) -> Result<(), StanzaError> {
         let captured = Arc::<CapturedReply>::default();
         let acting = self.acting(account, &captured).await?;
-        let component = asked.from().map(Jid::bare).ok_or_else(forbidden)?;
+        let component = original.from().map(Jid::bare).ok_or_else(forbidden)?;
         let too_many = || StanzaError::over("privileged_requests").kind(ErrorType::Wait);
-        let (id, answered) = self.asks.expect(&component).ok_or_else(too_many)?;
+        let (id, answered) = self
+            .pending_requests
+            .expect(&component)
+            .ok_or_else(too_many)?;
         let sent = request.rewrite().id(&id).build();
-        self.take(&acting, &sent, Turn::Now).await;
-        let at_once = captured.0.lock().take();
-        let (asked, request) = (asked.clone(), request.clone());
+        self.route_and_wait(&acting, &sent, Turn::Now).await;
+        let immediate_reply = captured.0.lock().take();
+        let (original, request) = (original.clone(), request.clone());
         let (account, remote_domains) = (account.to_jid(), self.remote_domains.clone());
         let answering = async move {
-            let reply = match at_once {
+            let reply = match immediate_reply {
                 Some(reply) => Some(reply),
-                None => within_time(answered).await,
+                None => answer_or_timeout(answered).await,
             };
             let answer = match reply {
                 Some(reply) => {
                     let reply = reply.rewrite().to(account);
                     let id = request.id().unwrap_or_default();
                     let payload = privilege::answer(&reply.id(&id).build());
-                    Some(iq_result(&asked, Some(payload)))
+                    Some(iq_result(&original, Some(payload)))
                 }
                 None => {
                     let error = StanzaError::new(StanzaCondition::RemoteServerTimeout);
-                    error_reply(&asked, &error)
+                    error_reply(&original, &error)
                 }
             };
             if let Some(answer) = answer {
@@ -307,21 +310,21 @@ impl Actor for Router {
             let captured = Arc::<CapturedReply>::default();
             let acting = self.acting(sender, &captured).await?;
             let answered = if stanza.kind() == Kind::Iq {
-                let expected = self.asks.expect(sender);
+                let expected = self.pending_requests.expect(sender);
                 let (id, answered) =
                     expected.ok_or_else(|| busy("too many requests are waiting"))?;
                 let request = stanza.rewrite().id(&id).build();
-                self.take(&acting, &request, Turn::Now).await;
+                self.route_and_wait(&acting, &request, Turn::Now).await;
                 Some(answered)
             } else {
-                self.take(&acting, stanza, Turn::Now).await;
+                self.route_and_wait(&acting, stanza, Turn::Now).await;
                 None
             };
             drop(stay);
-            let at_once = captured.0.lock().take();
-            let reply = match (at_once, answered) {
+            let immediate_reply = captured.0.lock().take();
+            let reply = match (immediate_reply, answered) {
                 (None, Some(answered)) => {
-                    Some(within_time(answered).await.ok_or_else(unconfirmed)?)
+                    Some(answer_or_timeout(answered).await.ok_or_else(unconfirmed)?)
                 }
                 (reply, _) => reply,
             };
@@ -334,12 +337,12 @@ impl Actor for Router {
 /// §4.3: whether the component may read, or change, the roster of the account `to`.
 fn may_use_roster(config: &Config, component: &ExternalComponent, to: &Jid, set: bool) -> bool {
     let granted = (component.privileges.roster.allows(set), "privileges.roster");
-    let what = if set {
+    let action = if set {
         "change rosters"
     } else {
         "read rosters"
     };
-    permits(config, (component, to.domain()), granted, what)
+    permits(config, (component, to.domain()), granted, action)
 }
 
 /// §6.3: whether the component may make this request in the name of the account `to`.
@@ -352,7 +355,7 @@ fn may_ask(config: &Config, component: &ExternalComponent, request: &Stanza, to:
     let is_by_account = !request.bad_from() && request.from().is_none_or(|from| from == to);
     let is_granted = allowed.any(|one| one.namespace == payload.ns && one.allow.allows(set));
     let kind = if set { "set" } else { "get" };
-    let what = format!("send {kind} requests in {:?} for accounts", payload.ns);
+    let action = format!("send {kind} requests in {:?} for accounts", payload.ns);
     let granted = (is_granted, "privileges.requests");
-    is_by_account && permits(config, (component, to.domain()), granted, &what)
+    is_by_account && permits(config, (component, to.domain()), granted, &action)
 }

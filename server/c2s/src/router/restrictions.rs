@@ -1,4 +1,5 @@
-//! Applies an account's contact policy and its limits for strangers (`core/src/spam.rs`) to the stanzas of its sessions.
+//! Applies an account's contact policy, and its limits on writing to strangers, to the stanzas that it sends. A *stranger* is
+//! neither a contact nor an earlier correspondent (`core/src/spam.rs`).
 //!
 //! This runs once for each stanza, before it is routed. For a trusted account without a policy it is one atomic read.
 
@@ -34,7 +35,7 @@ fn is_contact(contacts: &Contacts, jid: &str) -> bool {
     state.to() || state.from()
 }
 
-/// The addressees of a stanza who are strangers, as far as memory knows.
+/// The addressees of a stanza who are strangers according to the cache. The database may still know them.
 fn strangers(
     (config, cache): (&Config, &AccountCache),
     (account, contacts): (&CachedAccount, &Contacts),
@@ -42,15 +43,15 @@ fn strangers(
     (stanza, to): (&Stanza, &Jid),
 ) -> SmallVec<[Addressee; 1]> {
     let mut all = addressees(from, stanza, (to, Destination::of(config, to)));
-    all.retain(|one| {
-        let jid = one.jid.as_str();
+    all.retain(|addressee| {
+        let jid = addressee.jid.as_str();
         !is_contact(contacts, jid) && !cache.correspondents.contains(account.id, jid)
     });
     all
 }
 
 impl Router {
-    /// The future that checks a stanza, unless memory shows that it is allowed.
+    /// Returns a future that checks the stanza, or `None` if cached data already shows that it is allowed.
     pub(super) fn restrictions(
         &self,
         from: &Arc<SessionHandle>,
@@ -85,10 +86,12 @@ impl Router {
                 &from,
                 (&stanza, &to),
             );
-            for one in &all {
+            for addressee in &all {
                 let parts = (cache.storage(), &*metrics);
                 let known = &cache.correspondents;
-                known.approach(parts, &config.spam, &account, one).await?;
+                known
+                    .approach(parts, &config.spam, &account, addressee)
+                    .await?;
             }
             Ok(())
         }))

@@ -1,4 +1,4 @@
-//! Keeps an account's changes to one addressee in order when they come from sessions on other members.
+//! Keeps an account's IQ `set` requests to one addressee in order when they come from sessions on other cluster members.
 //!
 //! A session sends no request until its last one is answered. But it can be replaced while one is unanswered, and that request
 //! must not overtake those of the account's next session.

@@ -1,4 +1,5 @@
-//! Moves a session's stream with it when its slot moves to another home, so that the client notices only a pause.
+//! Moves a client's stream along with its session when the account moves to another cluster member (its next *home*). The stream
+//! is then *carried*: it stays connected, and the client notices only a pause.
 //!
 //! The session is saved and restored like a disconnected one, and its stream is then attached without any exchange with the
 //! client. A session without stream management gets it for the duration of the move, to queue the stanzas that arrive meanwhile.
@@ -38,7 +39,7 @@ impl Session {
         self.sm.as_ref().is_some_and(|sm| sm.id.is_some())
     }
 
-    /// Whether it can also resume on another home or after a restart. An anonymous user cannot log in again as the same user.
+    /// Whether the client can also resume on another member or after a restart. An anonymous user cannot log in again.
     pub(super) fn outlasts_stream(&self) -> bool {
         self.account().is_some() && self.is_resumable()
     }
@@ -87,13 +88,13 @@ impl Session {
         })
     }
 
-    /// Sends the stream after its saved session, once all pending output has been written.
-    pub(super) fn send_after(&self, aside: DetachedStream) {
+    /// Sends the stream to the next home once all pending output has been written. The session must already be saved.
+    pub(super) fn transfer_stream(&self, detached: DetachedStream) {
         let DetachedStream {
             mut wire,
             goes_on,
             onward,
-        } = aside;
+        } = detached;
         let (identity, tls) = (self.identity.clone(), *self.handle.about.tls.lock());
         onward.carry(Box::pin(async move {
             let written = timeout(TRANSFER_TIMEOUT, poll_fn(|cx| wire.poll_write(cx)));
@@ -103,39 +104,47 @@ impl Session {
     }
 
     /// Attaches the carried stream, sends it the stanzas that arrived during the move, and restores the session's settings.
-    pub(super) fn take_carried(&mut self, mut wire: Wire, how: GoesOn) {
+    pub(super) fn take_carried(&mut self, mut wire: Wire, transfer: GoesOn) {
         let Some(sm) = self.sm.as_mut().filter(|_| self.wire.is_none()) else {
             return refuse(wire, None);
         };
-        let had = how.sent.wrapping_sub(sm.acknowledged) as usize;
-        if had > sm.unacknowledged().len() {
+        let already_sent = transfer.sent.wrapping_sub(sm.acknowledged) as usize;
+        if already_sent > sm.unacknowledged().len() {
             return refuse(wire, None);
         }
         let mut unmanaged = Vec::new();
-        if how.is_managed {
-            resend(&mut wire, &self.handle, sm.unacknowledged().range(had..));
+        if transfer.is_managed {
+            resend(
+                &mut wire,
+                &self.handle,
+                sm.unacknowledged().range(already_sent..),
+            );
             sm.new_stream();
         } else {
             unmanaged.extend(sm.take_queue().into_iter().filter_map(Sent::into_delivery));
         }
-        if !how.is_resumable {
-            self.parts.resumables.remove(&how.session);
+        if !transfer.is_resumable {
+            self.parts.resumables.remove(&transfer.session);
             sm.id = None;
             self.end_mirror();
         }
-        self.sm = self.sm.take().filter(|_| how.is_managed);
+        self.sm = self.sm.take().filter(|_| transfer.is_managed);
         let about = &self.handle.about;
         about
             .stream_management
-            .store(how.is_managed, Ordering::Relaxed);
-        about.resumable.store(how.is_resumable, Ordering::Relaxed);
-        about.inactive.store(how.is_inactive, Ordering::Relaxed);
-        self.reattach(wire, &how.session);
+            .store(transfer.is_managed, Ordering::Relaxed);
+        about
+            .resumable
+            .store(transfer.is_resumable, Ordering::Relaxed);
+        about
+            .inactive
+            .store(transfer.is_inactive, Ordering::Relaxed);
+        self.reattach(wire, &transfer.session);
         unmanaged
             .into_iter()
             .for_each(|delivery| self.put(delivery));
         self.request_acknowledgement();
-        if how.is_inactive {
+        if transfer.is_inactive {
             self.client_state.deactivate();
             self.parts.presence.asleep(&self.handle);
         } else {

@@ -1,4 +1,6 @@
-//! Output to the client: applies client state indication and stream management, and writes all pending stanzas at once.
+//! Output to the client: applies client state indication and stream management, and writes all pending stanzas at once. A stored
+//! message is *owed* to the account (a *debt*) until it is *paid*: acknowledged by the client or, without stream management,
+//! written to its socket.
 
 use std::future::poll_fn;
 use std::sync::atomic::Ordering;
@@ -18,12 +20,12 @@ use eider_xmpp::ns;
 use eider_xmpp::stanza::{Kind, Stanza};
 use tokio::time::{Instant, timeout};
 
-use super::{Move, Session};
+use super::{Progress, Session};
 use crate::stream_management::with_delay;
 
 /// The delay before an acknowledgement is requested, if too few stanzas were sent to request one at once.
 const REQUEST_AFTER: Duration = Duration::from_secs(2);
-/// A stanza that was held back for this long gets its original time, even if its client stayed connected.
+/// A stanza that was held back for this long gets a `<delay/>`, even if its client stayed connected.
 const LATE_SECONDS: u64 = 10;
 
 impl Session {
@@ -42,7 +44,7 @@ impl Session {
                 self.note_fetch();
             }
         } else if delivery.origin == Origin::Direct || delivery.debt.is_some() {
-            // It may result from a presence that is still being broadcast. Owed messages must go first.
+            // The stanza may be a reaction to initial presence that is still being broadcast. Owed messages must go first.
             self.after_presence();
         }
         if self.catch_up.is_some() && self.comes_after_owed(&delivery) {
@@ -58,7 +60,7 @@ impl Session {
         let Some(sender) = delivery.stanza.from() else {
             return false;
         };
-        let same = |ahead: &Queued| match ahead {
+        let has_same_sender = |ahead: &Queued| match ahead {
             Queued::Stanza(ahead) => {
                 let from = ahead.stanza.from();
                 from.is_some_and(|from| from.bare_str() == sender.bare_str())
@@ -69,8 +71,8 @@ impl Session {
             Origin::Direct => true,
             // The catch-up may be waiting for the client's archive query.
             Origin::Answer if self.waits_for_fetch() => false,
-            Origin::Answer => self.behind_owed.iter().any(same),
-            _ => delivery.debt.is_some() || self.behind_owed.iter().any(same),
+            Origin::Answer => self.behind_owed.iter().any(has_same_sender),
+            _ => delivery.debt.is_some() || self.behind_owed.iter().any(has_same_sender),
         }
     }
 
@@ -134,7 +136,7 @@ impl Session {
 
     /// Whether a stanza that has been held back since this time needs a `<delay/>`.
     fn is_late(&self, since: Timestamp) -> bool {
-        // The stream of a session that is moving to another member is only set aside.
+        // A session that is moving to another member has no stream for a moment, but its client is still connected.
         let is_away = self.wire.is_none() && self.parting.is_none();
         let seconds = if is_away { 1 } else { LATE_SECONDS };
         self.sm.as_ref().is_some_and(|sm| since < sm.resumed_at)
@@ -187,7 +189,7 @@ impl Session {
         Duration::from_secs(seconds.into())
     }
 
-    /// Marks these debts as paid in the account's ledger.
+    /// Marks these debts as paid in the ledger, the account's in-memory record of its owed messages.
     pub(super) fn pay(&self, debts: impl Iterator<Item = i64>) {
         let mut debts = debts.peekable();
         if debts.peek().is_none() {
@@ -215,21 +217,21 @@ impl Session {
         }
     }
 
-    pub(super) fn poll_write(&mut self, cx: &mut Context<'_>) -> Move {
-        if self.tell_mirror() {
-            Move::Some
+    pub(super) fn poll_write(&mut self, cx: &mut Context<'_>) -> Progress {
+        if self.send_mirror_update() {
+            Progress::Some
         } else {
             self.write(cx)
         }
     }
 
     /// Writes the pending output. The session's mirror must already have been updated with it.
-    pub(super) fn write(&mut self, cx: &mut Context<'_>) -> Move {
+    pub(super) fn write(&mut self, cx: &mut Context<'_>) -> Progress {
         let Some(wire) = self.wire.as_mut() else {
-            return Move::None;
+            return Progress::None;
         };
         if wire.is_flushed() {
-            return Move::None;
+            return Progress::None;
         }
         if self.paid_when_written.is_empty() {
             wire.confirm_writes(false);
@@ -241,7 +243,7 @@ impl Session {
             Poll::Pending => {
                 self.pay_confirmed();
                 self.wake_at(Instant::now() + self.write_timeout());
-                Move::None
+                Progress::None
             }
             Poll::Ready(Ok(())) => {
                 fault::reached(Point::Written);
@@ -249,7 +251,7 @@ impl Session {
                     fault::reached(Point::AcknowledgementSent);
                 }
                 self.pay_all_written();
-                Move::Some
+                Progress::Some
             }
             Poll::Ready(Err(_)) => self.lost("connection broken"),
         }

@@ -1,5 +1,6 @@
-//! Ends a session: notifies its contacts, passes on undelivered stanzas, and closes the stream. In a shutdown or a slot move, the
-//! session is saved instead. See docs/develop/invariants.md, "When a session ends".
+//! Ends a session: notifies its contacts, passes on undelivered stanzas, and closes the stream. In a *drain* the session is saved
+//! instead: the server is shutting down, or the account's slot is moving to another cluster member, its next *home*. See
+//! docs/develop/invariants.md, "When a session ends".
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -136,7 +137,7 @@ impl Session {
             wire.end(error.as_ref());
             match end {
                 SessionEnd::Violated(_) => bind::close_and_drain(*wire).await,
-                SessionEnd::Closed => bind::close_in_turn(*wire).await,
+                SessionEnd::Closed => bind::close_after_client(*wire).await,
                 _ => bind::flush_and_close(*wire).await,
             }
         }
@@ -144,15 +145,15 @@ impl Session {
 
     /// Saves the session for the next start, or for the next home of its slot. Returns false if it cannot continue.
     async fn suspend(&mut self) -> bool {
-        let aside = self.detach_for_move().await;
-        let goes_on = aside.is_some() || self.outlasts_stream();
-        if !(goes_on && self.save().await) {
-            self.wire = self.wire.take().or(aside.map(|aside| aside.wire));
+        let detached = self.detach_for_move().await;
+        let can_continue = detached.is_some() || self.outlasts_stream();
+        if !(can_continue && self.save().await) {
+            self.wire = self.wire.take().or(detached.map(|detached| detached.wire));
             return false;
         }
         self.end_mirror();
-        if let Some(aside) = aside {
-            self.send_after(aside);
+        if let Some(detached) = detached {
+            self.transfer_stream(detached);
         }
         if !self.parts.draining.is_cancelled() {
             self.move_away().await;
@@ -167,15 +168,15 @@ impl Session {
         if let Some(id) = self.sm.as_ref().and_then(|sm| sm.id.as_deref()) {
             self.parts.resumables.remove(id);
         }
-        let mut untaken: Vec<Delivery> = Vec::new();
+        let mut undelivered: Vec<Delivery> = Vec::new();
         if let Some(sm) = self.sm.as_mut() {
             let queue = sm.take_queue().into_iter();
-            untaken.extend(queue.filter_map(Sent::into_delivery));
+            undelivered.extend(queue.filter_map(Sent::into_delivery));
         }
-        untaken.extend(self.client_state.release());
+        undelivered.extend(self.client_state.release());
         let behind_owed = std::mem::take(&mut self.behind_owed);
-        untaken.extend(behind_owed.into_iter().filter_map(Queued::into_stanza));
-        leave(&self.parts, &self.handle, untaken).await;
+        undelivered.extend(behind_owed.into_iter().filter_map(Queued::into_stanza));
+        leave(&self.parts, &self.handle, undelivered).await;
     }
 
     /// Saves the session with all its queued stanzas. Returns false if that failed.
@@ -192,7 +193,7 @@ impl Session {
         } else {
             self.handle.mailbox.close()
         };
-        self.obey_all(mail.controls);
+        self.handle_controls(mail.controls);
         // A debt that follows unread owed messages stays in storage, so that the restored session reads all in order.
         let mut catching_up = self.catch_up.is_some();
         for queued in behind_owed.into_iter().chain(mail.stanzas) {
@@ -213,7 +214,7 @@ impl Session {
                 entry.map(|entry| entry.ledger.left_by(self.handle.key))
             });
         let (sent, left) = (sent.unwrap_or_default(), left.unwrap_or_default());
-        let orphaned = self.orphaned_lately();
+        let orphaned = self.recent_failover();
         let saved = Saved::whole(&self.handle, sm, mechanism, sent, left, orphaned);
         let id = sm.id.clone().unwrap_or_default();
         self.store(id, &saved).await
@@ -307,7 +308,7 @@ pub async fn after_panic(parts: &SessionParts, handle: &Arc<SessionHandle>) {
     handle.ended().cancel();
 }
 
-/// Returns the callback that stores the account's paid debts when the session is removed.
+/// Returns the callback that stores which messages the account has acknowledged, for when the session is removed.
 fn write_paid(parts: &SessionParts, handle: &SessionHandle) -> impl FnOnce(Acknowledged) {
     move |acknowledged| {
         if let Some(account) = handle.account {
@@ -317,7 +318,7 @@ fn write_paid(parts: &SessionParts, handle: &SessionHandle) -> impl FnOnce(Ackno
 }
 
 /// Sends unavailable presence, removes the session from its account, and then handles each undelivered stanza.
-async fn leave(parts: &SessionParts, handle: &Arc<SessionHandle>, mut untaken: Vec<Delivery>) {
+async fn leave(parts: &SessionParts, handle: &Arc<SessionHandle>, mut undelivered: Vec<Delivery>) {
     if !handle.has_stream() {
         parts.metrics.sessions_waiting.dec();
     }
@@ -330,16 +331,16 @@ async fn leave(parts: &SessionParts, handle: &Arc<SessionHandle>, mut untaken: V
     } = handle.mailbox.close();
     let metrics = &parts.metrics;
     metrics.refused_times("session_queue_bytes", refused);
-    untaken.extend(stanzas.into_iter().filter_map(Queued::into_stanza));
-    // Unpaid debts are owed again. Without stream management, these are the messages that were not written.
+    undelivered.extend(stanzas.into_iter().filter_map(Queued::into_stanza));
+    // Unacknowledged messages become offline messages again. Without stream management, these are the unwritten ones.
     if parts.sessions.remove(handle, write_paid(parts, handle)) {
         parts.catch_up.settled(handle.bare.as_str());
     }
     if handle.mailbox.gap().is_some() {
         // The client is about to join its rooms again, and an error from its address could make a room remove it.
-        untaken.retain(|delivery| !is_groupchat(&delivery.stanza));
+        undelivered.retain(|delivery| !is_groupchat(&delivery.stanza));
     }
-    for delivery in &untaken {
+    for delivery in &undelivered {
         parts.router.undelivered(delivery);
     }
     for control in controls {

@@ -1,8 +1,8 @@
-//! XEP-0386 §3.2: a Bind 2 client fetches its owed messages from the archive, instead of having them delivered.
+//! XEP-0386 §3.2: a Bind 2 client fetches its offline (*owed*) messages from the archive, instead of having them delivered.
 //!
-//! The specification tells the server to drop them at the binding, which loses every message that the client does not fetch.
-//! Here each archive result carries its debt, and pays it when it is acknowledged. The catch-up waits a moment for the client's
-//! queries, and then delivers the rest as usual.
+//! The specification tells the server to drop them at the binding, which loses every message that the client does not fetch. Here
+//! a message counts as delivered only when the client acknowledges its archive result. Offline delivery (the *catch-up*) waits a
+//! moment for the client's queries, and then delivers the rest as usual.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -60,16 +60,16 @@ impl Session {
     fn has_unfetched(&self, page: &OwedPage) -> bool {
         let fetched = self.fetched();
         let archived = page.messages.iter().filter(|owed| owed.is_archived);
-        let mut left = archived.filter(|owed| !fetched.contains(&owed.position));
+        let mut unfetched = archived.filter(|owed| !fetched.contains(&owed.position));
         let any_unpaid = |entry: Option<&mut Entry>| {
-            entry.is_some_and(|entry| left.any(|owed| !entry.ledger.is_paid(owed.position)))
+            entry.is_some_and(|entry| unfetched.any(|owed| !entry.ledger.is_paid(owed.position)))
         };
         self.parts
             .sessions
             .with(self.handle.bare.as_str(), any_unpaid)
     }
 
-    /// The debts that were sent as archive results, and are not acknowledged yet.
+    /// The positions of the owed messages that were sent as archive results, and are not acknowledged yet.
     pub(super) fn fetched(&self) -> BTreeSet<i64> {
         if !self.handle.fetches_owed() {
             return BTreeSet::new();

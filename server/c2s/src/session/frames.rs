@@ -20,7 +20,7 @@ use eider_xmpp::ns;
 use eider_xmpp::stanza::Stanza;
 use tokio::time::Instant;
 
-use super::{Move, Session, SessionEnd};
+use super::{Progress, Session, SessionEnd};
 use crate::bind::failed;
 use crate::stream_management::{HandledTooHigh, StreamManagement};
 
@@ -31,8 +31,8 @@ const ACKNOWLEDGE_WITHIN: Duration = Duration::from_millis(250);
 
 impl Session {
     /// Handles frames already read, then reads once more.
-    pub(super) fn poll_read(&mut self, cx: &mut Context<'_>) -> Move {
-        let mut moved = false;
+    pub(super) fn poll_read(&mut self, cx: &mut Context<'_>) -> Progress {
+        let mut progressed = false;
         loop {
             // Do not read from a client that does not read, because each frame may need an answer.
             if self.is_congested() || self.is_paused() || self.holds_back_input() {
@@ -44,17 +44,21 @@ impl Session {
             match wire.next_frame() {
                 Err(error) => return self.violated(error),
                 Ok(Some(frame)) => match self.on_frame(frame) {
-                    Move::End(end) => return Move::End(end),
-                    _ => moved = true,
+                    Progress::End(end) => return Progress::End(end),
+                    _ => progressed = true,
                 },
                 Ok(None) => match self.poll_wire(cx) {
-                    Move::None => break,
-                    Move::Some => moved = true,
-                    Move::End(end) => return Move::End(end),
+                    Progress::None => break,
+                    Progress::Some => progressed = true,
+                    Progress::End(end) => return Progress::End(end),
                 },
             }
         }
-        if moved { Move::Some } else { Move::None }
+        if progressed {
+            Progress::Some
+        } else {
+            Progress::None
+        }
     }
 
     pub(super) fn is_inbox_full(&self) -> bool {
@@ -62,14 +66,14 @@ impl Session {
             .is_full(self.limits.inbox_stanzas, self.limits.inbox_bytes)
     }
 
-    fn poll_wire(&mut self, cx: &mut Context<'_>) -> Move {
+    fn poll_wire(&mut self, cx: &mut Context<'_>) -> Progress {
         let Some(wire) = self.wire.as_mut().filter(|wire| !wire.read_later) else {
-            return Move::None;
+            return Progress::None;
         };
         match wire.poll_read(cx) {
             Poll::Pending => {
                 wire.read_later = true;
-                Move::None
+                Progress::None
             }
             Poll::Ready(Read::Some(bytes)) => self.on_read(bytes as u64),
             Poll::Ready(Read::End) => self.lost("connection closed"),
@@ -78,9 +82,9 @@ impl Session {
     }
 
     /// Records that the client is alive, and counts the bytes against its traffic class.
-    fn on_read(&mut self, bytes: u64) -> Move {
+    fn on_read(&mut self, bytes: u64) -> Progress {
         let Some(wire) = self.wire.as_mut() else {
-            return Move::None;
+            return Progress::None;
         };
         let now = Instant::now();
         wire.last_read = now;
@@ -104,11 +108,11 @@ impl Session {
                 self.wake_at(now + time);
             }
             Verdict::Disconnect => {
-                let over = StreamError::new(StreamCondition::PolicyViolation);
-                return self.violated(over.limit("traffic"));
+                let violation = StreamError::new(StreamCondition::PolicyViolation);
+                return self.violated(violation.limit("traffic"));
             }
         }
-        Move::Some
+        Progress::Some
     }
 
     /// Whether the server itself has stopped reading: for a rate limit, a drain, a slot move or a full inbox.
@@ -139,23 +143,23 @@ impl Session {
         }
     }
 
-    fn on_frame(&mut self, frame: Frame) -> Move {
+    fn on_frame(&mut self, frame: Frame) -> Progress {
         match frame {
             Frame::Stanza(bytes) => self.on_element(bytes),
             Frame::Close => {
                 self.inbox.push_end(SessionEnd::Closed);
-                Move::Some
+                Progress::Some
             }
             Frame::Open(_) => self.violated(StreamError::new(StreamCondition::BadFormat)),
         }
     }
 
-    fn on_element(&mut self, bytes: Bytes) -> Move {
+    fn on_element(&mut self, bytes: Bytes) -> Progress {
         if !looks_like_stanza(&bytes) {
             return self.on_nonza(bytes);
         }
         let Some(wire) = self.wire.as_ref() else {
-            return Move::None;
+            return Progress::None;
         };
         match Stanza::parse(bytes, &wire.context, wire.limits()) {
             Ok(stanza) => self.on_stanza(stanza),
@@ -163,7 +167,7 @@ impl Session {
         }
     }
 
-    fn on_stanza(&mut self, stanza: Stanza) -> Move {
+    fn on_stanza(&mut self, stanza: Stanza) -> Progress {
         self.handle.about.stanzas_in.fetch_add(1, Ordering::Relaxed);
         self.trace(Direction::In, &stanza);
         self.host_counters.stanzas_in.of(stanza.kind()).inc();
@@ -172,10 +176,10 @@ impl Session {
             .is_multiple_of(TIMED_EVERY)
             .then(std::time::Instant::now);
         self.inbox.push(stanza, self.sm.is_some(), read_at);
-        Move::Some
+        Progress::Some
     }
 
-    fn on_nonza(&mut self, bytes: Bytes) -> Move {
+    fn on_nonza(&mut self, bytes: Bytes) -> Progress {
         // Fast path for the most frequent nonza, in the forms that nearly all clients use.
         if matches!(
             &bytes[..],
@@ -184,7 +188,7 @@ impl Session {
             return self.on_request();
         }
         let Some(wire) = self.wire.as_ref() else {
-            return Move::None;
+            return Progress::None;
         };
         let element = match Element::parse(&bytes) {
             Ok(element) => element,
@@ -202,19 +206,19 @@ impl Session {
             (ns::SM, "enable") => {
                 let answer = self.enable(SmRequest::of(&element));
                 self.send(&answer.to_xml());
-                Move::Some
+                Progress::Some
             }
             (ns::SM, "resume") => {
                 self.send(&failed(StanzaCondition::UnexpectedRequest).to_xml());
-                Move::Some
+                Progress::Some
             }
             (ns::CSI, "inactive") => {
                 self.deactivate();
-                Move::Some
+                Progress::Some
             }
             (ns::CSI, "active") => {
                 self.activate();
-                Move::Some
+                Progress::Some
             }
             // Not a known nonza. The stanza parser either accepts it or chooses the stream error.
             _ => match Stanza::parse(bytes, &wire.context, wire.limits()) {
@@ -251,7 +255,7 @@ impl Session {
 
     /// XEP-0198 §4: answers `<r/>`. Clients send it right behind a message, so the answer waits for the pending stanzas, until a
     /// timeout or the next request. After a timeout, another `<a/>` follows for them.
-    fn on_request(&mut self) -> Move {
+    fn on_request(&mut self) -> Progress {
         let Some(sm) = &self.sm else {
             return self.unsupported();
         };
@@ -267,10 +271,10 @@ impl Session {
             self.acknowledge_by = Some(deadline);
             self.wake_at(deadline);
         }
-        Move::Some
+        Progress::Some
     }
 
-    fn unsupported(&self) -> Move {
+    fn unsupported(&self) -> Progress {
         self.violated(StreamError::new(StreamCondition::UnsupportedStanzaType))
     }
 
@@ -282,7 +286,7 @@ impl Session {
         }
     }
 
-    fn on_acknowledgement(&mut self, element: &Element) -> Move {
+    fn on_acknowledgement(&mut self, element: &Element) -> Progress {
         let Some(sm) = self.sm.as_mut() else {
             return self.unsupported();
         };
@@ -294,11 +298,11 @@ impl Session {
         self.requested_at = None;
         match sm.acknowledge(h) {
             Ok(paid) => {
-                self.begun_over_bound = 0;
+                self.started_over_limit = 0;
                 self.note_progress();
                 self.pay(paid.into_iter());
                 self.request_acknowledgement();
-                Move::Some
+                Progress::Some
             }
             Err(HandledTooHigh { h, send_count }) => self.violated(handled_too_high(h, send_count)),
         }
@@ -372,22 +376,22 @@ impl Session {
     }
 
     /// Handles a lost connection. Stanzas that were already read are still processed.
-    pub(super) fn lost(&mut self, why: &'static str) -> Move {
+    pub(super) fn lost(&mut self, why: &'static str) -> Progress {
         if self.is_resumable() {
             tracing::debug!(jid = %self.handle.full, why, "waiting for the client to return");
             self.detach();
             self.wait();
             self.parts.presence.asleep(&self.handle);
-            return Move::Some;
+            return Progress::Some;
         }
         // A forwarded stream can end before the session has seen the confirmation of its last output.
         self.pay_confirmed();
         self.wire = None;
         if self.inbox.is_empty() {
-            return Move::End(SessionEnd::Lost(why));
+            return Progress::End(SessionEnd::Lost(why));
         }
         self.inbox.push_end(SessionEnd::Lost(why));
-        Move::Some
+        Progress::Some
     }
 }
 

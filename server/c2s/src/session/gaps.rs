@@ -1,4 +1,5 @@
-//! A session that resumes has missed nothing. This reacts to a [`Gap`], and keeps track of the gap that a failover would leave.
+//! Ensures that a session cannot be resumed if it has missed stanzas, which is called a [`Gap`]. Also tracks whether the
+//! session's mirror, its backup on another cluster member, would have a gap after a failover.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -6,11 +7,11 @@ use std::task::{Context, Poll};
 use eider_core::sessions::mailbox::{Delivery, Gap, Queued};
 use eider_xmpp::ns;
 
-use super::{Move, Session};
+use super::{Progress, Session};
 use crate::archive_check::ArchiveCheck;
 use crate::remote_rooms;
 
-/// The session's own knowledge of its gaps.
+/// The session's state for detecting gaps.
 #[derive(Default)]
 pub(super) struct Gaps {
     /// A copy of the mailbox's gap, which can be read without a lock.
@@ -24,8 +25,9 @@ pub(super) struct Gaps {
 }
 
 impl Session {
-    /// Runs before each write, so that a phone receives nothing that follows a gap. It would query its archives from there.
-    pub(super) fn poll_gaps(&mut self, cx: &mut Context<'_>) -> Move {
+    /// Disconnects a device with push that has missed messages. Runs before each write: a device that received a later message
+    /// would query its archives from that message on, and never see the missed ones.
+    pub(super) fn poll_gaps(&mut self, cx: &mut Context<'_>) -> Progress {
         if let Some(check) = self.gaps.check.as_mut() {
             if self.pending_resume.is_some() {
                 check.urgent.cancel();
@@ -35,7 +37,7 @@ impl Session {
                     self.handle.mailbox.add_gap(Gap::Messages);
                 }
                 self.gaps.check = None;
-                return Move::Some;
+                return Progress::Some;
             }
         }
         if self.handle.mailbox.take_new_gap() {
@@ -53,7 +55,7 @@ impl Session {
             self.gaps.is_mirror_incomplete = !self.gaps.is_mirror_incomplete;
             self.handle.changed();
         }
-        Move::None
+        Progress::None
     }
 
     /// Starts to look for messages that the failed home accepted, but did not send to the mirror.
@@ -79,11 +81,11 @@ impl Session {
         released
     }
 
-    /// A mirror has only the stanzas that stream management has counted.
+    /// Whether a failover now would lose stanzas. A mirror has only those that stream management has counted.
     fn has_unmirrored(&self) -> bool {
         let is_lost = |queued: &Queued| match queued {
             Queued::Stanza(delivery) if delivery.debt.is_none() => is_lost_in_failover(delivery),
-            // It stays owed to the account, but another device would take it long before a sleeping phone.
+            // The message stays in storage, but another device would receive and clear it long before a sleeping phone.
             Queued::Stanza(_) | Queued::Owed(_) => self.handle.can_hibernate(),
         };
         self.gaps.check.is_some()
@@ -92,7 +94,8 @@ impl Session {
     }
 }
 
-/// The next home does not know that a notification is missing, so it sends no last item in its place.
+/// Whether a held stanza could not be recovered after a failover. That includes pubsub events: the next member does not know that
+/// one is missing, so it does not resend the node's last item.
 fn is_lost_in_failover(delivery: &Delivery) -> bool {
     delivery.gap_if_dropped().is_some() || delivery.stanza.has("event", ns::PUBSUB_EVENT)
 }

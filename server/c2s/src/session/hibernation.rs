@@ -10,7 +10,7 @@ use super::Session;
 
 /// The reasons for which the device has been woken since its session was disconnected.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Woken {
+pub(super) struct WakeReasons {
     is_half_full: bool,
     has_gap: bool,
     expires_soon: bool,
@@ -22,13 +22,13 @@ impl Session {
         let detached_at = self.detached_at.filter(|_| self.handle.can_hibernate());
         if detached_at.is_some() != self.sleep.is_some() {
             self.handle.mailbox.set_asleep(detached_at.is_some());
-            self.sleep = detached_at.map(|_| Woken::default());
+            self.sleep = detached_at.map(|_| WakeReasons::default());
         }
         let Some((detached_at, before)) = detached_at.zip(self.sleep) else {
             return;
         };
         let reminder_at = self.reminder_at(detached_at);
-        let woken = Woken {
+        let woken = WakeReasons {
             is_half_full: before.is_half_full
                 || self.all_held_bytes() >= self.limits.queue_bytes / 2,
             has_gap: self.gaps.known.is_some(),
@@ -83,7 +83,7 @@ impl Session {
         }
     }
 
-    /// Makes the mirror of a hibernating session learn when it was disconnected or resumed.
+    /// Schedules an update of the session's backup on another cluster member, after a disconnection or a resumption.
     pub(super) fn note_waiting_changed(&self) {
         if self.handle.push.resume_seconds() > 0 {
             self.handle.changed();

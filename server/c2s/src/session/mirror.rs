@@ -1,4 +1,5 @@
-//! Keeps a resumable session's mirror up to date on its successor, the member that would take over its slot.
+//! Keeps a resumable session's *mirror* up to date. The mirror is a backup of the session on the successor (`Heir`): the cluster
+//! member that would take over the account if this one, its *home*, failed.
 //!
 //! The session updates the mirror before it writes to its client. The mirror has therefore counted every stanza that the client
 //! has counted, and the client can resume after a failover.
@@ -18,12 +19,12 @@ use crate::saved;
 use crate::saved::{Orphaned, Saved};
 
 /// How often to check whether an unreachable successor is reachable again.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The state that was last sent to a session's mirror.
 pub(super) struct Mirrored {
     slot: Slot,
-    /// The run that holds the mirror; [`NOBODY`] while there is no mirror.
+    /// The process that holds the mirror; [`NOBODY`] while there is no mirror.
     run: Run,
     /// The version of the session's handle.
     version: u32,
@@ -76,7 +77,7 @@ impl Session {
 
     /// Called when the client resumes. After a failover, it starts duplicate detection, because the client resends messages that
     /// were stored but not counted. It also sends the presence that the failed home held back.
-    pub(super) fn adopt(&mut self, id: &str) {
+    pub(super) fn recover_after_failover(&mut self, id: &str) {
         let Some((orphaned, account)) = self.orphaned.take().zip(self.account()) else {
             return;
         };
@@ -96,7 +97,7 @@ impl Session {
 
     /// The failover state that the next home needs. It also applies after the client has resumed, because the client may not have
     /// resent everything yet.
-    pub(super) fn orphaned_lately(&self) -> Option<Orphaned> {
+    pub(super) fn recent_failover(&self) -> Option<Orphaned> {
         let sm = self.sm.as_ref()?;
         let own = self.parts.resumables.read(sm.id.as_ref()?).first().copied();
         let mut watch = self.handle.resends.lock();
@@ -126,13 +127,13 @@ impl Session {
     }
 
     /// Sends changes to the mirror. Returns whether the session must wait for the confirmation before it writes.
-    pub(super) fn tell_mirror(&mut self) -> bool {
+    pub(super) fn send_mirror_update(&mut self) -> bool {
         let (Some(mirrored), Some(sm)) = (self.mirrored.as_mut(), self.sm.as_ref()) else {
             return false;
         };
         let peers = &self.parts.sessions.peers;
-        let named = peers.heir(mirrored.slot);
-        let heir = match named {
+        let successor = peers.heir(mirrored.slot);
+        let heir = match successor {
             Heir::Prompt(run) | Heir::Slow(run) => run,
             Heir::Nobody | Heir::Unreached => NOBODY,
         };
@@ -142,38 +143,42 @@ impl Session {
             let key = self.handle.key;
             peers.tell_run(before, &messages::Unmirror { key });
         }
-        let writes = self.wire.as_ref().is_some_and(|wire| wire.unwritten() > 0);
-        let is_news = is_whole
+        let has_output = self.wire.as_ref().is_some_and(|wire| wire.unwritten() > 0);
+        let has_changed = is_whole
             || mirrored.is_inactive != self.client_state.is_inactive()
             || mirrored.sent != sm.sent
             || sm.handled.wrapping_sub(mirrored.handled) as usize >= self.limits.inbox_stanzas
             || mirrored.version != self.handle.version();
         // Do not keep the client waiting for a slow successor. The mirror catches up, unless this home fails first.
-        let waits = writes && named == Heir::Prompt(heir);
-        let is_due =
-            writes && ((waits && !mirrored.is_confirmed) || mirrored.handled != sm.handled);
+        let must_wait = has_output && successor == Heir::Prompt(heir);
+        let is_needed_for_write =
+            has_output && ((must_wait && !mirrored.is_confirmed) || mirrored.handled != sm.handled);
         let has_acknowledged = mirrored.acknowledged != sm.acknowledged;
-        if named == Heir::Unreached {
-            self.wake_at(Instant::now() + RETRY);
+        if successor == Heir::Unreached {
+            self.wake_at(Instant::now() + RETRY_INTERVAL);
         }
         if heir == NOBODY {
             return false;
         }
-        if !(is_news || is_due) {
+        if !(has_changed || is_needed_for_write) {
             if has_acknowledged {
                 self.mirror_acknowledgement(heir);
             }
             return false;
         }
-        let Some(news) = self.mirror_news(is_whole) else {
+        let Some(news) = self.build_mirror_update(is_whole) else {
             return false;
         };
-        let haste = if waits { Haste::Awaited } else { Haste::Now };
+        let haste = if must_wait {
+            Haste::Awaited
+        } else {
+            Haste::Now
+        };
         let awaited = self.parts.sessions.peers.update_mirror(heir, news, haste);
         if let Some(mirrored) = self.mirrored.as_mut() {
             mirrored.awaited = awaited;
         }
-        waits
+        must_wait
     }
 
     /// Lets the mirror drop the stanzas that the client has acknowledged. Nothing waits for that, because a client that resumes
@@ -182,7 +187,7 @@ impl Session {
         let (mirrored, sm) = (self.mirrored.as_ref()?, self.sm.as_ref()?);
         let (was_confirmed, version) = (mirrored.is_confirmed, mirrored.version);
         let is_counted = mirrored.handled == sm.handled;
-        let news = self.mirror_news(false)?;
+        let news = self.build_mirror_update(false)?;
         let mirrored = self.mirrored.as_mut()?;
         mirrored.is_confirmed = was_confirmed && is_counted && mirrored.version == version;
         let peers = &self.parts.sessions.peers;
@@ -190,7 +195,7 @@ impl Session {
         Some(())
     }
 
-    fn mirror_news(&mut self, is_whole: bool) -> Option<MirrorNews> {
+    fn build_mirror_update(&mut self, is_whole: bool) -> Option<MirrorNews> {
         let (mirrored, sm, handle) = (self.mirrored.as_mut()?, self.sm.as_ref()?, &self.handle);
         let queue = sm.unacknowledged();
         let new = if is_whole {
@@ -200,7 +205,7 @@ impl Session {
                 .len()
                 .min(sm.sent.wrapping_sub(mirrored.sent) as usize)
         };
-        // The mirror notes when each stanza reaches it, which is too late for those in a full copy.
+        // The mirror timestamps each stanza on arrival. The stanzas of a full copy are older, so they carry their own time.
         let sent = queue.iter().skip(queue.len() - new).map(|one| {
             if is_whole {
                 saved::delayed_delivery(one, handle.bare.domain())
@@ -211,9 +216,9 @@ impl Session {
         let mut heard = Vec::new();
         // Read the version under the rooms' lock, because updates name each room by its index in the state.
         let version = handle.with_seats(|seats| {
-            for (seat, place) in seats.0.iter_mut().zip(0..) {
+            for (seat, index) in seats.0.iter_mut().zip(0..) {
                 if !std::mem::replace(&mut seat.is_mirrored, true) {
-                    heard.push((place, seat.heard));
+                    heard.push((index, seat.heard));
                 }
             }
             handle.version()

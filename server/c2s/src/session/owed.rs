@@ -1,4 +1,6 @@
-//! Delivers owed messages before any live ones. They are read from storage in pages, as fast as the client takes them.
+//! Delivers offline messages before any live ones. This *catch-up* reads them from storage in pages, as fast as the client takes
+//! them. A stored message is *owed* (a *debt*) until a client acknowledges it, which *pays* it. The account's *ledger* tracks in
+//! memory which sessions *hold* each debt, that is, have the message in their queues.
 
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
@@ -10,7 +12,7 @@ use eider_core::sessions::mailbox::{Delivery, Origin, Queued};
 use eider_core::sessions::{Entry, SessionHandle};
 use tokio::time::Instant;
 
-use super::{Move, Session};
+use super::{Progress, Session};
 use crate::catch_up::{CatchUp, Owed, Page};
 
 /// The delay before owed messages are read again after a storage error.
@@ -55,22 +57,27 @@ impl Session {
     pub(super) fn put_behind_owed(&mut self, mut delivery: Delivery) {
         delivery.held_since = Some(eider_base::clock::timestamp());
         let has_begun =
-            |all: &CatchUp| all.cursor > 0 || all.reading.is_some() || all.page.is_some();
+            |state: &CatchUp| state.cursor > 0 || state.reading.is_some() || state.page.is_some();
         if self.wire.is_some() || self.catch_up.as_deref().is_none_or(has_begun) {
             return self.behind_owed.push_back(Queued::Stanza(delivery));
         }
         // A disconnected session reads no owed messages, perhaps for a long time, and this queue is not mirrored.
-        let look = |entry: Option<&mut Entry>| {
+        let read_ledger = |entry: Option<&mut Entry>| {
             let ledger = &entry?.ledger;
             Some((
                 ledger.has_left(self.handle.key),
                 ledger.has_unserved(|_| true),
             ))
         };
-        let found = self.parts.sessions.with(self.handle.bare.as_str(), look);
+        let found = self
+            .parts
+            .sessions
+            .with(self.handle.bare.as_str(), read_ledger);
         let is_left = |queued: &Queued| matches!(queued, Queued::Owed(_));
         match (found, delivery.debt) {
-            (Some((true, _)), Some(debt)) if self.leave_owed(&delivery) => self.left_owed(debt),
+            (Some((true, _)), Some(debt)) if self.leave_owed(&delivery) => {
+                self.on_left_in_storage(debt)
+            }
             // Another session of the account has read all owed messages.
             (Some((false, false)), _) if !self.behind_owed.iter().any(is_left) => {
                 (self.catch_up, self.owed_retry_at) = (None, None);
@@ -95,8 +102,9 @@ impl Session {
         self.parts.sessions.with(self.handle.bare.as_str(), leave) == Some(true)
     }
 
-    /// Records since and until when the session waits for its client; both are 0 when it is connected. A connected session then
-    /// reads the debts that only disconnected ones hold. It is notified under the same lock, so later messages follow them.
+    /// Records since and until when the session waits for its client; both are 0 when it is connected. Then tells a connected
+    /// session of the account to read the messages that only disconnected sessions hold. That happens under the account's lock,
+    /// so that later messages cannot overtake them.
     pub(super) fn set_waiting(&self, since: u64, until: u64) {
         let about = &self.handle.about;
         self.parts
@@ -108,7 +116,7 @@ impl Session {
                 // Restart the catch-up: debts that it skipped because others held them may now have only disconnected holders.
                 let reads_already = |reader: &SessionHandle| {
                     let catch_up = self.catch_up.as_ref();
-                    reader.key == self.handle.key && catch_up.is_some_and(|all| all.cursor == 0)
+                    reader.key == self.handle.key && catch_up.is_some_and(|state| state.cursor == 0)
                 };
                 if let Some(reader) = reader
                     && reader.has_stream()
@@ -120,7 +128,7 @@ impl Session {
     }
 
     /// The mailbox had no room for the message at `position`. It is read from storage, in order with the live stanzas.
-    pub(super) fn left_owed(&mut self, position: i64) {
+    pub(super) fn on_left_in_storage(&mut self, position: i64) {
         if !self.start_catch_up() {
             // This resource does not take its account's messages, so the message stays owed to the account.
             self.handle.mailbox.reads_owed();
@@ -130,41 +138,41 @@ impl Session {
         }
     }
 
-    pub(super) fn poll_owed(&mut self, cx: &mut Context<'_>) -> Move {
+    pub(super) fn poll_owed(&mut self, cx: &mut Context<'_>) -> Progress {
         if self.catch_up.is_none() {
-            return Move::None;
+            return Progress::None;
         }
         let Some(owner) = self.account() else {
-            return Move::None;
+            return Progress::None;
         };
         let has_room = self.has_room_for_owed();
         let waits = self.owed_retry_at.is_some_and(|at| Instant::now() < at);
         let Some(catch_up) = self.catch_up.as_mut() else {
-            return Move::None;
+            return Progress::None;
         };
         // Always poll a read in progress, even if the client is stalled, because it holds one of the few database connections.
         if let Some(reading) = catch_up.reading.as_mut() {
             let Poll::Ready(page) = reading.as_mut().poll(cx) else {
-                return Move::None;
+                return Progress::None;
             };
             catch_up.reading = None;
             // Keep the page for the next round, so that stanzas queued before its last commit are taken first.
             catch_up.page = Some(page);
-            return Move::Some;
+            return Progress::Some;
         }
         if waits || !has_room {
-            return Move::None;
+            return Progress::None;
         }
         if let Some(page) = catch_up.page.take() {
             return match self.hold_for_fetch(page) {
                 Some(page) => self.on_page(page),
-                None => Move::None,
+                None => Progress::None,
             };
         }
         let bare = self.handle.bare.as_str().to_owned();
         self.handle.mailbox.reads_owed();
         catch_up.reading = Some(self.parts.catch_up.page(owner, bare, catch_up.cursor));
-        Move::Some
+        Progress::Some
     }
 
     /// A page is read only while less than half of the session's queue limit is in use.
@@ -174,7 +182,7 @@ impl Session {
             && self.held_bytes() < self.limits.queue_bytes / 2
     }
 
-    fn on_page(&mut self, page: Page) -> Move {
+    fn on_page(&mut self, page: Page) -> Progress {
         match page {
             Ok(page) => {
                 // The cursor also passes messages that the account sent, so that they are not examined again.
@@ -182,7 +190,7 @@ impl Session {
                     catch_up.cursor = page.up_to;
                 }
                 if page.ends {
-                    self.read_all();
+                    self.after_last_page();
                 } else {
                     self.deliver_owed(page.messages);
                 }
@@ -194,7 +202,7 @@ impl Session {
                 self.wake_at(at);
             }
         }
-        Move::Some
+        Progress::Some
     }
 
     fn deliver_owed(&mut self, mut owed: Vec<Owed>) {
@@ -248,7 +256,7 @@ impl Session {
         for queued in self.handle.mailbox.take_stanzas() {
             match queued {
                 Queued::Stanza(delivery) => self.deliver(delivery),
-                Queued::Owed(position) => self.left_owed(position),
+                Queued::Owed(position) => self.on_left_in_storage(position),
             }
         }
     }
@@ -270,7 +278,7 @@ impl Session {
     }
 
     /// Called after the last page. Ends the catch-up, unless more messages were left in storage meanwhile.
-    fn read_all(&mut self) {
+    fn after_last_page(&mut self) {
         self.take_mail();
         if self.handle.mailbox.has_read_owed() {
             self.caught_up();
@@ -283,21 +291,25 @@ impl Session {
             return;
         };
         self.owed_retry_at = None;
-        let note = |entry: Option<&mut Entry>| match entry.map(|entry| &mut entry.ledger) {
+        let record_progress = |entry: Option<&mut Entry>| match entry.map(|entry| &mut entry.ledger)
+        {
             Some(ledger) => {
                 let is_complete = ledger.caught_up(catch_up.cursor, catch_up.drops);
                 (is_complete, ledger.take_paid_backlog())
             }
             None => (true, None),
         };
-        let (is_complete, paid) = self.parts.sessions.with(self.handle.bare.as_str(), note);
+        let (is_complete, paid) = self
+            .parts
+            .sessions
+            .with(self.handle.bare.as_str(), record_progress);
         self.write_paid(paid);
         if catch_up.again && self.start_catch_up() {
             return;
         }
         self.pass_all_behind_owed();
         self.request_acknowledgement();
-        // The ledger keeps dropping debts while there are too many, so live stanzas do not wait for this repeat.
+        // A full ledger forgets debts, which must then be read again. That can go on for long, so live stanzas do not wait.
         if !is_complete && !catch_up.has_denied {
             self.start_catch_up();
         }

@@ -15,7 +15,7 @@ use eider_xmpp::stanza::Stanza;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::{Move, Session, SessionEnd, deliver, frames};
+use super::{Progress, Session, SessionEnd, deliver, frames};
 use crate::bind;
 use crate::stream_management::Sent;
 
@@ -52,19 +52,19 @@ impl Session {
     }
 
     /// Attaches the stream that is waiting to resume. Called when the inbox is empty, so that `h` is exact.
-    pub(super) fn take_over(&mut self) -> Move {
+    pub(super) fn take_over(&mut self) -> Progress {
         let Some(resume) = self.pending_resume.take() else {
-            return Move::None;
+            return Progress::None;
         };
         self.end_hibernation();
         match *resume {
             (_, Resume::Asked { h, .. }) if self.has_passed_mirror(h) => {
                 self.pending_resume = Some(resume);
-                return Move::End(SessionEnd::Lost("mirror behind its client"));
+                return Progress::End(SessionEnd::Lost("mirror behind its client"));
             }
             (_, Resume::Asked { .. }) if self.handle.mailbox.gap().is_some() => {
                 self.pending_resume = Some(resume);
-                return Move::End(SessionEnd::Lost("missed stanzas"));
+                return Progress::End(SessionEnd::Lost("missed stanzas"));
             }
             (
                 wire,
@@ -75,9 +75,9 @@ impl Session {
                     failed,
                 },
             ) => self.resume(wire, previd, h, inline, failed),
-            (wire, Resume::Carried(how)) => self.take_carried(wire, how),
+            (wire, Resume::Carried(transfer)) => self.take_carried(wire, transfer),
         }
-        Move::Some
+        Progress::Some
     }
 
     fn resume(
@@ -135,7 +135,7 @@ impl Session {
 
     /// Attaches a new stream to the session with this resumption id, and ends its waiting state.
     pub(super) fn reattach(&mut self, mut wire: Wire, id: &str) {
-        self.adopt(id);
+        self.recover_after_failover(id);
         self.handle.set_peer(Some(wire.peer.ip()));
         if let Some(earlier) = self.meter.take() {
             wire.meter().go_on_from(&earlier);

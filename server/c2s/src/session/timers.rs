@@ -8,10 +8,10 @@ use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use tokio::time::Instant;
 
-use super::{Move, Session, SessionEnd};
+use super::{Progress, Session, SessionEnd};
 
 /// The timer is set this far ahead if there is no deadline.
-const FAR: Duration = Duration::from_secs(3_600);
+const IDLE_INTERVAL: Duration = Duration::from_secs(3_600);
 
 impl Session {
     /// Ensures that the session checks its deadlines no later than `at`.
@@ -22,34 +22,34 @@ impl Session {
         }
     }
 
-    pub(super) fn poll_timer(&mut self, cx: &mut Context<'_>) -> Move {
+    pub(super) fn poll_timer(&mut self, cx: &mut Context<'_>) -> Progress {
         if self.timer.as_mut().poll(cx) == Poll::Pending {
-            return Move::None;
+            return Progress::None;
         }
         let now = Instant::now();
-        let moved = self.due(now);
-        self.timer_at = now + FAR;
+        let progressed = self.handle_deadlines(now);
+        self.timer_at = now + IDLE_INTERVAL;
         let next = self.next_deadline(now);
         self.timer_at = next;
         self.timer.as_mut().reset(next);
-        match moved {
+        match progressed {
             // The timer was reset: poll it once more, so that it wakes this task.
-            Move::None => Move::Some,
-            moved => moved,
+            Progress::None => Progress::Some,
+            progressed => progressed,
         }
     }
 
     /// Handles the deadlines that have passed at `now`.
-    fn due(&mut self, now: Instant) -> Move {
+    fn handle_deadlines(&mut self, now: Instant) -> Progress {
         self.handle.resends.lock().forget_if_over(now);
         if let Some(since) = self.detached_at {
             if now >= self.expires_at(since) && self.pending_resume.is_none() {
-                return Move::End(SessionEnd::ResumeTimeout);
+                return Progress::End(SessionEnd::ResumeTimeout);
             }
             if self.hibernates_at(since).is_some_and(|at| now >= at) {
                 self.client_state.deactivate();
             }
-            return Move::None;
+            return Progress::None;
         }
         if self.acknowledge_by.is_some_and(|at| now >= at) {
             self.send_acknowledgement();
@@ -59,7 +59,7 @@ impl Session {
         }
         let config = self.parts.config.borrow().clone();
         let Some(wire) = &self.wire else {
-            return Move::None;
+            return Progress::None;
         };
         let write_timeout = self.write_timeout();
         if wire
@@ -80,7 +80,7 @@ impl Session {
         // Do not probe a client that has not read its pending output.
         if self.is_congested() {
             self.probed_at = None;
-            return Move::None;
+            return Progress::None;
         }
         // While the socket is not read, the answer to a ping would go unnoticed.
         let kind = if self.holds_back_input() {
@@ -97,12 +97,12 @@ impl Session {
         if !interval.is_zero() && self.probed_at.is_none() && now >= wire.last_read + interval {
             self.probe(kind, now);
         }
-        Move::None
+        Progress::None
     }
 
     fn next_deadline(&self, now: Instant) -> Instant {
         let config = self.parts.config.borrow();
-        let mut next = now + FAR;
+        let mut next = now + IDLE_INTERVAL;
         if let Some(since) = self.detached_at {
             return next.min(self.waiting_deadline(since));
         }

@@ -1,66 +1,71 @@
-//! Processes the inbox. Items start in order and complete in order, and count as handled when they complete.
+//! Processes the inbox, the queue of stanzas read from the client. Items start in order and complete in order, and count as
+//! handled when they complete.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use eider_xmpp::stanza::Kind;
 
-use super::{Move, Session, SessionEnd};
+use super::{Progress, Session, SessionEnd};
 use crate::inbox::{Entry, Item, State};
 use crate::router::{After, Step};
 
 impl Session {
     /// Starts the items that may start, and completes those that are finished.
-    pub(super) fn poll_inbox(&mut self, cx: &mut Context<'_>) -> Move {
-        let mut moved = false;
+    pub(super) fn poll_inbox(&mut self, cx: &mut Context<'_>) -> Progress {
+        let mut progressed = false;
         loop {
-            moved |= self.begin();
-            if self.begun_over_bound > self.limits.inbox_stanzas {
-                return Move::End(SessionEnd::Overflow);
+            progressed |= self.begin();
+            if self.started_over_limit > self.limits.inbox_stanzas {
+                return Progress::End(SessionEnd::Overflow);
             }
             match self.poll_head(cx) {
-                Move::None
+                Progress::None
                     if self.parts.sessions.hooks.filters_stanzas()
                         && self.inbox.poll_filter(cx) =>
                 {
-                    moved = true
+                    progressed = true
                 }
-                Move::None => break,
-                Move::Some => moved = true,
-                Move::End(end) => return Move::End(end),
+                Progress::None => break,
+                Progress::Some => progressed = true,
+                Progress::End(end) => return Progress::End(end),
             }
         }
         if self.inbox.is_empty() && self.pending_resume.is_some() && self.gaps.check.is_none() {
-            if let Move::End(end) = self.take_over() {
-                return Move::End(end);
+            if let Progress::End(end) = self.take_over() {
+                return Progress::End(end);
             }
-            moved = true;
+            progressed = true;
         }
         let parting = self.parting.as_mut().filter(|_| self.inbox.is_empty());
         if let Some(done) = parting.and_then(|parting| parting.done.take()) {
             let _ = done.send(self.can_move());
         }
         if self.inbox.is_empty() && self.draining {
-            return Move::End(SessionEnd::Drained);
+            return Progress::End(SessionEnd::Drained);
         }
-        if moved { Move::Some } else { Move::None }
+        if progressed {
+            Progress::Some
+        } else {
+            Progress::None
+        }
     }
 
     /// Whether the client has so much unacknowledged data that it gets no more until it acknowledges.
     pub(super) fn waits_for_acknowledgement(&self) -> bool {
         self.sm.is_some()
-            && (self.is_asking_too_much() || self.held_bytes() >= self.limits.queue_bytes / 2)
+            && (self.is_answer_queue_full() || self.held_bytes() >= self.limits.queue_bytes / 2)
     }
 
     /// Whether the answers that the client has not taken have reached the session's queue limit.
-    fn is_asking_too_much(&self) -> bool {
+    fn is_answer_queue_full(&self) -> bool {
         self.answer_bytes() >= self.limits.queue_bytes
     }
 
-    /// Nothing starts while the client does not take its earlier answers. If that would wait forever, the items start anyway, so
-    /// that an acknowledgement behind them can be read or the inbox can empty.
+    /// Whether new items may start. They wait while the client has not read or acknowledged earlier answers. They start anyway if
+    /// the inbox must be emptied, or if it is so full that the client's acknowledgement could not be read.
     fn may_begin(&self) -> bool {
-        let waits = self.is_congested() || (self.is_asking_too_much() && !self.is_inbox_full());
+        let waits = self.is_congested() || (self.is_answer_queue_full() && !self.is_inbox_full());
         self.must_finish_inbox() || !waits
     }
 
@@ -78,10 +83,10 @@ impl Session {
         if !self.may_begin() {
             return begun;
         }
-        let refuses = self.is_asking_too_much();
+        let refuses = self.is_answer_queue_full();
         while let Some((entry, turn)) = self.inbox.startable() {
             begun = true;
-            self.begun_over_bound += usize::from(refuses);
+            self.started_over_limit += usize::from(refuses);
             if refuses && entry.stanza.kind() != Kind::Message {
                 self.parts.router.not_stored(&self.handle, &entry.stanza);
                 entry.state = State::Finished;
@@ -102,30 +107,30 @@ impl Session {
         begun
     }
 
-    fn poll_head(&mut self, cx: &mut Context<'_>) -> Move {
+    fn poll_head(&mut self, cx: &mut Context<'_>) -> Progress {
         match self.inbox.head() {
-            None => Move::None,
-            Some(Item::End(end)) => Move::End(end.clone()),
+            None => Progress::None,
+            Some(Item::End(end)) => Progress::End(end.clone()),
             Some(Item::Stanza(entry)) => match poll_entry(entry, cx) {
-                Poll::Pending => Move::None,
+                Poll::Pending => Progress::None,
                 Poll::Ready(Completion::Again) => {
                     entry.state = State::Unread;
-                    Move::Some
+                    Progress::Some
                 }
-                Poll::Ready(ended) => {
-                    self.end_head(&ended);
-                    Move::Some
+                Poll::Ready(completion) => {
+                    self.complete_head(&completion);
+                    Progress::Some
                 }
             },
         }
     }
 
     /// Completes the oldest item: reports a failure to its sender, then counts it as handled.
-    fn end_head(&mut self, ended: &Completion) {
+    fn complete_head(&mut self, completion: &Completion) {
         let Some(Item::Stanza(entry)) = self.inbox.pop() else {
             return;
         };
-        match ended {
+        match completion {
             Completion::NotStored => self.parts.router.not_stored(&self.handle, &entry.stanza),
             Completion::Unconfirmed => self.parts.router.unconfirmed(&self.handle, &entry.stanza),
             Completion::Handled | Completion::Again => {}

@@ -1,4 +1,5 @@
-//! Keeps a link to every other live run, and reconnects it when its connection breaks.
+//! Keeps a link to the running process (*run*) of every other cluster member, and reconnects it when its connection breaks. A
+//! link carries many byte streams, called *wires*.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -30,7 +31,8 @@ impl KeeperElection {
         lasting.map(|(run, (member, _))| (*member, *run)).collect()
     }
 
-    /// The link to the leader, if the link to `run` has been given up. The leader reaches every run that holds a lease.
+    /// Returns the link to the Raft leader, as a detour, if the direct link to `run` has been given up. The leader reaches every
+    /// run that holds a lease.
     pub fn detour(&self, run: u64) -> Option<Arc<Link>> {
         let given_up = self.unlinked(RECONNECT_TIMEOUT);
         given_up.iter().find(|(_, other)| other.0 == run)?;
@@ -39,7 +41,7 @@ impl KeeperElection {
     }
 
     /// Follows the membership, and starts a task that keeps a link to each other run.
-    pub(super) async fn know_peers(self: Arc<Self>, home: Arc<dyn Home>) {
+    pub(super) async fn follow_membership(self: Arc<Self>, home: Arc<dyn Home>) {
         let mut peers = self.store.peers();
         while let Some(peer) = peers.next().await {
             match peer {
@@ -106,20 +108,20 @@ impl KeeperElection {
     async fn carry(&self, member: MemberId, run: Incarnation, home: Arc<dyn Home>) {
         let runtime = home.runtime();
         let opened = Arc::new(move |purpose, end| home.clone().opened(purpose, end));
-        let mut kept: Option<Carrier> = None;
+        let mut previous: Option<Carrier> = None;
         for number in 1.. {
             self.unlinked.lock().insert(run, (member, Instant::now()));
             let mut connecting = pin!(self.connect(member, run, &runtime));
             let mut channel = tokio::select! {
                 biased;
                 channel = &mut connecting => channel,
-                () = self.is_given_up(run), if kept.is_some() => {
-                    kept = None;
+                () = self.is_given_up(run), if previous.is_some() => {
+                    previous = None;
                     connecting.await
                 }
             };
-            let carrier = match kept.take() {
-                Some(kept) => kept.meet(&mut channel, number).await,
+            let carrier = match previous.take() {
+                Some(previous) => previous.handshake(&mut channel, number).await,
                 None => Carrier::new(run, number, opened.clone()),
             };
             self.linked.lock().insert(run);
@@ -130,7 +132,7 @@ impl KeeperElection {
             self.changed();
             let carrier = run_on(&runtime, carrier, channel).await;
             self.unlink(member, run);
-            kept = Some(carrier).filter(Carrier::may_go_on);
+            previous = Some(carrier).filter(Carrier::can_resume);
         }
     }
 
@@ -163,8 +165,8 @@ impl KeeperElection {
 
     fn unlink(&self, member: MemberId, run: Incarnation) {
         self.links.send_if_modified(|links| {
-            let is_it = links.get(&member).is_some_and(|link| link.peer == run);
-            is_it && links.remove(&member).is_some()
+            let is_same_run = links.get(&member).is_some_and(|link| link.peer == run);
+            is_same_run && links.remove(&member).is_some()
         });
         self.changed();
     }

@@ -1,8 +1,8 @@
-//! The order in which runs try to become the keeper.
+//! The order in which the members' processes (*runs*) try to become the keeper, which runs the cluster's singleton services.
 
 use raft_store::ids::Incarnation;
 
-/// A member's version, ignoring any suffix after the numbers. The default, the lowest, stands for one not announced yet.
+/// A member's version, ignoring any suffix after the numbers. The default sorts lowest, and means "not announced yet".
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Version(Vec<u64>);
 
@@ -26,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_version_is_first_and_of_that_the_last_run() {
+    fn orders_by_newest_version_then_latest_start() {
         let order = |live: &[(&str, u64)]| {
             let live = live.iter();
             let live = live.map(|(version, run)| (Version::parse(version), Incarnation(*run)));

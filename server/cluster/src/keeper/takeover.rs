@@ -1,4 +1,5 @@
-//! Detects that a run has failed, fences it in the database, and takes over as the keeper.
+//! Detects that a run (a member's process) has failed, *fences* it so that the database refuses its writes, and takes over as the
+//! keeper.
 
 use std::time::Duration;
 
@@ -10,10 +11,10 @@ use tokio::time::{Instant, timeout};
 
 use super::{KEY, KeeperElection, Record, STORE_TIMEOUT, State};
 
-/// A home that has been silent on the database for this long, while others can reach the database, cannot serve and is replaced.
+/// A member that has sent the database nothing for this long, while others can reach it, cannot serve and is replaced.
 const CUT_OFF_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// For asking the database about a run, which takes up to three round trips.
+/// The timeout for asking the database about a run, which takes up to three round trips.
 const SILENCE_TIMEOUT: Duration = Duration::from_millis(2_500);
 
 /// A run that reconnects to the database within this time has not exited.
@@ -42,7 +43,7 @@ impl Runs for Members {
 
 /// The combined result of the recent queries about one run.
 #[derive(Clone, Copy)]
-pub(super) struct Unheard {
+pub(super) struct Silence {
     /// The start of the run's silence on the database. A healthy home pings the database every second.
     since: Instant,
     /// The time since which the run has had no database connection.
@@ -68,7 +69,7 @@ impl KeeperElection {
     }
 
     /// Queries the database about a run, and combines the result with earlier ones. `None` if the database does not answer.
-    async fn unheard(&self, run: Incarnation) -> Option<Unheard> {
+    async fn unheard(&self, run: Incarnation) -> Option<Silence> {
         let queried = timeout(SILENCE_TIMEOUT, self.runs.silence(self.run(run))).await;
         let now = Instant::now();
         let mut unheard = self.unheard.lock();
@@ -85,8 +86,8 @@ impl KeeperElection {
                 return None;
             }
         };
-        unheard.insert(run, Unheard { since, gone });
-        Some(Unheard { since, gone })
+        unheard.insert(run, Silence { since, gone });
+        Some(Silence { since, gone })
     }
 
     /// Makes the database refuse a run permanently.
@@ -111,10 +112,10 @@ impl KeeperElection {
             return false;
         }
         if let Some(record) = record {
-            let lives = self
+            let is_alive = self
                 .live()
                 .is_none_or(|up| up.values().any(|run| *run == record.run));
-            if lives && record.state != State::Over && !self.has_ended(record.run).await {
+            if is_alive && record.state != State::Over && !self.has_ended(record.run).await {
                 return false;
             }
             if let Err(error) = self.runs.kill(self.run(record.run)).await {

@@ -1,4 +1,4 @@
-//! Carries a link over successive connections.
+//! Sends and receives the frames of a link between two cluster members, and resumes the link when its TCP connection breaks.
 //!
 //! Each end keeps the frames that the other has not confirmed. A new connection starts with the number of frames that each end
 //! has received, so the link resumes without loss or duplicates.
@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout_at};
 use super::pace::{Due, Pace};
 use super::{Link, Queued, arrived};
 use crate::wire::WireEnd;
-use crate::wire_frame::{Frame, Word};
+use crate::wire_frame::{ControlFrame, Frame};
 
 /// Received frames are confirmed after this many bytes. Each frame counts as its length plus [`FRAME_BYTES`].
 const CONFIRM_BYTES: usize = 64 * 1024;
@@ -28,19 +28,21 @@ pub type Opened = Arc<dyn Fn(Bytes, WireEnd) + Send + Sync>;
 
 /// The state that a link needs to resume on a new connection.
 #[derive(Default)]
-struct Passed {
+struct ResumeState {
     /// The peer's number for its end, once its hello has arrived.
     peer: Option<u64>,
     /// Frames that were sent but not confirmed yet.
-    kept: VecDeque<Frame>,
+    unconfirmed_frames: VecDeque<Frame>,
+    /// The number of sent frames that the peer has confirmed.
     confirmed: u64,
-    had: u64,
+    received: u64,
 }
 
-impl Passed {
-    fn confirm(&mut self, had: u64) {
-        let newly = (had.saturating_sub(self.confirmed) as usize).min(self.kept.len());
-        self.kept.drain(..newly);
+impl ResumeState {
+    fn confirm(&mut self, received: u64) {
+        let newly =
+            (received.saturating_sub(self.confirmed) as usize).min(self.unconfirmed_frames.len());
+        self.unconfirmed_frames.drain(..newly);
         self.confirmed += newly as u64;
     }
 }
@@ -52,7 +54,7 @@ pub struct Carrier {
     opened: Opened,
     /// Distinguishes this link from earlier ones to the same run. Starts at 1.
     number: u64,
-    passed: Mutex<Passed>,
+    state: Mutex<ResumeState>,
     /// The hello has already been sent on the next connection.
     has_greeted: bool,
 }
@@ -66,7 +68,7 @@ impl Carrier {
             waiting,
             opened,
             number,
-            passed: Mutex::default(),
+            state: Mutex::default(),
             has_greeted: false,
         }
     }
@@ -77,40 +79,45 @@ impl Carrier {
     }
 
     /// Whether the link can resume on another connection.
-    pub fn may_go_on(&self) -> bool {
-        self.passed.lock().peer.is_some()
+    pub fn can_resume(&self) -> bool {
+        self.state.lock().peer.is_some()
     }
 
     /// Exchanges hellos on a new connection. Returns this carrier if the peer has kept its end too, or if the connection breaks
     /// meanwhile. Otherwise returns the carrier of a new link with this number.
-    pub async fn meet(mut self, channel: &mut Channel, number: u64) -> Carrier {
-        let (peer, had) = {
-            let passed = self.passed.lock();
-            (passed.peer.unwrap_or_default(), passed.had)
+    pub async fn handshake(mut self, channel: &mut Channel, number: u64) -> Carrier {
+        let (peer, received) = {
+            let state = self.state.lock();
+            (state.peer.unwrap_or_default(), state.received)
         };
         let own = self.number;
         self.has_greeted = true;
-        let hello = Word::Hello { own, peer, had }.encode();
+        let hello = ControlFrame::Hello {
+            own,
+            peer,
+            received,
+        }
+        .encode();
         let _ = channel.sender.send(&hello).await;
         let Ok(answer) = channel.receiver.receive().await else {
             return self;
         };
-        let peers = match Word::decode(&answer) {
-            Some(Word::Hello {
-                own: its,
+        let peer_number = match ControlFrame::decode(&answer) {
+            Some(ControlFrame::Hello {
+                own: theirs,
                 peer: ours,
-                had,
-            }) if (its, ours) == (peer, own) => {
-                self.passed.lock().confirm(had);
+                received,
+            }) if (theirs, ours) == (peer, own) => {
+                self.state.lock().confirm(received);
                 tracing::info!(run = %self.link.peer, "resumed the link to a member after a disconnect");
                 return self;
             }
-            Some(Word::Hello { own, peer: 0, .. }) => Some(own),
+            Some(ControlFrame::Hello { own, peer: 0, .. }) => Some(own),
             // The peer sees the same mismatch, and sends the hello of a new link next.
             _ => None,
         };
         let new = Carrier::new(self.link.peer, number, self.opened.clone());
-        new.passed.lock().peer = peers;
+        new.state.lock().peer = peer_number;
         new
     }
 
@@ -118,12 +125,21 @@ impl Carrier {
     pub async fn run(&mut self, channel: Channel) {
         let Channel { sender, receiver } = channel;
         if !std::mem::take(&mut self.has_greeted) {
-            let (own, peer, had) = (self.number, 0, 0);
-            let _ = sender.send(&Word::Hello { own, peer, had }.encode()).await;
+            let (own, peer, received) = (self.number, 0, 0);
+            let _ = sender
+                .send(
+                    &ControlFrame::Hello {
+                        own,
+                        peer,
+                        received,
+                    }
+                    .encode(),
+                )
+                .await;
         }
         let connection = Connection {
             link: &self.link,
-            passed: &self.passed,
+            state: &self.state,
             to: &sender,
         };
         tokio::select! {
@@ -137,14 +153,14 @@ impl Drop for Carrier {
     fn drop(&mut self) {
         // Close the queue first, so that a wire opened from now on sees that the link is gone.
         self.waiting.close();
-        self.link.outbox.lose_all();
+        self.link.send_queue.lose_all();
     }
 }
 
 /// The state that the writer and the reader of one connection share.
 struct Connection<'a> {
     link: &'a Link,
-    passed: &'a Mutex<Passed>,
+    state: &'a Mutex<ResumeState>,
     to: &'a ChannelSender,
 }
 
@@ -152,8 +168,8 @@ impl Connection<'_> {
     /// Resends the unconfirmed frames, and then sends new ones as they are queued.
     async fn write(&self, waiting: &mut mpsc::UnboundedReceiver<Queued>) -> Result<(), SendError> {
         let mut bytes = BytesMut::new();
-        let lacking = self.passed.lock().kept.clone();
-        for frame in lacking {
+        let to_resend = self.state.lock().unconfirmed_frames.clone();
+        for frame in to_resend {
             frame.encode(&mut bytes);
             self.to.send(&bytes).await?;
         }
@@ -209,14 +225,14 @@ impl Connection<'_> {
 
     async fn queue(&self, frame: Frame, bytes: &mut BytesMut) -> Result<(), SendError> {
         frame.encode(bytes);
-        let name = frame.name();
-        self.passed.lock().kept.push_back(frame);
+        let id = frame.id();
+        self.state.lock().unconfirmed_frames.push_back(frame);
         match self.to.queue(bytes).await {
             // A problem caused by one client must break only that client's wire.
             Err(SendError::TooLarge { .. }) => {
                 tracing::error!("closing a stream to a member: a frame is too large");
-                self.passed.lock().kept.pop_back();
-                self.link.outbox.lose(name);
+                self.state.lock().unconfirmed_frames.pop_back();
+                self.link.send_queue.lose(id);
                 Ok(())
             }
             queued => queued,
@@ -226,37 +242,40 @@ impl Connection<'_> {
     async fn read(&self, mut from: ChannelReceiver, opened: &Opened) {
         let mut unconfirmed = 0;
         while let Ok(bytes) = from.receive().await {
-            if let Some(word) = Word::decode(&bytes) {
-                self.handle_control(word);
+            if let Some(control) = ControlFrame::decode(&bytes) {
+                self.handle_control(control);
                 continue;
             }
             unconfirmed += FRAME_BYTES + bytes.len();
             // The reader must not block. If there is no room for the confirmation, it is retried after the next frame.
-            if let Some(had) = self.count().filter(|_| unconfirmed >= CONFIRM_BYTES)
-                && self.to.try_send(&Word::Had(had).encode()).is_ok()
+            if let Some(received) = self.count().filter(|_| unconfirmed >= CONFIRM_BYTES)
+                && self
+                    .to
+                    .try_send(&ControlFrame::Received(received).encode())
+                    .is_ok()
             {
                 unconfirmed = 0;
             }
             if let Some(frame) = Frame::decode(bytes) {
-                arrived(frame, &self.link.outbox, &**opened);
+                arrived(frame, &self.link.send_queue, &**opened);
             }
         }
     }
 
-    fn handle_control(&self, word: Word) {
-        let mut passed = self.passed.lock();
-        match word {
-            Word::Hello { own, peer: 0, .. } => passed.peer = Some(own),
+    fn handle_control(&self, control: ControlFrame) {
+        let mut state = self.state.lock();
+        match control {
+            ControlFrame::Hello { own, peer: 0, .. } => state.peer = Some(own),
             // This hello is for a link that this end has given up. The hello of a new link follows.
-            Word::Hello { .. } => {}
-            Word::Had(had) => passed.confirm(had),
+            ControlFrame::Hello { .. } => {}
+            ControlFrame::Received(received) => state.confirm(received),
         }
     }
 
     /// Counts a received frame. Returns the total if the peer expects confirmations.
     fn count(&self) -> Option<u64> {
-        let mut passed = self.passed.lock();
-        passed.had += 1;
-        passed.peer.map(|_| passed.had)
+        let mut state = self.state.lock();
+        state.received += 1;
+        state.peer.map(|_| state.received)
     }
 }

@@ -1,7 +1,7 @@
-//! Decides when a link writes its queued frames.
+//! Decides when the link between two cluster members writes its queued frames.
 //!
-//! A write costs a system call on each member and a wake-up on the receiver, which is far more than its frames cost. Credit and
-//! confirmations therefore wait for the next frame that carries a delivery, but only while the link is busy enough to expect one.
+//! A write costs a system call on each member and a wake-up on the receiver, which is far more than its frames cost. Flow control
+//! credit and confirmations therefore wait for the next urgent frame, but only while the link is busy enough to expect one.
 
 use std::time::Duration;
 
@@ -59,7 +59,7 @@ impl Pace {
         deadline.map_or(Due::Now, Due::At)
     }
 
-    /// True once before each write.
+    /// Whether the writer may yield to other tasks to collect more frames. True only once for each write.
     pub fn may_yield(&mut self) -> bool {
         !std::mem::replace(&mut self.has_yielded, true)
     }
@@ -76,12 +76,12 @@ impl Pace {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire_frame::Name;
+    use crate::wire_frame::WireId;
 
     #[test]
     fn small_credit_waits_only_after_a_recent_urgent_write() {
         let (ours, number) = (true, 1);
-        let credit = |bytes| Frame::Credit(Name { ours, number }, bytes);
+        let credit = |bytes| Frame::Credit(WireId { ours, number }, bytes);
         let (mut pace, start) = (Pace::default(), Instant::now());
         assert_eq!(pace.due(start), Due::Nothing);
         pace.hold(&credit(100));

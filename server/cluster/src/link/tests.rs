@@ -1,4 +1,5 @@
-//! Tests of wires and the relay, on an in-memory link between two members.
+//! Tests of wires (byte streams between cluster members) and the relay, on an in-memory link. The *home* is the member with the
+//! client's session.
 
 use std::cell::RefCell;
 use std::io::ErrorKind;
@@ -13,13 +14,13 @@ use super::*;
 use crate::relay;
 use crate::wire::{Taken, WINDOW_BYTES};
 
-const SOON: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Two members, and what is on its way between them.
+/// Two members, and the frames in transit between them.
 struct Pair {
     here: Link,
     from_here: mpsc::UnboundedReceiver<Queued>,
-    there: Outbox,
+    there: SendQueue,
     from_there: mpsc::UnboundedReceiver<Queued>,
     opened: RefCell<Vec<WireEnd>>,
 }
@@ -27,7 +28,12 @@ struct Pair {
 impl Pair {
     fn new() -> Pair {
         let (here, from_here) = Link::new(Incarnation(7));
-        let (Link { outbox: there, .. }, from_there) = Link::new(Incarnation(8));
+        let (
+            Link {
+                send_queue: there, ..
+            },
+            from_there,
+        ) = Link::new(Incarnation(8));
         Pair {
             here,
             from_here,
@@ -37,7 +43,7 @@ impl Pair {
         }
     }
 
-    /// Carries frames until none comes any more, though all tasks had their turns.
+    /// Delivers frames in both directions until no task produces any more.
     async fn carry(&mut self) {
         let mut bytes = BytesMut::new();
         let mut quiet = 0;
@@ -53,14 +59,14 @@ impl Pair {
             while let Ok(Queued::Now(frame) | Queued::Soon(frame)) = self.from_there.try_recv() {
                 frame.encode(&mut bytes);
                 let frame = Frame::decode(bytes.split().freeze()).expect("it was written");
-                arrived(frame, &self.here.outbox, &open);
+                arrived(frame, &self.here.send_queue, &open);
                 quiet = 0;
             }
             tokio::task::yield_now().await;
         }
     }
 
-    /// A wire, with its end at the home.
+    /// Opens a wire. Returns the end on the member with the client's socket, and the end on the home.
     async fn wire(&mut self) -> (WireEnd, WireEnd) {
         let socket = self.here.open(Bytes::new());
         self.carry().await;
@@ -68,16 +74,19 @@ impl Pair {
         (socket, home)
     }
 
-    /// A client that is passed on, with the home's end. Its connection holds so many bytes.
-    async fn client(&mut self, holds: usize) -> (DuplexStream, WireEnd, JoinHandle<Option<Bytes>>) {
+    /// Starts relaying a client whose socket buffers `capacity` bytes. Returns the client, the home's end and the relay task.
+    async fn client(
+        &mut self,
+        capacity: usize,
+    ) -> (DuplexStream, WireEnd, JoinHandle<Option<Bytes>>) {
         let (socket, home) = self.wire().await;
-        let (client, connection) = duplex(holds);
+        let (client, connection) = duplex(capacity);
         (client, home, tokio::spawn(relay(connection, socket)))
     }
 }
 
 #[tokio::test]
-async fn what_came_before_the_end_is_read_before_it() {
+async fn data_sent_before_a_close_is_delivered() {
     let mut pair = Pair::new();
     let (mut client, mut home, relaying) = pair.client(1024).await;
     client.write_all(b"<r/>").await.unwrap();
@@ -94,11 +103,11 @@ async fn what_came_before_the_end_is_read_before_it() {
     let mut last = String::new();
     client.read_to_string(&mut last).await.unwrap();
     assert_eq!(last, "<a h='1'/>");
-    timeout(SOON, relaying).await.expect("it ends").unwrap();
+    timeout(TIMEOUT, relaying).await.expect("it ends").unwrap();
 }
 
 #[tokio::test]
-async fn a_client_that_is_given_back_gets_only_what_came_before() {
+async fn data_after_give_back_does_not_reach_the_client() {
     let mut pair = Pair::new();
     let (mut client, mut home, relaying) = pair.client(1024).await;
     home.write_all(b"<presence/>").await.unwrap();
@@ -109,8 +118,8 @@ async fn a_client_that_is_given_back_gets_only_what_came_before() {
     let (ended, ()) = tokio::join!(home.shutdown(), pair.carry());
     ended.unwrap();
     pair.carry().await;
-    let said = timeout(SOON, relaying).await.expect("it ends").unwrap();
-    assert_eq!(said.as_deref(), Some(&b"onward"[..]));
+    let state = timeout(TIMEOUT, relaying).await.expect("it ends").unwrap();
+    assert_eq!(state.as_deref(), Some(&b"onward"[..]));
     let mut got = String::new();
     client.read_to_string(&mut got).await.unwrap();
     assert_eq!(got, "<presence/>");
@@ -126,7 +135,7 @@ async fn a_flush_waits_until_the_client_has_all() {
     assert!(flushed.is_err(), "the client has 4 bytes");
     client.read_exact(&mut [0; 11]).await.unwrap();
     pair.carry().await;
-    let flushed = timeout(SOON, home.flush()).await;
+    let flushed = timeout(TIMEOUT, home.flush()).await;
     flushed.expect("the client has all").unwrap();
 }
 
@@ -143,7 +152,7 @@ async fn a_relaxed_wire_waits_for_a_flush_only_at_its_end() {
     pair.carry().await;
     client.read_exact(&mut [0; 11]).await.unwrap();
     pair.carry().await;
-    let closed = timeout(SOON, home.shutdown()).await;
+    let closed = timeout(TIMEOUT, home.shutdown()).await;
     closed.expect("the client has all").unwrap();
 }
 
@@ -161,7 +170,7 @@ async fn a_wire_that_is_no_longer_relaxed_waits_for_a_flush_again() {
     assert!(flushed.is_err(), "the client has only the presence");
     client.read_exact(&mut [0; 21]).await.unwrap();
     pair.carry().await;
-    let flushed = timeout(SOON, home.flush()).await;
+    let flushed = timeout(TIMEOUT, home.flush()).await;
     flushed.expect("the client has all").unwrap();
 }
 
@@ -186,7 +195,7 @@ async fn a_relaxed_wire_carries_any_amount_with_few_credits() {
 }
 
 #[tokio::test]
-async fn a_client_that_takes_nothing_is_cut_when_the_home_gives_it_up() {
+async fn dropping_the_wire_disconnects_a_stalled_client() {
     let mut pair = Pair::new();
     let (_client, mut home, relaying) = pair.client(1).await;
     home.write_all(b"<presence/>").await.unwrap();
@@ -194,11 +203,11 @@ async fn a_client_that_takes_nothing_is_cut_when_the_home_gives_it_up() {
     assert!(!relaying.is_finished());
     drop(home);
     pair.carry().await;
-    timeout(SOON, relaying).await.expect("it ends").unwrap();
+    timeout(TIMEOUT, relaying).await.expect("it ends").unwrap();
 }
 
 #[tokio::test]
-async fn a_wire_that_nobody_reads_holds_a_window() {
+async fn an_unread_wire_buffers_at_most_one_window() {
     let mut pair = Pair::new();
     let (mut socket, mut home) = pair.wire().await;
     let more = vec![b' '; 2 * WINDOW_BYTES];
@@ -212,7 +221,7 @@ async fn a_wire_that_nobody_reads_holds_a_window() {
 }
 
 #[tokio::test]
-async fn who_sends_more_than_it_may_loses_its_wire() {
+async fn exceeding_the_window_breaks_the_wire() {
     let mut pair = Pair::new();
     let (mut socket, mut home) = pair.wire().await;
     socket.send(&vec![b' '; WINDOW_BYTES + 1]);
@@ -225,11 +234,11 @@ async fn who_sends_more_than_it_may_loses_its_wire() {
 }
 
 #[tokio::test]
-async fn the_end_of_a_link_is_the_end_of_its_wires() {
+async fn closing_a_link_breaks_its_wires() {
     let mut pair = Pair::new();
     let (_client, _home, relaying) = pair.client(1024).await;
-    pair.here.outbox.lose_all();
-    timeout(SOON, relaying).await.expect("it ends").unwrap();
+    pair.here.send_queue.lose_all();
+    timeout(TIMEOUT, relaying).await.expect("it ends").unwrap();
     drop(pair.from_here);
     let mut late = pair.here.open(Bytes::new());
     assert!(late.read(&mut [0; 1]).await.is_err(), "it has no peer");

@@ -1,4 +1,5 @@
-//! A simulated database that tracks runs: their connections, their fencing, and whose writes it accepts.
+//! A simulated database that tracks runs (the members' processes): their connections, and which of them are *fenced*, so that
+//! their writes are refused.
 //!
 //! It behaves as `server/storage/src/postgres/fence.rs` describes, with a random delay before each step. It reports a violation
 //! as soon as two runs can write to the same slot or act as the keeper.
@@ -15,16 +16,16 @@ use raft_store::simulation::Trace;
 use tokio::time::sleep;
 
 /// A member's index in the world.
-pub type Number = usize;
+pub type MemberIndex = usize;
 
-/// A call that is not answered ends after this.
-const DEADLINE: Duration = Duration::from_secs(4);
-/// Connections whose other end is gone without a word are ended after this (`connection.rs` sets it).
+/// The timeout for a call that gets no answer.
+const CALL_TIMEOUT: Duration = Duration::from_secs(4);
+/// The database closes a connection this long after its client has vanished (`connection.rs` sets that).
 const KEEPALIVE: Duration = Duration::from_secs(11);
 /// Longest transaction.
 const TRANSACTION_MS: u64 = 60;
 
-/// A connection, for as long as the database has it.
+/// The id of an open connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Connection(u64);
 
@@ -41,29 +42,29 @@ struct Shared {
 #[derive(Default)]
 struct State {
     /// The owner of each connection. A run holds its lock while it has one.
-    connections: BTreeMap<Connection, (Number, u64)>,
+    connections: BTreeMap<Connection, (MemberIndex, u64)>,
     last: u64,
     dead: BTreeSet<u64>,
     /// The runs that have become the keeper, in order.
-    homes: Vec<u64>,
+    keepers: Vec<u64>,
     writes: u64,
-    /// Who may write to each slot: it has opened that, and not closed it.
+    /// For each slot, the run that has opened it and not closed it.
     holders: Vec<u64>,
     /// How often slots were opened.
     opened: u64,
-    /// Of some runs: who has the mirrors of each slot.
+    /// For each run that is about to be killed, the expected successor for each slot.
     heirs: BTreeMap<u64, Vec<u64>>,
-    /// Nobody reaches it.
-    away: bool,
-    /// These members do not reach it.
-    cut: BTreeSet<Number>,
+    /// Whether the database is unreachable for all members.
+    is_down: bool,
+    /// The members that cannot reach the database.
+    cut: BTreeSet<MemberIndex>,
     /// The maximum network delay.
-    late_ms: u64,
+    max_delay_ms: u64,
 }
 
 impl State {
     fn can_write(&self, run: u64) -> bool {
-        let is_connected = self.connections.values().any(|(_, of)| *of == run);
+        let is_connected = self.connections.values().any(|(_, owner)| *owner == run);
         is_connected || !self.dead.contains(&run)
     }
 }
@@ -81,23 +82,26 @@ impl Database {
     }
 
     /// Waits for a one-way network delay.
-    async fn road(&self, from: Number) -> Result<(), Error> {
+    async fn network_delay(&self, from: MemberIndex) -> Result<(), Error> {
         let reaches = || {
             let state = self.0.state.lock();
-            !state.away && !state.cut.contains(&from)
+            !state.is_down && !state.cut.contains(&from)
         };
-        let late_ms = self.0.state.lock().late_ms;
-        sleep(Duration::from_millis(1 + self.0.random.below(late_ms + 2))).await;
+        let max_delay_ms = self.0.state.lock().max_delay_ms;
+        sleep(Duration::from_millis(
+            1 + self.0.random.below(max_delay_ms + 2),
+        ))
+        .await;
         if reaches() {
             return Ok(());
         }
-        sleep(DEADLINE).await;
+        sleep(CALL_TIMEOUT).await;
         Err(Error::Unavailable("no answer".into()))
     }
 
-    /// Connects on behalf of a run: takes its lock, and looks in the next statement whether it is dead.
-    pub async fn connect(&self, from: Number, run: u64) -> Result<Connection, Error> {
-        self.road(from).await?;
+    /// Connects on behalf of a run: takes its lock, and checks in the next statement whether it is fenced.
+    pub async fn connect(&self, from: MemberIndex, run: u64) -> Result<Connection, Error> {
+        self.network_delay(from).await?;
         let connection = {
             let mut state = self.0.state.lock();
             state.last += 1;
@@ -105,7 +109,7 @@ impl Database {
             state.connections.insert(connection, (from, run));
             connection
         };
-        self.road(from).await?;
+        self.network_delay(from).await?;
         let mut state = self.0.state.lock();
         if state.dead.contains(&run) {
             state.connections.remove(&connection);
@@ -114,14 +118,14 @@ impl Database {
         Ok(connection)
     }
 
-    /// Does something in one transaction of a run.
-    async fn at_once(
+    /// Applies `work` in one transaction of a run.
+    async fn transaction(
         &self,
-        (from, run): (Number, u64),
+        (from, run): (MemberIndex, u64),
         work: impl FnOnce(&mut State),
     ) -> Result<(), Error> {
         let connection = self.connect(from, run).await?;
-        self.road(from).await?;
+        self.network_delay(from).await?;
         let mut state = self.0.state.lock();
         if state.connections.remove(&connection).is_none() {
             return Err(Error::Unavailable("the connection was ended".into()));
@@ -130,21 +134,22 @@ impl Database {
         Ok(())
     }
 
-    /// What a keeper does first: from here on it alone may write to what the service has once.
-    pub async fn claim(&self, from: Number, run: u64) -> Result<(), Error> {
+    /// Records that a run starts as the keeper. Reports a violation if an earlier keeper can still write.
+    pub async fn claim(&self, from: MemberIndex, run: u64) -> Result<(), Error> {
         let claim = |state: &mut State| {
-            let mut before = state.homes.iter().filter(|home| **home != run);
-            if let Some(home) = before.find(|home| state.can_write(**home)) {
-                let what = format!("run {run} begins while run {home} can still write");
+            let mut before = state.keepers.iter().filter(|keeper| **keeper != run);
+            if let Some(keeper) = before.find(|keeper| state.can_write(**keeper)) {
+                let what = format!("run {run} begins while run {keeper} can still write");
                 self.0.trace.violated(what);
             }
-            state.homes.push(run);
+            state.keepers.push(run);
         };
-        self.at_once((from, run), claim).await
+        self.transaction((from, run), claim).await
     }
 
-    /// The same for the home of slots.
-    pub async fn open(&self, from: Number, run: u64, slots: &Slots) -> Result<(), Error> {
+    /// Records that a run opens slots. Reports a violation if their previous owner can still write, or if the run is not the
+    /// expected successor.
+    pub async fn open(&self, from: MemberIndex, run: u64, slots: &Slots) -> Result<(), Error> {
         let open = |state: &mut State| {
             for slot in slots {
                 let before = std::mem::replace(&mut state.holders[slot.index()], run);
@@ -160,15 +165,15 @@ impl Database {
             }
             state.opened += 1;
         };
-        self.at_once((from, run), open).await
+        self.transaction((from, run), open).await
     }
 
-    /// A run is about to die while all others are well: nobody but these may take those of its slots that have sessions.
+    /// Sets the successors that must take over the account slots of `run`, which is about to be killed in a healthy cluster.
     pub fn expect_heirs(&self, run: u64, heirs: Vec<u64>) {
         self.0.state.lock().heirs.insert(run, heirs);
     }
 
-    /// A run has written all of these slots.
+    /// Records that a run has stopped writing to these slots.
     pub fn close(&self, run: u64, slots: &Slots) {
         let holders = &mut self.0.state.lock().holders;
         for slot in slots {
@@ -178,7 +183,7 @@ impl Database {
         }
     }
 
-    /// Who has each slot open.
+    /// For each slot, the run that has it open.
     pub fn holders(&self) -> Vec<u64> {
         self.0.state.lock().holders.clone()
     }
@@ -191,100 +196,99 @@ impl Database {
     /// Runs one atomic transaction. With `serves`, it is a write that only the keeper may make.
     pub async fn write(
         &self,
-        from: Number,
+        from: MemberIndex,
         connection: Connection,
         serves: bool,
     ) -> Result<(), Error> {
-        self.road(from).await?;
+        self.network_delay(from).await?;
         let time = self.0.random.below(TRANSACTION_MS);
         sleep(Duration::from_millis(time)).await;
-        self.road(from).await?;
+        self.network_delay(from).await?;
         let mut state = self.0.state.lock();
         let Some((_, run)) = state.connections.get(&connection).copied() else {
             return Err(Error::Unknown("the connection was ended".into()));
         };
         if serves {
             state.writes += 1;
-            if state.homes.last() != Some(&run) {
-                let homes = &state.homes;
-                let what = format!("run {run} writes, but the homes were {homes:?}");
+            if state.keepers.last() != Some(&run) {
+                let keepers = &state.keepers;
+                let what = format!("run {run} writes, but the homes were {keepers:?}");
                 self.0.trace.violated(what);
             }
         }
         Ok(())
     }
 
-    pub async fn is_connected(&self, from: Number, run: u64) -> Result<bool, Error> {
-        self.road(from).await?;
+    pub async fn is_connected(&self, from: MemberIndex, run: u64) -> Result<bool, Error> {
+        self.network_delay(from).await?;
         let connected = {
             let state = self.0.state.lock();
-            state.connections.values().any(|(_, of)| *of == run)
+            state.connections.values().any(|(_, owner)| *owner == run)
         };
-        self.road(from).await.map(|()| connected)
+        self.network_delay(from).await.map(|()| connected)
     }
 
-    pub async fn kill(&self, from: Number, run: u64) -> Result<(), Error> {
-        self.road(from).await?;
+    pub async fn kill(&self, from: MemberIndex, run: u64) -> Result<(), Error> {
+        self.network_delay(from).await?;
         self.0.state.lock().dead.insert(run);
-        self.road(from).await?;
-        self.hang_up(run);
-        self.road(from).await
+        self.network_delay(from).await?;
+        self.disconnect(run);
+        self.network_delay(from).await
     }
 
-    /// Ends all connections of a run: its process has ended, or somebody ends them.
-    pub fn hang_up(&self, run: u64) {
+    /// Closes all connections of a run, because it has exited or was fenced.
+    pub fn disconnect(&self, run: u64) {
         let mut state = self.0.state.lock();
-        state.connections.retain(|_, (_, of)| *of != run);
+        state.connections.retain(|_, (_, owner)| *owner != run);
     }
 
     /// Simulates a machine that vanishes without closing its connections.
-    pub fn hang_up_late(&self, run: u64) {
+    pub fn disconnect_after_keepalive(&self, run: u64) {
         let database = self.clone();
         tokio::spawn(async move {
             sleep(KEEPALIVE).await;
-            database.hang_up(run);
+            database.disconnect(run);
         });
     }
 
-    /// All connections are gone, as after a restart of it.
+    /// Closes all connections, as a restart of the database does.
     pub fn restart(&self) {
         self.0.state.lock().connections.clear();
     }
 
-    /// Whether anybody reaches it.
-    pub fn set_away(&self, away: bool) {
-        self.0.state.lock().away = away;
+    /// Makes the database unreachable for all members, or reachable again.
+    pub fn set_down(&self, is_down: bool) {
+        self.0.state.lock().is_down = is_down;
     }
 
-    /// Answers come late.
-    pub fn set_late(&self, late_ms: u64) {
-        self.0.state.lock().late_ms = late_ms;
+    pub fn set_max_delay(&self, max_delay_ms: u64) {
+        self.0.state.lock().max_delay_ms = max_delay_ms;
     }
 
-    /// A member does not reach it, and what it had open is ended in time.
-    pub fn cut(&self, number: Number) {
+    /// Cuts a member off from the database. Its connections are closed after the keepalive time.
+    pub fn cut(&self, number: MemberIndex) {
         self.0.state.lock().cut.insert(number);
         let database = self.clone();
         tokio::spawn(async move {
             sleep(KEEPALIVE).await;
             let mut state = database.0.state.lock();
             if state.cut.contains(&number) {
-                state.connections.retain(|_, (of, _)| *of != number);
+                state.connections.retain(|_, (owner, _)| *owner != number);
             }
         });
     }
 
     /// Restores a member's access to the database.
-    pub fn heal(&self, number: Number) {
+    pub fn heal(&self, number: MemberIndex) {
         self.0.state.lock().cut.remove(&number);
     }
 
-    /// Who has begun to serve, in this order.
-    pub fn homes(&self) -> Vec<u64> {
-        self.0.state.lock().homes.clone()
+    /// The runs that have become the keeper, in order.
+    pub fn keepers(&self) -> Vec<u64> {
+        self.0.state.lock().keepers.clone()
     }
 
-    /// What homes have written.
+    /// The number of writes by keepers.
     pub fn writes(&self) -> u64 {
         self.0.state.lock().writes
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use raft_store::random::Random;
 use tokio::time::sleep;
 
-use super::database::Number;
+use super::database::MemberIndex;
 use super::world::World;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -14,19 +14,19 @@ pub enum Fault {
     Kill,
     /// The machine loses power.
     PowerCut,
-    /// SIGSTOP, for longer than a lease at times.
+    /// SIGSTOP, sometimes for long enough that the member's lease expires.
     Freeze,
     /// SIGTERM.
     Stop,
     /// The member is partitioned from all others.
     Isolate,
-    /// The same, and it does not reach the database either.
+    /// The member is partitioned from all others and from the database.
     CutOff,
     /// A partition between two members.
     Partition,
     /// A one-way partition between two members.
     OneWay,
-    /// All streams between two are reset.
+    /// All connections between two members are reset.
     Reset,
     /// One member does not reach the database.
     NoDatabase,
@@ -55,22 +55,22 @@ pub const ALL: &[Fault] = &[
 ];
 
 impl World {
-    /// The home more often than others: it has more to lose.
-    pub fn someone(&self) -> Number {
-        match self.home() {
-            Some(home) if self.random.below(2) == 0 => home,
+    /// Chooses a member for a fault. The keeper is chosen more often, because its failure affects the most.
+    pub fn pick_victim(&self) -> MemberIndex {
+        match self.keeper() {
+            Some(keeper) if self.random.below(2) == 0 => keeper,
             _ => self.random.below(self.count() as u64) as usize,
         }
     }
 
-    /// For how long something goes wrong.
-    pub fn drawn_time(&self) -> Duration {
+    /// A random duration for a fault.
+    pub fn random_duration(&self) -> Duration {
         let most_ms = [300, 3_000, 25_000][self.random.below(3) as usize];
         Duration::from_millis(self.random.below(most_ms))
     }
 
     /// Injects the fault, and undoes it after `time`.
-    pub async fn happens(self, fault: Fault, number: Number, time: Duration) {
+    pub async fn inject(self, fault: Fault, number: MemberIndex, time: Duration) {
         let count = self.count();
         let other = (number + 1 + self.random.below(count as u64 - 1) as usize) % count;
         self.trace.note(format_args!(
@@ -126,14 +126,14 @@ impl World {
                 self.database.heal(number);
             }
             Fault::DatabaseAway => {
-                self.database.set_away(true);
+                self.database.set_down(true);
                 sleep(time).await;
-                self.database.set_away(false);
+                self.database.set_down(false);
             }
             Fault::DatabaseLate => {
-                self.database.set_late(1 + self.random.below(1_500));
+                self.database.set_max_delay(1 + self.random.below(1_500));
                 sleep(time).await;
-                self.database.set_late(0);
+                self.database.set_max_delay(0);
             }
             Fault::DatabaseRestart => self.database.restart(),
         }

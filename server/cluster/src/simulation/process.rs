@@ -1,5 +1,5 @@
 //! A simulated member process: the real Raft store, [`KeeperElection`] and [`Rebalancer`], started and stopped in the same order
-//! as in `src/member.rs`.
+//! as in `src/member.rs`. The crate's documentation explains the terms.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,7 +20,7 @@ use raft_store::{Expect, Parts, Settings, Store};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::database::Number;
+use super::database::MemberIndex;
 use super::world::World;
 use crate::keeper::{Home, KeeperElection, Runs};
 use crate::{KeeperLocation, Rebalancer, Serving, Standing, Version, WireEnd};
@@ -29,28 +29,29 @@ use crate::{KeeperLocation, Rebalancer, Serving, Standing, Version, WireEnd};
 const CONNECTIONS: usize = 2;
 /// The retry delay for connecting and for starting as the keeper.
 const RETRY: Duration = Duration::from_millis(500);
-/// Longest time between two writes of a home.
+/// The longest time between two writes of the keeper.
 const PAUSE_MS: u64 = 200;
 /// How often a member other than the keeper checks the database.
 const PING: Duration = Duration::from_secs(1);
 /// Longest time that sessions take to be saved.
 const DRAIN_MS: u64 = 1500;
-/// Longest time that slots take to come to rest, and one in how many times some of them do not.
-const REST_MS: u64 = 400;
-const BUSY: u64 = 8;
+/// The longest time that slots take to become idle.
+const CLOSE_MS: u64 = 400;
+/// In one of this many moves, some slots stay busy.
+const BUSY_ONE_IN: u64 = 8;
 /// `cluster.settle_seconds`.
 const SETTLE: Duration = Duration::from_secs(3);
-/// For giving slots away at the end.
+/// The time limit for giving slots away at shutdown.
 const GRACE: Duration = Duration::from_secs(5);
 /// The standings that a member can publish, by number.
-const STANDINGS: [Standing; 3] = [Standing::Together, Standing::Waits, Standing::Takes];
-/// What may be waited for at the end.
-const LEADERSHIP: Duration = Duration::from_secs(5);
+const STANDINGS: [Standing; 3] = [Standing::SpreadOff, Standing::NotReady, Standing::Ready];
+/// The timeout for an operation on the Raft store.
+const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// One run of a simulated member. It implements the callbacks of the election and the rebalancer.
 pub struct Process {
     world: World,
-    number: Number,
+    number: MemberIndex,
     pub store: Store,
     pub run: u64,
     election: OnceLock<Arc<KeeperElection>>,
@@ -58,17 +59,17 @@ pub struct Process {
     stop: CancellationToken,
     /// It has become the keeper.
     serves: AtomicBool,
-    /// Held while it begins.
+    /// Held while it becomes the keeper or opens slots.
     begins: tokio::sync::Mutex<()>,
     /// It has saved all sessions, and writes nothing more.
     drained: AtomicBool,
     view: Mutex<View>,
 }
 
-/// Lives until the process ends, by itself or not.
+/// Runs a member's process until it exits or is killed.
 pub async fn live(
     world: World,
-    number: Number,
+    number: MemberIndex,
     (settings, parts): (Settings, Parts),
     stop: CancellationToken,
 ) {
@@ -81,7 +82,7 @@ pub async fn live(
         }
     };
     let run = loop {
-        match store.ready(Instant::now() + LEADERSHIP).await {
+        match store.ready(Instant::now() + STORE_TIMEOUT).await {
             Ok(run) => break run.0,
             Err(raft_store::Error::NoQuorum) if !stop.is_cancelled() => {
                 let waiting = store.belonging().waiting.map(|waiting| waiting.what);
@@ -115,24 +116,24 @@ pub async fn live(
     let election =
         KeeperElection::start(store.clone(), process.clone(), of_cluster, process.clone());
     let _ = process.election.set(election.clone());
-    Tasks::current().spawn(process.clone().say_standing(election.clone()));
+    Tasks::current().spawn(process.clone().publish_standing(election.clone()));
     let rebalancer = Rebalancer::start(election.clone(), process.clone());
     let lease = store.lease();
     tokio::select! {
         biased;
-        _ = fatal.wait() => process.over("its store has failed"),
-        () = lease.lost() => process.over("its lease is lost"),
+        _ = fatal.wait() => process.exit("its store has failed"),
+        () = lease.lost() => process.exit("its lease is lost"),
         () = stop.cancelled() => process.drain(&election, &rebalancer).await,
     }
 }
 
 impl Process {
-    fn over(&self, why: &str) {
+    fn exit(&self, why: &str) {
         self.world.ended(self.number, why);
     }
 
     /// The run that it sees as the keeper.
-    pub fn sees(&self) -> Option<u64> {
+    pub fn seen_keeper(&self) -> Option<u64> {
         match self.election.get()?.found().now_or_never()? {
             KeeperLocation::Here => Some(self.run),
             KeeperLocation::There(link) => Some(link.peer.0),
@@ -140,30 +141,30 @@ impl Process {
         }
     }
 
-    /// Whether it takes these for the homes of all slots.
+    /// Whether its view assigns the slots to exactly these runs.
     pub fn sees_homes(&self, homes: &[u64]) -> bool {
         self.view.lock().homes == homes
     }
 
-    /// Where it has its mirrors.
+    /// The successor of each slot in its view.
     pub fn heirs(&self) -> Vec<u64> {
         self.view.lock().heirs.clone()
     }
 
-    /// As `src/member/record.rs` does, but at once.
-    async fn say_standing(self: Arc<Self>, election: Arc<KeeperElection>) {
-        let (settled, mut said) = (Instant::now() + SETTLE, None);
+    /// Publishes whether this member is ready for slots. A simplified form of `src/member/record.rs`.
+    async fn publish_standing(self: Arc<Self>, election: Arc<KeeperElection>) {
+        let (settled, mut published) = (Instant::now() + SETTLE, None);
         while let Ok(own) = self.store.status() {
-            let hears_all = election
+            let is_linked_to_all = election
                 .live()
                 .is_some_and(|up| election.links().len() + 1 >= up.len());
-            let takes = settled <= Instant::now() && hears_all;
-            let number = u8::from(self.world.spreads) * (1 + u8::from(takes));
-            if said != Some(number) {
+            let is_ready = settled <= Instant::now() && is_linked_to_all;
+            let number = u8::from(self.world.spreads) * (1 + u8::from(is_ready));
+            if published != Some(number) {
                 let (key, value) = (key(own.member), Bytes::from(vec![number]));
-                let (run, deadline) = (own.incarnation, Instant::now() + LEADERSHIP);
+                let (run, deadline) = (own.incarnation, Instant::now() + STORE_TIMEOUT);
                 let put = self.store.put_if(&key, value, Expect::Any, run, deadline);
-                said = put.await.ok().map(|_| number);
+                published = put.await.ok().map(|_| number);
             }
             sleep(PING).await;
         }
@@ -174,14 +175,14 @@ impl Process {
         self.serves.load(Ordering::SeqCst) && !self.stop.is_cancelled()
     }
 
-    /// Whether it has its lease and nobody has told it to end.
-    pub fn is_well(&self) -> bool {
+    /// Whether it holds its lease and is not shutting down.
+    pub fn is_healthy(&self) -> bool {
         let lease = self.store.lease().state();
         !matches!(lease, raft_store::Lease::Awaited | raft_store::Lease::Lost)
             && !self.stop.is_cancelled()
     }
 
-    /// One of its connections: a home writes, another member looks whether the database answers.
+    /// Runs one database connection. The keeper writes on it, and other members only ping.
     async fn use_database(self: Arc<Self>) {
         let (world, mut connection) = (&self.world, None);
         while !self.drained.load(Ordering::SeqCst) {
@@ -199,7 +200,7 @@ impl Process {
                     sleep(Duration::from_millis(pause)).await;
                 }
                 Ok(()) => sleep(PING).await,
-                Err(Error::Fenced) => return self.over("the database says that it is dead"),
+                Err(Error::Fenced) => return self.exit("the database says that it is dead"),
                 Err(_) => {
                     connection = None;
                     sleep(RETRY).await;
@@ -218,12 +219,12 @@ impl Process {
             sleep(Duration::from_millis(time)).await;
         }
         self.drained.store(true, Ordering::SeqCst);
-        self.world.database.hang_up(self.run);
+        self.world.database.disconnect(self.run);
         election.give_away().await;
         rebalancer.end().await;
-        let _ = self.store.drain(Instant::now() + LEADERSHIP).await;
+        let _ = self.store.drain(Instant::now() + STORE_TIMEOUT).await;
         self.store.clone().shutdown().await;
-        self.over("it was told to");
+        self.exit("it was told to");
     }
 }
 
@@ -232,7 +233,7 @@ impl Home for Process {
         Box::pin(async move {
             let _begins = self.begins.lock().await;
             if self.world.has_bug.swap(false, Ordering::SeqCst) {
-                // As a panic, which would be found.
+                // Unwinds without the panic hook, which would report a failure of the test.
                 std::panic::resume_unwind(Box::new("a bug"));
             }
             while !self.stop.is_cancelled() {
@@ -253,8 +254,8 @@ impl Home for Process {
     }
 
     fn end(&self, why: &str) -> ! {
-        self.over(why);
-        // No panic: those are found.
+        self.exit(why);
+        // Unwinds without the panic hook, which would report a failure of the test.
         std::panic::resume_unwind(Box::new("the process has ended"));
     }
 
@@ -272,9 +273,9 @@ fn key(member: MemberId) -> Vec<u8> {
 impl Serving for Process {
     fn standing(&self, member: MemberId) -> Standing {
         let found = self.store.get(&key(member)).ok().and_then(|got| got.0);
-        let said = found.filter(|found| !found.orphaned);
-        said.map_or(Standing::Unknown, |said| {
-            STANDINGS[usize::from(said.value[0])]
+        let published = found.filter(|found| !found.orphaned);
+        published.map_or(Standing::Unknown, |published| {
+            STANDINGS[usize::from(published.value[0])]
         })
     }
 
@@ -309,8 +310,8 @@ impl Serving for Process {
     fn close(self: Arc<Self>, mut slots: Slots, _: Duration) -> BoxFuture<'static, Slots> {
         Box::pin(async move {
             let (world, number) = (&self.world, self.number);
-            sleep(Duration::from_millis(world.random.below(REST_MS))).await;
-            if world.random.below(BUSY) == 0 {
+            sleep(Duration::from_millis(world.random.below(CLOSE_MS))).await;
+            if world.random.below(BUSY_ONE_IN) == 0 {
                 slots.retain(|slot| slot.index() % 3 != 0);
             }
             world.database.close(self.run, &slots);
@@ -332,7 +333,7 @@ impl Runs for Process {
     }
 
     async fn kill(&self, run: Run) -> Result<(), Error> {
-        self.world.is_killed(self.number, run.incarnation);
+        self.world.check_fencing(self.number, run.incarnation);
         self.world.database.kill(self.number, run.incarnation).await
     }
 }

@@ -1,4 +1,5 @@
-//! The simulated world: members with their own disk, clock and task gate, one network and one database, and the invariants.
+//! The simulated world: the members, one network and one database, and the checks of the invariants. Each member has its own disk
+//! and clock, and a `Gate` that can pause or kill its tasks. The crate's documentation explains the terms.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -19,7 +20,7 @@ use raft_store::{Parts, Settings};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::database::{Database, Number};
+use super::database::{Database, MemberIndex};
 use super::process::{self, Process};
 use crate::keeper_record::{KEY, Record, State};
 
@@ -34,14 +35,14 @@ struct Member {
     id: MemberId,
     disk: SimDisk,
     rate_ppm: i32,
-    lives: u64,
-    /// The version of its program, which its next process has.
+    starts: u64,
+    /// The installed version, which its next process will run.
     version: u64,
     running: Option<Running>,
-    /// What its last process has left is not cleaned away yet.
+    /// Whether its last process is still being cleaned up.
     ending: bool,
-    /// From then on nothing is wrong with it, or was lately.
-    calm_from: Instant,
+    /// From this time on it counts as healthy, so declaring it dead is a violation.
+    healthy_from: Instant,
 }
 
 struct Running {
@@ -49,7 +50,7 @@ struct Running {
     gate: Arc<Gate>,
     stop: CancellationToken,
     paused: bool,
-    /// Once its run is registered.
+    /// Set once the process has registered in the Raft store.
     process: Option<Arc<Process>>,
 }
 
@@ -64,7 +65,7 @@ pub struct Inner {
     pub network: Network,
     pub database: Database,
     members: Mutex<Vec<Member>>,
-    /// The next home fails as it begins.
+    /// Makes the next keeper panic as it starts.
     pub has_bug: AtomicBool,
     /// `cluster.spread`.
     pub spreads: bool,
@@ -78,12 +79,12 @@ impl std::ops::Deref for World {
     }
 }
 
-fn address(number: Number) -> String {
+fn address(number: MemberIndex) -> String {
     format!("m{number}:1")
 }
 
 impl World {
-    /// Nobody runs yet. Needs a runtime around it.
+    /// Creates the world without starting any member. Must be called inside a runtime.
     pub fn new(seed: u64, members: usize, spreads: bool) -> World {
         let (trace, random) = (Trace::begin(), Seeded::new(seed, "world"));
         let network = Network::new(Arc::new(Seeded::new(seed, "net")));
@@ -94,15 +95,15 @@ impl World {
             disk.set_clock(Arc::new(RuntimeClock::new(0)));
             disk.set_sync_time(Duration::ZERO, Duration::from_millis(5));
             Member {
-                // A directory's first draw from its member's stream is the member's id.
+                // The store uses the first number from this generator as the member's id.
                 id: MemberId(Seeded::new(seed, &format!("member/{number}/0")).u64()),
                 disk,
                 rate_ppm: random.below(20_001) as i32 - 10_000,
-                lives: 0,
+                starts: 0,
                 version: 1,
                 running: None,
                 ending: false,
-                calm_from: Instant::now(),
+                healthy_from: Instant::now(),
             }
         };
         World(Arc::new(Inner {
@@ -121,17 +122,17 @@ impl World {
         self.members.lock().len()
     }
 
-    pub fn id(&self, number: Number) -> MemberId {
+    pub fn id(&self, number: MemberIndex) -> MemberId {
         self.members.lock()[number].id
     }
 
-    pub fn others(&self, number: Number) -> Vec<MemberId> {
+    pub fn others(&self, number: MemberIndex) -> Vec<MemberId> {
         let others = (0..self.count()).filter(|other| *other != number);
         others.map(|other| self.id(other)).collect()
     }
 
     /// Starts a member's process, if it has none.
-    pub async fn start(self, number: Number) {
+    pub async fn start(self, number: MemberIndex) {
         while self.members.lock()[number].ending {
             sleep(Duration::from_millis(1)).await;
         }
@@ -141,8 +142,8 @@ impl World {
         if member.running.is_some() {
             return;
         }
-        let life = member.lives;
-        member.lives += 1;
+        let life = member.starts;
+        member.starts += 1;
         let seeded = |what: &str| Seeded::new(self.seed, &format!("{what}/{number}/{life}"));
         let gate = Gate::new(Box::new(seeded("gate")));
         let tasks = Tasks::gated(gate.clone());
@@ -160,13 +161,13 @@ impl World {
         let mut settings = Settings::new(DIR);
         settings.info.addresses = vec![address(number)];
         settings.may_found = number == 0;
-        // The third member has only the lease, as those of release 5b4d526.
+        // The third member sets no failure timeout and relies on its lease alone, like release 5b4d526.
         if number != 2 {
             let seconds = eider_config::Cluster::default().failure_timeout_seconds;
             settings.failure_timeout = Duration::from_secs(seconds.into());
         }
         settings.rules.steady = Duration::from_secs(1);
-        // A disk in memory has every byte of it.
+        // Small, because the simulated disk keeps whole segments in memory.
         settings.segment_bytes = 256 << 10;
         let stop = CancellationToken::new();
         member.running = Some(Running {
@@ -183,7 +184,7 @@ impl World {
     }
 
     /// Records that a process has registered its run.
-    pub fn runs(&self, number: Number, process: &Arc<Process>) {
+    pub fn runs(&self, number: MemberIndex, process: &Arc<Process>) {
         self.trace
             .note(format_args!("{number} is run {}", process.run));
         if let Some(running) = &mut self.members.lock()[number].running {
@@ -191,8 +192,8 @@ impl World {
         }
     }
 
-    /// Ends a process at once, with `power` its machine too. Nothing of it runs when this returns.
-    pub fn kill(&self, number: Number, power: bool) {
+    /// Kills a process at once. With `power`, its machine loses power too. None of its tasks runs after this returns.
+    pub fn kill(&self, number: MemberIndex, power: bool) {
         let (running, id, disk) = {
             let member = &mut self.members.lock()[number];
             let Some(running) = member.running.take() else {
@@ -209,7 +210,7 @@ impl World {
         running.gate.kill();
         let (world, run) = (self.clone(), running.process.map(|process| process.run));
         tokio::spawn(async move {
-            // Its tasks are dropped when the runtime comes to them.
+            // Give the runtime time to drop the process's tasks.
             sleep(Duration::from_millis(1)).await;
             if power {
                 disk.power_cut()
@@ -217,16 +218,16 @@ impl World {
                 disk.kill()
             }
             match run {
-                Some(run) if power => world.database.hang_up_late(run),
-                Some(run) => world.database.hang_up(run),
+                Some(run) if power => world.database.disconnect_after_keepalive(run),
+                Some(run) => world.database.disconnect(run),
                 None => {}
             }
             world.members.lock()[number].ending = false;
         });
     }
 
-    /// A process ends by itself, and is started again.
-    pub fn ended(&self, number: Number, why: &str) {
+    /// Handles a process that exits by itself, and restarts it after a delay.
+    pub fn ended(&self, number: MemberIndex, why: &str) {
         self.trace.note(format_args!("{number} ends: {why}"));
         self.kill(number, false);
         let world = self.clone();
@@ -236,8 +237,8 @@ impl World {
         });
     }
 
-    /// Stops a process where it stands, or lets it go on.
-    pub fn pause(&self, number: Number, paused: bool) {
+    /// Freezes a process, or lets it continue.
+    pub fn pause(&self, number: MemberIndex, paused: bool) {
         let mut members = self.members.lock();
         let Some(running) = &mut members[number].running else {
             return;
@@ -251,18 +252,18 @@ impl World {
     }
 
     /// SIGTERM.
-    pub fn stop(&self, number: Number) {
+    pub fn stop(&self, number: MemberIndex) {
         if let Some(running) = &self.members.lock()[number].running {
             running.stop.cancel();
         }
     }
 
     /// Upgrades a member's binary for its next start.
-    pub fn update(&self, number: Number) {
+    pub fn update(&self, number: MemberIndex) {
         self.members.lock()[number].version += 1;
     }
 
-    /// What a member runs.
+    /// The version that a member is running; 0 if it is down.
     pub fn version(&self, id: MemberId) -> u64 {
         let members = self.members.lock();
         let member = members.iter().find(|member| member.id == id);
@@ -271,12 +272,12 @@ impl World {
     }
 
     /// Marks a member as faulty for this long, so that declaring it dead is no violation.
-    pub fn excuse(&self, number: Number, time: Duration) {
+    pub fn excuse(&self, number: MemberIndex, time: Duration) {
         let member = &mut self.members.lock()[number];
-        member.calm_from = member.calm_from.max(Instant::now() + time + MARGIN);
+        member.healthy_from = member.healthy_from.max(Instant::now() + time + MARGIN);
     }
 
-    /// Processes that are registered and not frozen, or `None` in place of any that is not.
+    /// Each member's process, or `None` if it is down, frozen or not registered yet.
     pub fn processes(&self) -> Vec<Option<Arc<Process>>> {
         let members = self.members.lock();
         let running = members.iter().map(|member| member.running.as_ref());
@@ -288,8 +289,8 @@ impl World {
     }
 
     /// The member that is the keeper.
-    pub fn home(&self) -> Option<Number> {
-        let last = *self.database.homes().last()?;
+    pub fn keeper(&self) -> Option<MemberIndex> {
+        let last = *self.database.keepers().last()?;
         let serves = |process: &Arc<Process>| process.run == last && process.serves();
         let processes = self.processes();
         processes
@@ -297,18 +298,18 @@ impl World {
             .position(|process| process.as_ref().is_some_and(serves))
     }
 
-    /// Whether everybody runs and sees the keeper, and the slots are where they belong.
-    pub fn agrees(&self) -> bool {
-        let last = self.database.homes().last().copied();
-        let sees = |process: &Option<Arc<Process>>| {
+    /// Whether all members are running and agree on the keeper, and the slots are where they belong.
+    pub fn has_converged(&self) -> bool {
+        let last = self.database.keepers().last().copied();
+        let agrees = |process: &Option<Arc<Process>>| {
             process
                 .as_ref()
-                .is_some_and(|process| process.sees() == last)
+                .is_some_and(|process| process.seen_keeper() == last)
         };
-        self.home().is_some() && self.processes().iter().all(sees) && self.has_spread()
+        self.keeper().is_some() && self.processes().iter().all(agrees) && self.has_spread()
     }
 
-    /// Whether all know who has each slot open, and everybody has its share within 15 %.
+    /// Whether all members know the home of each slot and, if slots are spread, each has an even share within 15 %.
     fn has_spread(&self) -> bool {
         let (holders, even) = (self.database.holders(), ALL_SLOTS / self.count());
         let processes: Vec<_> = self.processes().into_iter().flatten().collect();
@@ -332,7 +333,7 @@ impl World {
     }
 
     /// Checks that a run which starts as the keeper is the one in the record.
-    pub fn begins(&self, number: Number, run: u64) {
+    pub fn begins(&self, number: MemberIndex, run: u64) {
         self.trace
             .note(format_args!("{number} begins to serve as run {run}"));
         let members = self.members.lock();
@@ -347,23 +348,23 @@ impl World {
     }
 
     /// Checks that a run which is being fenced is not healthy and connected.
-    pub fn is_killed(&self, by: Number, run: u64) {
+    pub fn check_fencing(&self, by: MemberIndex, run: u64) {
         self.trace
             .note(format_args!("{by} has run {run} declared dead"));
         let members = self.members.lock();
         let running = |member: &&Member| {
             let process = member.running.as_ref().filter(|running| !running.paused);
             let process = process.and_then(|running| running.process.as_ref());
-            process.is_some_and(|process| process.run == run && process.is_well())
+            process.is_some_and(|process| process.run == run && process.is_healthy())
         };
-        let calm = |member: &Member| member.calm_from <= Instant::now();
-        if members.iter().find(running).is_some_and(calm) {
+        let is_past_faults = |member: &Member| member.healthy_from <= Instant::now();
+        if members.iter().find(running).is_some_and(is_past_faults) {
             let what = format!("{by} kills run {run}, which lives and hears everybody");
             self.trace.violated(what);
         }
     }
 
-    /// Ends everything.
+    /// Kills all members.
     pub fn end(&self) {
         (0..self.count()).for_each(|number| self.kill(number, false));
     }

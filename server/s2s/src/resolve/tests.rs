@@ -11,9 +11,9 @@ use tokio::net::{TcpListener, TcpSocket, UdpSocket};
 use super::*;
 
 /// The name server's response; `None` means that it does not respond.
-type Said = Option<(ResponseCode, Vec<RData>)>;
+type DnsAnswer = Option<(ResponseCode, Vec<RData>)>;
 
-fn says(records: Vec<RData>) -> Said {
+fn answer_with(records: Vec<RData>) -> DnsAnswer {
     Some((ResponseCode::NoError, records))
 }
 
@@ -22,12 +22,12 @@ fn srv(priority: u16, port: u16, target: &str) -> RData {
     RData::SRV(SRV::new(priority, 1, port, target))
 }
 
-fn four(address: &str) -> RData {
+fn ipv4(address: &str) -> RData {
     RData::A(A(address.parse().expect("an address")))
 }
 
 /// A resolver whose name server gives these responses. Names have no trailing dot.
-async fn finder(zone: impl Fn(&str, RecordType) -> Said + Send + 'static) -> Finder {
+async fn finder(zone: impl Fn(&str, RecordType) -> DnsAnswer + Send + 'static) -> Finder {
     let socket = UdpSocket::bind("127.0.0.1:0").await.expect("a free port");
     let server = socket.local_addr().expect("bound");
     tokio::spawn(async move {
@@ -75,15 +75,17 @@ async fn find(finder: &Finder, domain: &str) -> String {
 #[tokio::test]
 async fn records_of_both_kinds_are_one_list() {
     let finder = finder(|name, kind| match (name, kind) {
-        ("_xmpp-server._tcp.both.example", _) => says(vec![
+        ("_xmpp-server._tcp.both.example", _) => answer_with(vec![
             srv(5, 5269, "One.Example."),
             srv(20, 5269, "three.example."),
         ]),
-        ("_xmpps-server._tcp.both.example", _) => says(vec![srv(10, 443, "two.example.")]),
-        ("_xmpps-server._tcp.plain.example", _) => says(vec![srv(0, 0, ".")]),
-        ("_xmpp-server._tcp.plain.example", _) => says(vec![srv(0, 5269, "one.example.")]),
-        ("_xmpp-server._tcp.xn--bcher-kva.example", _) => says(vec![srv(0, 1, "one.example.")]),
-        _ => says(vec![]),
+        ("_xmpps-server._tcp.both.example", _) => answer_with(vec![srv(10, 443, "two.example.")]),
+        ("_xmpps-server._tcp.plain.example", _) => answer_with(vec![srv(0, 0, ".")]),
+        ("_xmpp-server._tcp.plain.example", _) => answer_with(vec![srv(0, 5269, "one.example.")]),
+        ("_xmpp-server._tcp.xn--bcher-kva.example", _) => {
+            answer_with(vec![srv(0, 1, "one.example.")])
+        }
+        _ => answer_with(vec![]),
     })
     .await;
     let found = find(&finder, "both.example").await;
@@ -96,12 +98,14 @@ async fn records_of_both_kinds_are_one_list() {
 }
 
 #[tokio::test]
-async fn addresses_count_only_without_records() {
+async fn address_records_are_used_only_without_srv_records() {
     let finder = finder(|name, kind| match (name, kind) {
-        ("_xmpp-server._tcp.closed.example", _) => says(vec![srv(0, 0, ".")]),
-        ("closed.example" | "address.example", RecordType::A) => says(vec![four("192.0.2.7")]),
+        ("_xmpp-server._tcp.closed.example", _) => answer_with(vec![srv(0, 0, ".")]),
+        ("closed.example" | "address.example", RecordType::A) => {
+            answer_with(vec![ipv4("192.0.2.7")])
+        }
         ("gone.example", _) => Some((ResponseCode::NXDomain, vec![])),
-        _ => says(vec![]),
+        _ => answer_with(vec![]),
     })
     .await;
     assert_eq!(find(&finder, "closed.example").await, "nothing");
@@ -127,13 +131,15 @@ async fn an_srv_name_may_be_an_alias() {
             srv(0, 5269, "box.example."),
         );
         match (name, kind) {
-            ("_xmpp-server._tcp.hosted.example", RecordType::SRV) => says(vec![provider, record]),
-            ("_xmpp-server._tcp.hosted.example", _) => says(vec![provider]),
-            ("_xmpp-server._tcp.provider.example", RecordType::SRV) => says(vec![record]),
-            ("_xmpp-server._tcp.loop.example", RecordType::CNAME) => {
-                says(vec![alias("_xmpp-server._tcp.loop.example.")])
+            ("_xmpp-server._tcp.hosted.example", RecordType::SRV) => {
+                answer_with(vec![provider, record])
             }
-            _ => says(vec![]),
+            ("_xmpp-server._tcp.hosted.example", _) => answer_with(vec![provider]),
+            ("_xmpp-server._tcp.provider.example", RecordType::SRV) => answer_with(vec![record]),
+            ("_xmpp-server._tcp.loop.example", RecordType::CNAME) => {
+                answer_with(vec![alias("_xmpp-server._tcp.loop.example.")])
+            }
+            _ => answer_with(vec![]),
         }
     })
     .await;
@@ -142,17 +148,17 @@ async fn an_srv_name_may_be_an_alias() {
 }
 
 #[tokio::test]
-async fn only_a_clear_no_is_final() {
+async fn a_dns_failure_is_not_permanent() {
     let failure = || Some((ResponseCode::ServFail, vec![]));
     let finder = finder(move |name, kind| match (name, kind) {
         ("_xmpps-server._tcp.half.example", _) => failure(),
-        ("_xmpp-server._tcp.half.example", _) => says(vec![srv(0, 5269, "one.example.")]),
+        ("_xmpp-server._tcp.half.example", _) => answer_with(vec![srv(0, 5269, "one.example.")]),
         ("_xmpps-server._tcp.ill.example", _) => failure(),
         ("_xmpp-server._tcp.ill.example", _) => Some((ResponseCode::NXDomain, vec![])),
         ("_xmpp-server._tcp.old.example" | "_xmpps-server._tcp.old.example", _) => failure(),
-        ("old.example", RecordType::A) => says(vec![four("192.0.2.7")]),
+        ("old.example", RecordType::A) => answer_with(vec![ipv4("192.0.2.7")]),
         ("addressless.example", RecordType::AAAA) => failure(),
-        _ => says(vec![]),
+        _ => answer_with(vec![]),
     })
     .await;
     assert_eq!(find(&finder, "half.example").await, "one.example:5269");
@@ -163,22 +169,22 @@ async fn only_a_clear_no_is_final() {
 
 /// The clock is paused, and advances only when all tasks are idle.
 #[tokio::test(start_paused = true)]
-async fn silence_is_no_answer() {
+async fn a_dns_timeout_is_not_permanent() {
     let finder = finder(|_, _| None).await;
     assert_eq!(find(&finder, "silent.example").await, "unknown");
 }
 
 #[tokio::test]
-async fn the_operator_knows_better() {
+async fn configured_addresses_override_dns() {
     let text = "[[federation.domains]]\nname = 'x.example'\naddress = '127.0.0.9'\nport = 7\ntls = 'direct'\n\
                 [[federation.domains]]\nname = 'y.example'\nport = 8";
     let config = from_text(Path::new("eider.toml"), text).expect("valid");
-    let finder = finder(|_, _| says(vec![])).await;
+    let finder = finder(|_, _| answer_with(vec![])).await;
     let target = |host: &str, port, direct| Target {
         host: host.to_owned(),
         port,
         direct,
-        is_named: direct,
+        is_configured: direct,
     };
     let found = finder.targets(&config, "rooms.x.example").await;
     assert_eq!(found, Ok(vec![target("127.0.0.9", 7, true)]));
@@ -187,18 +193,19 @@ async fn the_operator_knows_better() {
 }
 
 #[tokio::test]
-async fn strangers_lead_to_no_private_network() {
+async fn private_addresses_from_dns_are_refused() {
     // On the first address, the port is bound but not listening.
-    let deaf = TcpSocket::new_v4().expect("a socket");
-    deaf.bind("127.0.0.1:0".parse().expect("an address"))
+    let not_listening = TcpSocket::new_v4().expect("a socket");
+    not_listening
+        .bind("127.0.0.1:0".parse().expect("an address"))
         .expect("a free port");
-    let port = deaf.local_addr().expect("bound").port();
+    let port = not_listening.local_addr().expect("bound").port();
     let listener = TcpListener::bind(("127.0.0.2", port))
         .await
         .expect("a free port");
     let finder = finder(|name, kind| match (name, kind) {
-        ("two.example", RecordType::A) => says(vec![four("127.0.0.1"), four("127.0.0.2")]),
-        _ => says(vec![]),
+        ("two.example", RecordType::A) => answer_with(vec![ipv4("127.0.0.1"), ipv4("127.0.0.2")]),
+        _ => answer_with(vec![]),
     })
     .await;
     let mut config = Config::default();
@@ -206,7 +213,7 @@ async fn strangers_lead_to_no_private_network() {
         host: "two.example".to_owned(),
         port,
         direct: false,
-        is_named: false,
+        is_configured: false,
     };
     let refused = finder.connect(&config, &target).await.expect_err("refused");
     assert!(
@@ -224,7 +231,7 @@ async fn strangers_lead_to_no_private_network() {
         assert_eq!(connected.peer_addr().ok(), listener.local_addr().ok());
         // An address that the operator configured is used even if its network is not allowed.
         config.federation.networks.clear();
-        target.is_named = true;
+        target.is_configured = true;
     }
     target.host = "none.example".to_owned();
     let missing = finder
@@ -235,7 +242,7 @@ async fn strangers_lead_to_no_private_network() {
 }
 
 #[test]
-fn weights_are_chances() {
+fn srv_records_are_shuffled_by_weight() {
     let record = |weight, target: &str| {
         let target = Name::from_ascii(target).expect("a name");
         (SRV::new(1, weight, 5269, target), false)
@@ -262,7 +269,7 @@ fn weights_are_chances() {
 }
 
 #[test]
-fn what_the_internet_has() {
+fn only_public_or_configured_networks_are_allowed() {
     let own = ["10.1.0.0/16".parse().expect("a network")];
     for (address, open) in [
         ("9.9.9.9", true),
@@ -292,7 +299,7 @@ fn what_the_internet_has() {
 }
 
 #[test]
-fn families_take_turns() {
+fn ipv6_and_ipv4_alternate() {
     let all = [
         "192.0.2.1",
         "192.0.2.2",
@@ -301,7 +308,9 @@ fn families_take_turns() {
         "2001:db8::2",
     ];
     let all = all.map(|ip| ip.parse().expect("an address")).into();
-    let turns = in_turns(all, 1).into_iter().map(|one| one.ip().to_string());
+    let turns = interleave_families(all, 1)
+        .into_iter()
+        .map(|one| one.ip().to_string());
     let expected = [
         "2001:db8::1",
         "192.0.2.1",

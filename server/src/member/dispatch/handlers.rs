@@ -1,4 +1,4 @@
-//! The handler of each message from another member, in the order of the message numbers.
+//! The handler of each message from another cluster member. `home` is this member, and `receipt` sends the reply.
 
 use std::sync::Arc;
 
@@ -18,8 +18,8 @@ use eider_xmpp::stanza::{Kind, PresenceType};
 
 use super::Dispatcher;
 
-/// Runs work that may wait for other members or for clients in a separate task, so that it blocks neither the lane nor the
-/// sender's gate. `None` reports a failure.
+/// Spawns work that may wait for other members or for clients, so that it holds up neither the sender's later messages nor a move
+/// of its slot. `None` reports a failure.
 fn spawn_handler<K: ReplyKind>(
     receipt: Receipt<K>,
     work: impl Future<Output = Option<K::Value>> + Send + 'static,
@@ -46,8 +46,8 @@ impl Handle<Dispatcher> for messages::RoomMessage {
     async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
         let doubt = doubt_of(self.doubt, source.repeated, &self.stanza);
         let from = home.parts.sessions.guest(source.run, self.who);
-        let (router, said) = (&home.parts.router, (self.stanza, self.kept));
-        router.receive_for_room(&from, said, doubt, receipt).await;
+        let (router, sent) = (&home.parts.router, (self.stanza, self.kept));
+        router.receive_for_room(&from, sent, doubt, receipt).await;
     }
 }
 
@@ -251,7 +251,7 @@ impl Handle<Dispatcher> for messages::Clients {
 
 impl Handle<Dispatcher> for messages::Arrived {
     async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        // Awaited in the lane, because a broken stream and its successor may both have delivered this stanza.
+        // Not spawned, to keep the order: a broken stream and its successor may both have delivered this stanza.
         let doubt = doubt_of(self.doubt, source.repeated, &self.stanza);
         let router = &home.parts.router;
         router

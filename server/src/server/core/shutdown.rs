@@ -9,12 +9,12 @@ use eider_core::sessions::SessionHandle;
 use futures_util::future::OptionFuture;
 
 use super::Core;
-use crate::server::session_transfer::ended_all;
+use crate::server::session_transfer::drain_sessions;
 
 /// How long a shutdown waits for other members to accept the last peer messages.
 const PEER_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a shutdown waits until the push notifications that are due have been stored.
-const MARKER_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a shutdown waits until the pending push notifications have been stored.
+const PUSH_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a shutdown waits for each of the rooms, the pubsub services and the streams to remote servers.
 const SERVICE_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a shutdown waits until the stanzas that arrived for saved sessions have been stored.
@@ -34,13 +34,13 @@ impl Core {
         };
         let (saved, ended): (Vec<_>, Vec<_>) = sessions.into_iter().partition(is_saved);
         // End the other sessions first, so that resumable ones are saved with the resulting unavailable presence.
-        let _ = tokio::time::timeout(grace / 2, ended_all(&ended)).await;
-        let all = async { tokio::join!(ended_all(&ended), ended_all(&saved)) };
+        let _ = tokio::time::timeout(grace / 2, drain_sessions(&ended)).await;
+        let all = async { tokio::join!(drain_sessions(&ended), drain_sessions(&saved)) };
         if tokio::time::timeout(grace / 2, all).await.is_err() {
             tracing::warn!("some sessions did not close before the shutdown timeout");
         }
         self.close_rooms().await;
-        let _ = tokio::time::timeout(MARKER_FLUSH_TIMEOUT, self.parts.presence.push.flush()).await;
+        let _ = tokio::time::timeout(PUSH_FLUSH_TIMEOUT, self.parts.presence.push.flush()).await;
         self.parts.sessions.peers.flush(PEER_FLUSH_TIMEOUT).await;
         self.close_outbound().await;
         let late = tokio::time::timeout(LATE_SAVE_TIMEOUT, save_late_stanzas(&self.parts));

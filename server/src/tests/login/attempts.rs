@@ -1,4 +1,4 @@
-//! Tests with a real client that tries several mechanisms in turn.
+//! Tests how failed logins are counted when a client tries several SASL mechanisms in turn.
 
 use std::time::Duration;
 
@@ -12,85 +12,86 @@ fn plain(password: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_walk_with_one_password_counts_once_and_is_finished() {
+async fn one_wrong_password_counts_once_across_mechanisms() {
     let server = Server::start(|config| config.login.attempts_per_account = 2).await;
     for _ in 0..3 {
         let mut client = server.connect_tls().await;
-        let came = client.scram("juliet", "old", None).await;
-        assert!(came.contains("<not-authorized/>"), "{came}");
-        let came = client.auth("PLAIN", &plain("old")).await;
-        assert!(came.contains("<not-authorized/>"), "{came}");
+        let reply = client.scram("juliet", "old", None).await;
+        assert!(reply.contains("<not-authorized/>"), "{reply}");
+        let reply = client.auth("PLAIN", &plain("old")).await;
+        assert!(reply.contains("<not-authorized/>"), "{reply}");
     }
     let mut client = server.connect_tls().await;
-    let came = client.scram("juliet", PASSWORD, None).await;
-    assert!(came.starts_with("<success"), "{came}");
+    let reply = client.scram("juliet", PASSWORD, None).await;
+    assert!(reply.starts_with("<success"), "{reply}");
 }
 
 #[tokio::test]
-async fn every_password_of_a_walk_counts() {
+async fn different_wrong_passwords_count_separately() {
     let server = Server::start(|config| config.login.attempts_per_account = 2).await;
     let mut client = server.connect_tls().await;
-    let came = client.scram("juliet", "one", None).await;
-    assert!(came.contains("<not-authorized/>"), "{came}");
-    let came = client.auth("PLAIN", &plain("two")).await;
-    assert!(came.contains("<not-authorized/>"), "{came}");
+    let reply = client.scram("juliet", "one", None).await;
+    assert!(reply.contains("<not-authorized/>"), "{reply}");
+    let reply = client.auth("PLAIN", &plain("two")).await;
+    assert!(reply.contains("<not-authorized/>"), "{reply}");
     for password in ["three", PASSWORD] {
-        let came = server
+        let reply = server
             .connect_tls()
             .await
             .auth("PLAIN", &plain(password))
             .await;
-        assert!(came.contains("<temporary-auth-failure/>"), "{came}");
+        assert!(reply.contains("<temporary-auth-failure/>"), "{reply}");
     }
 }
 
-/// Comparing proofs with a password costs milliseconds of CPU, as often as somebody asks for it.
+/// A failed SCRAM attempt is forgiven if PLAIN then shows that it used the same wrong password. That comparison costs
+/// milliseconds of CPU, so it is skipped for a client that disconnects without waiting for the answer.
 #[tokio::test]
-async fn who_does_not_wait_for_an_answer_has_no_proof_taken_back() {
+async fn a_scram_failure_still_counts_if_the_client_disconnects_early() {
     let server = Server::start(|config| config.login.attempts_per_account = 2).await;
     for _ in 0..2 {
-        let came = server
+        let reply = server
             .connect_tls()
             .await
             .auth("PLAIN", &plain("old"))
             .await;
-        assert!(came.contains("<not-authorized/>"), "{came}");
+        assert!(reply.contains("<not-authorized/>"), "{reply}");
     }
     let mut client = server.connect_tls().await;
-    let came = client.scram("juliet", "old", None).await;
-    assert!(came.contains("<not-authorized/>"), "{came}");
+    let reply = client.scram("juliet", "old", None).await;
+    assert!(reply.contains("<not-authorized/>"), "{reply}");
     let message = STANDARD.encode(plain("old"));
     let auth = "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>";
     client.send(&format!("{auth}{message}</auth>")).await;
     tokio::time::sleep(Duration::from_millis(300)).await;
     drop(client);
     let mut client = server.connect_tls().await;
-    let came = client.auth("PLAIN", &plain(PASSWORD)).await;
-    assert!(came.contains("<temporary-auth-failure/>"), "{came}");
+    let reply = client.auth("PLAIN", &plain(PASSWORD)).await;
+    assert!(reply.contains("<temporary-auth-failure/>"), "{reply}");
 }
 
 #[tokio::test]
 async fn one_password_for_two_accounts_counts_twice() {
     let server = Server::start(|config| config.login.attempts_per_address = 2).await;
     let mut client = server.connect_tls().await;
-    let came = client.scram("romeo", "guess", None).await;
-    assert!(came.contains("<not-authorized/>"), "{came}");
-    let came = client.auth("PLAIN", &plain("guess")).await;
-    assert!(came.contains("<not-authorized/>"), "{came}");
+    let reply = client.scram("romeo", "guess", None).await;
+    assert!(reply.contains("<not-authorized/>"), "{reply}");
+    let reply = client.auth("PLAIN", &plain("guess")).await;
+    assert!(reply.contains("<not-authorized/>"), "{reply}");
     let mut client = server.connect_tls().await;
-    let came = client.auth("PLAIN", "\0mercutio\0guess").await;
-    assert!(came.contains("<temporary-auth-failure/>"), "{came}");
+    let reply = client.auth("PLAIN", "\0mercutio\0guess").await;
+    assert!(reply.contains("<temporary-auth-failure/>"), "{reply}");
 }
 
 #[tokio::test]
-async fn a_binding_that_is_not_known_is_no_try() {
+async fn an_unsupported_channel_binding_is_not_a_failed_attempt() {
     let server = Server::start(|_| {}).await;
     let mut client = server.connect_tls().await;
     for _ in 0..5 {
         let first = "p=tls-unique,,n=juliet,r=abc";
-        let came = client.auth("SCRAM-SHA-256-PLUS", first).await;
-        assert!(came.contains("unsupported-channel-binding"), "{came}");
+        let reply = client.auth("SCRAM-SHA-256-PLUS", first).await;
+        assert!(reply.contains("unsupported-channel-binding"), "{reply}");
     }
-    let came = client.scram("juliet", PASSWORD, None).await;
-    assert!(came.starts_with("<success"), "{came}");
+    let reply = client.scram("juliet", PASSWORD, None).await;
+    assert!(reply.starts_with("<success"), "{reply}");
 }

@@ -15,7 +15,7 @@ fn stream_error(condition: &str) -> String {
     format!("<{condition} xmlns='urn:ietf:params:xml:ns:xmpp-streams'/>")
 }
 
-/// Headers: each is answered by a header, then the error (RFC 6120 §4.9.1.2).
+/// An invalid stream header is answered with a header and then the error (RFC 6120 §4.9.1.2).
 #[tokio::test]
 async fn headers() {
     let header = |attributes: &str| format!("<stream:stream {attributes} {STREAMS}>");
@@ -74,21 +74,21 @@ async fn headers() {
     for (sent, condition) in cases {
         let mut client = server.connect().await;
         client.send(&sent).await;
-        let came = client.rest().await;
+        let text = client.rest().await;
         assert!(
-            came.starts_with("<?xml version='1.0'?><stream:stream "),
-            "{sent}: {came}"
+            text.starts_with("<?xml version='1.0'?><stream:stream "),
+            "{sent}: {text}"
         );
-        assert_eq!(came.matches("<stream:stream ").count(), 1, "{sent}: {came}");
-        assert!(came.contains(&stream_error(condition)), "{sent}: {came}");
+        assert_eq!(text.matches("<stream:stream ").count(), 1, "{sent}: {text}");
+        assert!(text.contains(&stream_error(condition)), "{sent}: {text}");
         assert!(
-            came.ends_with("</stream:error></stream:stream>"),
-            "{sent}: {came}"
+            text.ends_with("</stream:error></stream:stream>"),
+            "{sent}: {text}"
         );
     }
 }
 
-/// In the clear, behind a good header.
+/// Invalid input after a valid header, before TLS.
 #[tokio::test]
 async fn before_tls() {
     let server = Server::start(|_| {}).await;
@@ -113,9 +113,9 @@ async fn before_tls() {
         let mut client = server.connect().await;
         client.send(&format!("{HEADER}{sent}")).await;
         client.until("</stream:features>").await;
-        let came = client.rest().await;
-        assert!(came.contains(&stream_error(condition)), "{sent}: {came}");
-        assert!(!came.contains("proceed"), "{sent}: {came}");
+        let reply = client.rest().await;
+        assert!(reply.contains(&stream_error(condition)), "{sent}: {reply}");
+        assert!(!reply.contains("proceed"), "{sent}: {reply}");
     }
     let mut client = server.connect().await;
     client.send(HEADER).await;
@@ -130,7 +130,7 @@ async fn before_tls() {
     assert_eq!(client.rest().await, "</stream:stream>");
 }
 
-/// Behind TLS, before login: the stream ends.
+/// Invalid input after TLS and before login closes the stream.
 #[tokio::test]
 async fn before_login() {
     let server = Server::start(|_| {}).await;
@@ -163,8 +163,8 @@ async fn before_login() {
         let mut client = server.connect_tls().await;
         let short: String = sent.chars().take(80).collect();
         client.send(sent).await;
-        let came = client.rest().await;
-        assert!(came.contains(&stream_error(condition)), "{short}: {came}");
+        let reply = client.rest().await;
+        assert!(reply.contains(&stream_error(condition)), "{short}: {reply}");
     }
 }
 
@@ -221,9 +221,9 @@ async fn failures() {
         } else {
             sent
         };
-        let came = client.auth_raw(mechanism, &sent).await;
-        let found = came.contains(&format!("<{condition}/>")) && came.contains(text);
-        assert!(found, "{case}: {came}");
+        let reply = client.auth_raw(mechanism, &sent).await;
+        let found = reply.contains(&format!("<{condition}/>")) && reply.contains(text);
+        assert!(found, "{case}: {reply}");
     }
     let first = "n,,n=juliet,r=abc";
     for (sent, text) in [
@@ -232,10 +232,10 @@ async fn failures() {
         ("x", "e=invalid-encoding"),
     ] {
         client.auth("SCRAM-SHA-256", first).await;
-        let came = client.respond(sent).await;
+        let reply = client.respond(sent).await;
         assert!(
-            came.contains("<malformed-request/>") && came.contains(text),
-            "{sent}: {came}"
+            reply.contains("<malformed-request/>") && reply.contains(text),
+            "{sent}: {reply}"
         );
     }
     client.auth("SCRAM-SHA-256", first).await;
@@ -302,8 +302,8 @@ async fn tries_are_limited() {
                 .contains("<not-authorized/>")
         );
     }
-    let came = client.rest().await;
-    assert!(came.contains(&stream_error("policy-violation")), "{came}");
+    let reply = client.rest().await;
+    assert!(reply.contains(&stream_error("policy-violation")), "{reply}");
 
     let mut client = server.connect_tls().await;
     assert!(
@@ -312,15 +312,15 @@ async fn tries_are_limited() {
             .await
             .contains("<not-authorized/>")
     );
-    let came = client.auth("PLAIN", &plain("juliet", PASSWORD)).await;
+    let reply = client.auth("PLAIN", &plain("juliet", PASSWORD)).await;
     assert!(
-        came.contains("<temporary-auth-failure/>") && came.contains("wait "),
-        "{came}"
+        reply.contains("<temporary-auth-failure/>") && reply.contains("wait "),
+        "{reply}"
     );
-    let came = client.auth("PLAIN", &plain("romeo", "x")).await;
+    let reply = client.auth("PLAIN", &plain("romeo", "x")).await;
     assert!(
-        came.contains("<not-authorized/>"),
-        "another account: {came}"
+        reply.contains("<not-authorized/>"),
+        "another account: {reply}"
     );
 }
 
@@ -332,9 +332,9 @@ async fn closed_sasl2_login(server: &Server) -> String {
         "<authenticate xmlns='urn:xmpp:sasl:2' mechanism='PLAIN'><initial-response>{response}</initial-response></authenticate>"
     );
     client.send(&request).await;
-    let came = client.rest().await;
-    assert!(!came.contains("<failure"), "{came}");
-    came
+    let reply = client.rest().await;
+    assert!(!reply.contains("<failure"), "{reply}");
+    reply
 }
 
 #[tokio::test]
@@ -342,23 +342,23 @@ async fn a_temporary_sasl2_failure_is_a_stream_error() {
     let server = Server::start(|config| config.login.attempts_per_account = 2).await;
     for password in ["one", "two"] {
         let mut client = server.connect_tls().await;
-        let came = client.auth("PLAIN", &plain("juliet", password)).await;
-        assert!(came.contains("<not-authorized/>"), "{came}");
+        let reply = client.auth("PLAIN", &plain("juliet", password)).await;
+        assert!(reply.contains("<not-authorized/>"), "{reply}");
     }
-    let came = closed_sasl2_login(&server).await;
-    assert!(came.contains(&stream_error("policy-violation")), "{came}");
-    assert!(came.contains("too many login attempts"), "{came}");
+    let reply = closed_sasl2_login(&server).await;
+    assert!(reply.contains(&stream_error("policy-violation")), "{reply}");
+    assert!(reply.contains("too many login attempts"), "{reply}");
 
     let server = Server::start(|_| {}).await;
     server.parts.storage.close().await;
-    let came = closed_sasl2_login(&server).await;
+    let reply = closed_sasl2_login(&server).await;
     assert!(
-        came.contains(&stream_error("internal-server-error")),
-        "{came}"
+        reply.contains(&stream_error("internal-server-error")),
+        "{reply}"
     );
 }
 
-/// Who guesses may log in as nobody in between.
+/// An anonymous login between two guesses must not reset the count of failures.
 #[tokio::test]
 async fn an_anonymous_login_forgives_no_wrong_password() {
     let server = Server::start(|config| {
@@ -368,18 +368,18 @@ async fn an_anonymous_login_forgives_no_wrong_password() {
     .await;
     for password in ["one", "two"] {
         let mut client = server.connect_tls().await;
-        let came = client.auth("PLAIN", &plain("juliet", password)).await;
-        assert!(came.contains("<not-authorized/>"), "{came}");
-        let came = client.auth_raw("ANONYMOUS", "").await;
-        assert!(came.starts_with("<success"), "{came}");
+        let reply = client.auth("PLAIN", &plain("juliet", password)).await;
+        assert!(reply.contains("<not-authorized/>"), "{reply}");
+        let reply = client.auth_raw("ANONYMOUS", "").await;
+        assert!(reply.starts_with("<success"), "{reply}");
     }
     let mut client = server.connect_tls().await;
-    let came = client.auth("PLAIN", &plain("juliet", PASSWORD)).await;
-    assert!(came.contains("<temporary-auth-failure/>"), "{came}");
+    let reply = client.auth("PLAIN", &plain("juliet", PASSWORD)).await;
+    assert!(reply.contains("<temporary-auth-failure/>"), "{reply}");
 }
 
 #[tokio::test]
-async fn who_may_not_log_in_is_told_after_the_proof() {
+async fn a_denied_login_is_revealed_only_with_the_right_password() {
     let server = Server::start(|config| {
         config.access.rules = vec![AccessRule {
             actions: vec![Action::Login],
@@ -391,10 +391,10 @@ async fn who_may_not_log_in_is_told_after_the_proof() {
     })
     .await;
     let mut client = server.connect_tls().await;
-    let came = client.scram("juliet", PASSWORD, None).await;
+    let reply = client.scram("juliet", PASSWORD, None).await;
     assert!(
-        came.contains("<not-authorized/>") && came.contains("not allowed"),
-        "{came}"
+        reply.contains("<not-authorized/>") && reply.contains("not allowed"),
+        "{reply}"
     );
 
     let server = Server::start(|_| {}).await;
@@ -437,12 +437,15 @@ async fn the_host_does_not_change_after_login() {
                 .starts_with("<success")
         );
         client.send(&header).await;
-        let came = client.rest().await;
+        let reply = client.rest().await;
         assert!(
-            came.starts_with("<?xml version='1.0'?><stream:stream "),
-            "{header}: {came}"
+            reply.starts_with("<?xml version='1.0'?><stream:stream "),
+            "{header}: {reply}"
         );
-        assert!(came.contains(&stream_error(condition)), "{header}: {came}");
+        assert!(
+            reply.contains(&stream_error(condition)),
+            "{header}: {reply}"
+        );
     }
 }
 
@@ -450,12 +453,15 @@ async fn the_host_does_not_change_after_login() {
 async fn silence_ends_at_the_deadline() {
     let server = Server::start(|config| config.login.deadline_seconds = 1).await;
     let mut silent = server.connect().await;
-    let came = silent.rest().await;
+    let reply = silent.rest().await;
     assert!(
-        came.starts_with("<?xml version='1.0'?><stream:stream "),
-        "{came}"
+        reply.starts_with("<?xml version='1.0'?><stream:stream "),
+        "{reply}"
     );
-    assert!(came.contains(&stream_error("connection-timeout")), "{came}");
+    assert!(
+        reply.contains(&stream_error("connection-timeout")),
+        "{reply}"
+    );
     let mut slow = server.connect_tls().await;
     for byte in "<auth xmlns='urn:ietf:params:xml:ns".chars() {
         if tokio::io::AsyncWriteExt::write_all(&mut slow.stream, byte.to_string().as_bytes())
@@ -466,8 +472,11 @@ async fn silence_ends_at_the_deadline() {
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    let came = slow.rest().await;
-    assert!(came.contains(&stream_error("connection-timeout")), "{came}");
+    let reply = slow.rest().await;
+    assert!(
+        reply.contains(&stream_error("connection-timeout")),
+        "{reply}"
+    );
 }
 
 #[tokio::test]
@@ -475,12 +484,12 @@ async fn a_stop_ends_streams_that_negotiate() {
     let server = Server::start(|_| {}).await;
     let mut client = server.connect_tls().await;
     server.parts.stop.cancel();
-    let came = client.rest().await;
-    assert!(came.contains(&stream_error("system-shutdown")), "{came}");
+    let reply = client.rest().await;
+    assert!(reply.contains(&stream_error("system-shutdown")), "{reply}");
 }
 
 #[tokio::test]
-async fn logins_under_way_are_not_failed_ones_and_guessing_at_once_tells_no_more() {
+async fn pending_logins_do_not_count_but_parallel_guesses_are_limited() {
     let server = Server::start(|config| {
         config.login.attempts_per_account = 2;
         config.login.attempts_per_address = 2;
@@ -489,28 +498,28 @@ async fn logins_under_way_are_not_failed_ones_and_guessing_at_once_tells_no_more
     let mut parked = Vec::new();
     for _ in 0..5 {
         let mut client = server.connect_tls().await;
-        let came = client.auth("SCRAM-SHA-256", "n,,n=romeo,r=abc").await;
-        assert!(came.contains("<challenge"), "{came}");
-        parked.push((client, super::client::text_of(&came)));
+        let reply = client.auth("SCRAM-SHA-256", "n,,n=romeo,r=abc").await;
+        assert!(reply.contains("<challenge"), "{reply}");
+        parked.push((client, super::client::text_of(&reply)));
     }
     let mut client = server.connect_tls().await;
     let challenge = client.auth("SCRAM-SHA-256", "n,,n=juliet,r=abc").await;
     let late = super::client::text_of(&challenge);
     let mut other = server.connect_tls().await;
-    let came = other.scram("juliet", PASSWORD, None).await;
-    assert!(came.contains("<success"), "{came}");
-    let mut told = Vec::new();
+    let reply = other.scram("juliet", PASSWORD, None).await;
+    assert!(reply.contains("<success"), "{reply}");
+    let mut was_checked = Vec::new();
     for (client, challenge) in &mut parked {
         let nonce = challenge.split(',').next().expect("a nonce");
         let proof = STANDARD.encode([0; 32]);
-        let came = client.respond(&format!("c=biws,{nonce},p={proof}")).await;
-        told.push(came.contains("<not-authorized/>"));
+        let reply = client.respond(&format!("c=biws,{nonce},p={proof}")).await;
+        was_checked.push(reply.contains("<not-authorized/>"));
     }
-    assert_eq!(told, [true, true, false, false, false]);
+    assert_eq!(was_checked, [true, true, false, false, false]);
     let (last, _) = super::client::client_final("n=juliet,r=abc", &late, "biws", PASSWORD);
-    let came = client.respond(&last).await;
+    let reply = client.respond(&last).await;
     assert!(
-        came.contains("<temporary-auth-failure/>") && came.contains("wait 300 seconds"),
-        "the right password neither: {came}"
+        reply.contains("<temporary-auth-failure/>") && reply.contains("wait 300 seconds"),
+        "the right password neither: {reply}"
     );
 }

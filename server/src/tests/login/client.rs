@@ -137,7 +137,7 @@ impl Server {
         self.tls_as(socket, None).await.expect("handshake")
     }
 
-    /// The same, showing a certificate.
+    /// Like `tls`, optionally with a client certificate.
     pub async fn tls_as(
         &self,
         socket: TcpStream,
@@ -164,7 +164,7 @@ impl Server {
             .with_root_certificates(roots);
         match identity {
             Some((certificate, key)) => {
-                // Whatever it is: servers see certificates that no client should show.
+                // The certificate is not validated here, so that tests can present invalid ones.
                 let key = provider.key_provider.load_private_key(key).expect("a key");
                 let shown = SingleCertAndKey::from(CertifiedKey::new(vec![certificate], key));
                 builder.with_client_cert_resolver(Arc::new(shown))
@@ -173,7 +173,7 @@ impl Server {
         }
     }
 
-    /// Reads configuration and certificates again after the host's certificate was renewed, or not.
+    /// Reloads the certificates. With `renewed`, the host gets a new certificate.
     pub fn reload(&self, renewed: bool) {
         let config = self.parts.config.borrow().clone();
         if renewed {
@@ -239,7 +239,7 @@ pub fn credentials(password: &str) -> Credentials {
     }
 }
 
-/// One end of a stream, with what was read and not yet looked for.
+/// The client's end of a stream, with the input that the test has not consumed yet.
 pub struct Client<S> {
     pub stream: S,
     read: String,
@@ -261,7 +261,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         self.stream.flush().await.expect("flushed");
     }
 
-    /// Reads up to and with a piece of text.
+    /// Reads up to and including the text `end`.
     pub async fn until(&mut self, end: &str) -> String {
         loop {
             if let Some(at) = self.read.find(end) {
@@ -329,7 +329,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         }
     }
 
-    /// A whole SCRAM-SHA-256 exchange; the last answer and what it should hold.
+    /// Runs a SCRAM-SHA-256 exchange, and returns the server's last answer. Checks the server's signature on success.
     pub async fn scram(
         &mut self,
         user: &str,

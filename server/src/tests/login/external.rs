@@ -65,7 +65,7 @@ impl Authority {
     }
 }
 
-/// A certificate as OpenSSL made them for long where nobody asked for extensions.
+/// Marks a certificate as X.509 version 1, which OpenSSL long created by default.
 fn version_1(certificate: &[u8]) -> CertificateDer<'static> {
     let version_3 = [0xa0, 0x03, 0x02, 0x01, 0x02];
     let mut der = certificate.to_vec();
@@ -94,7 +94,7 @@ async fn a_certificate_that_names_the_account_logs_in() {
         "romeo@localhost",
         "juliet@other.example",
     ];
-    for (stated, wished, answer) in [
+    for (stated, authzid, answer) in [
         (&["juliet@localhost"][..], "", "<success"),
         (&["juliet@localhost"], "juliet@localhost", "<success"),
         (
@@ -113,11 +113,11 @@ async fn a_certificate_that_names_the_account_logs_in() {
             features.contains("<mechanism>EXTERNAL</mechanism>"),
             "{features}"
         );
-        let came = match wished {
+        let reply = match authzid {
             "" => client.auth_raw("EXTERNAL", "=").await,
-            wished => client.auth("EXTERNAL", wished).await,
+            authzid => client.auth("EXTERNAL", authzid).await,
         };
-        assert!(came.contains(answer), "{stated:?} {wished}: {came}");
+        assert!(reply.contains(answer), "{stated:?} {authzid}: {reply}");
         if answer == "<success" {
             client.send(HEADER).await;
             client.until("</stream:features>").await;
@@ -134,14 +134,14 @@ async fn without_a_certificate_for_the_host_it_is_not_offered() {
     for identity in [None, Some(authority.issue(&["juliet@other.example"]))] {
         let (mut client, features) = open(&server, identity).await;
         assert!(!features.contains("EXTERNAL"), "{features}");
-        let came = client.auth_raw("EXTERNAL", "=").await;
-        assert!(came.contains("<invalid-mechanism/>"), "{came}");
+        let reply = client.auth_raw("EXTERNAL", "=").await;
+        assert!(reply.contains("<invalid-mechanism/>"), "{reply}");
     }
 }
 
-/// Not what they show, but a password decides then.
+/// An invalid client certificate is ignored, and the client can log in with a password.
 #[tokio::test]
-async fn a_certificate_that_nobody_vouches_for_leaves_the_password() {
+async fn an_untrusted_certificate_still_allows_a_password_login() {
     let authority = Authority::new();
     let server = Server::start(|config| authority.trust(config)).await;
     let mut unreadable = authority.issue(&["juliet@localhost"]);
@@ -156,14 +156,14 @@ async fn a_certificate_that_nobody_vouches_for_leaves_the_password() {
     ] {
         let (mut client, features) = open(&server, Some(identity)).await;
         assert!(!features.contains("EXTERNAL"), "{what}: {features}");
-        let came = client.auth_raw("EXTERNAL", "=").await;
-        assert!(came.contains("<invalid-mechanism/>"), "{what}: {came}");
-        let came = client.scram("juliet", PASSWORD, None).await;
-        assert!(came.starts_with("<success"), "{what}: {came}");
+        let reply = client.auth_raw("EXTERNAL", "=").await;
+        assert!(reply.contains("<invalid-mechanism/>"), "{what}: {reply}");
+        let reply = client.scram("juliet", PASSWORD, None).await;
+        assert!(reply.starts_with("<success"), "{what}: {reply}");
     }
 }
 
-/// Whoever resumes a connection brings a certificate from before, which may have expired since.
+/// A resumed TLS session has the client certificate of its first handshake.
 #[tokio::test]
 async fn a_resumed_connection_has_its_certificate_still() {
     let authority = Authority::new();
@@ -173,8 +173,8 @@ async fn a_resumed_connection_has_its_certificate_still() {
     for kind in [HandshakeKind::Full, HandshakeKind::Resumed] {
         let (mut client, features) = super::resumption::open(&server, &settings, kind).await;
         assert!(features.contains("EXTERNAL"), "{kind:?}: {features}");
-        let came = client.auth_raw("EXTERNAL", "=").await;
-        assert!(came.starts_with("<success"), "{kind:?}: {came}");
+        let reply = client.auth_raw("EXTERNAL", "=").await;
+        assert!(reply.starts_with("<success"), "{kind:?}: {reply}");
     }
 }
 

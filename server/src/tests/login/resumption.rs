@@ -57,8 +57,8 @@ async fn a_connection_is_resumed_only_with_its_own_certificate() {
             let shown = client.stream.get_ref().1.peer_certificates();
             let seen = digest::digest(&digest::SHA256, &shown.expect("a certificate")[0]);
             let binding = Some(("tls-server-end-point", seen.as_ref()));
-            let came = client.scram("juliet", PASSWORD, binding).await;
-            assert!(came.starts_with("<success"), "{what}: {came}");
+            let reply = client.scram("juliet", PASSWORD, binding).await;
+            assert!(reply.starts_with("<success"), "{what}: {reply}");
         }
     }
 }
