@@ -30,7 +30,6 @@ pub struct Source {
     pub reader: BareJid,
     /// The pubsub service that has the list.
     pub service: BareJid,
-    /// Its pubsub node.
     pub node: String,
 }
 
@@ -49,7 +48,6 @@ pub struct BanLists(RwLock<HashMap<Source, List, RandomState>>);
 /// An update to a ban list.
 #[derive(Debug, Default)]
 pub struct News {
-    /// The added entries.
     pub added: Hashes,
     /// The removed entries.
     pub gone: Hashes,
@@ -80,7 +78,7 @@ fn read(id: &str) -> Option<Hash> {
 pub fn has(banned: &Hashes, address: &BareJid) -> bool {
     let is_banned = |name: &str| banned.contains(&hash(name));
     let mut domains = successors(Some(address.domain()), |domain| {
-        domain.split_once('.').map(|(_, above)| above)
+        domain.split_once('.').map(|(_, parent)| parent)
     });
     !banned.is_empty() && (is_banned(address.as_str()) || domains.any(is_banned))
 }
@@ -166,19 +164,24 @@ impl BanLists {
 
     /// Queues a ban list notification for the subscriber `to`. Returns false for any other message.
     pub fn takes(&self, to: &Jid, message: &Stanza) -> bool {
-        self.if_notice(to, message, |list, event| {
+        self.with_notification(to, message, |list, event| {
             if list.notices.try_send(event.clone()).is_err() {
                 list.missed.notify_one();
             }
         })
     }
 
-    /// Whether [`BanLists::takes`] would take the message.
+    /// Whether the message is a notification about a ban list to which `to` subscribes.
     pub fn is_notice(&self, to: &Jid, message: &Stanza) -> bool {
-        self.if_notice(to, message, |_, _| {})
+        self.with_notification(to, message, |_, _| {})
     }
 
-    fn if_notice(&self, to: &Jid, message: &Stanza, then: impl FnOnce(&List, &Element)) -> bool {
+    fn with_notification(
+        &self,
+        to: &Jid,
+        message: &Stanza,
+        then: impl FnOnce(&List, &Element),
+    ) -> bool {
         if !to.is_domain() {
             return false;
         }
@@ -255,7 +258,6 @@ impl BanLists {
         lists.get(source).map(|list| stored(&list.banned))
     }
 
-    /// The total number of entries.
     pub fn entry_count(&self) -> usize {
         let lists = self.0.read();
         lists.values().map(|list| list.banned.len()).sum()
@@ -267,7 +269,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_are_hashes_in_digits() {
+    fn item_ids_are_hexadecimal_hashes() {
         let id = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
         assert_eq!(read(id), Some(hash("abc")));
         assert_eq!(read(&id.to_uppercase()), read(id));
@@ -277,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_holds_no_more_than_it_may_and_names_only_what_is_new() {
+    fn updates_respect_the_size_limit_and_return_only_new_entries() {
         let jid = |text| BareJid::parse(text).expect("a JID");
         let source = Source::new("conference.x", "pubsub.x/bans").expect("a list");
         let lists = BanLists::default();
@@ -294,7 +296,7 @@ mod tests {
         };
         let change = |news| lists.change(&source, news, 2);
         assert_eq!(change(published(&["a@x"], false)), entries(&["a@x"]));
-        // Read again as a whole.
+        // When the whole list is replaced, only the new entry is returned.
         assert_eq!(change(published(&["a@x", "y"], true)), entries(&["y"]));
         assert_eq!(change(published(&["b@x"], false)), entries(&[]));
         let listed = |account| lists.names(&jid(account), "conference.x");

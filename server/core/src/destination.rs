@@ -25,7 +25,6 @@ pub enum Destination<'c> {
 }
 
 impl<'c> Destination<'c> {
-    /// Classifies an address.
     pub fn of(config: &'c Config, to: &Jid) -> Destination<'c> {
         match config.host(to.domain()) {
             None => match Component::of(config, to.domain()) {

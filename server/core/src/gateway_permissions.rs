@@ -10,7 +10,7 @@ use crate::spam::strangers::PerMinute;
 use crate::spec::Component;
 
 /// Logs a refusal, at most once a minute for each component and option: gateways repeat their attempts for every user.
-pub fn log_refusal(component: &ExternalComponent, option: &'static str, what: &str) {
+pub fn log_refusal(component: &ExternalComponent, option: &'static str, action: &str) {
     type Logged = PerMinute<(String, &'static str)>;
     static LOGGED: LazyLock<Mutex<Logged>> = LazyLock::new(Mutex::default);
     let name = component.name.as_str();
@@ -20,23 +20,23 @@ pub fn log_refusal(component: &ExternalComponent, option: &'static str, what: &s
     {
         tracing::warn!(
             name,
-            "a component may not {what}; to allow it, change {option} in its [[components]] section"
+            "a component may not {action}; to allow it, change {option} in its [[components]] section"
         );
     }
 }
 
-/// Whether a component may do `what` on a host. `is_granted` is the value of `option`.
+/// Whether a component may do `action` on a host. `is_granted` is the value of `option`.
 pub fn permits(
     config: &Config,
     (component, host): (&ExternalComponent, &str),
     (is_granted, option): (bool, &'static str),
-    what: &str,
+    action: &str,
 ) -> bool {
     let is_trusted = config.trusts(component, host);
     if !is_granted {
-        log_refusal(component, option, what);
+        log_refusal(component, option, action);
     } else if !is_trusted {
-        log_refusal(component, "hosts", &format!("{what} on {host}"));
+        log_refusal(component, "hosts", &format!("{action} on {host}"));
     }
     is_granted && is_trusted
 }

@@ -1,7 +1,9 @@
-//! Hooks: programs outside the server that are notified of events (`events.rs`), or asked to allow actions (`filters.rs`).
+//! Hooks: programs outside the server that are notified of events (`events.rs`), or asked to allow actions (`filters.rs`). They
+//! come from the configuration, or are added at run time (`added.rs`).
 //!
-//! Every member runs every hook (`running.rs`) and calls its target (`target.rs`). Events about stored changes wait in the
-//! database and are sent by the keeper. Other events wait in the memory of the member on which they happened (`delivery.rs`).
+//! Every cluster member runs every hook (`running.rs`) and calls its target (`target.rs`). Events about stored changes wait in
+//! the database, and only one member, the keeper, sends them. Other events wait in the memory of the member on which they
+//! happened.
 
 pub mod added;
 mod backlog;
@@ -46,12 +48,12 @@ struct Shared {
     storage: Arc<dyn Storage>,
     peers: Peers,
     courier: Courier,
-    /// One bit for each event and filter that any hook has. Without hooks, reading it is all that a stanza costs.
+    /// One bit for each event and filter that any hook uses. Without hooks, a stanza costs only this atomic read.
     wanted: AtomicU32,
     running: RwLock<Vec<Arc<Running>>>,
     added: Mutex<Vec<Added>>,
     /// Held while the added hooks are read or written, so that an older list never replaces a newer one.
-    turn: tokio::sync::Mutex<()>,
+    update_lock: tokio::sync::Mutex<()>,
     /// The last totals of the stored events. `None` unless this member is the keeper and could read them.
     backlogs: Mutex<Option<Vec<HookBacklog>>>,
     stop: CancellationToken,
@@ -85,7 +87,7 @@ impl Hooks {
             wanted: AtomicU32::new(0),
             running: RwLock::default(),
             added: Mutex::default(),
-            turn: tokio::sync::Mutex::default(),
+            update_lock: tokio::sync::Mutex::default(),
             backlogs: Mutex::default(),
             stop: CancellationToken::new(),
         });
@@ -148,7 +150,7 @@ impl Shared {
     }
 
     async fn reload(self: &Arc<Self>) -> Result<(), eider_storage::Error> {
-        let _turn = self.turn.lock().await;
+        let _guard = self.update_lock.lock().await;
         let added = added::read_or_none(&*self.storage).await?;
         *self.added.lock() = added;
         self.apply();
@@ -157,7 +159,7 @@ impl Shared {
 
     /// Starts new hooks, restarts changed ones and stops removed ones. The others are not disturbed.
     fn apply(self: &Arc<Self>) {
-        // This lock also keeps two calls apart.
+        // This lock also serialises concurrent calls.
         let added = self.added.lock();
         let config = self.config.borrow().clone();
         let before = self.running.read().clone();

@@ -1,8 +1,11 @@
-//! Messages between the homes of a cluster, and the check whether a name is served locally.
+//! Messages between the members of a cluster, and the check whether an account, room or domain is served locally.
 //!
-//! Work for a name on another member is sent there as a peer message (`messages.rs`). The message waits in the gate of its slot
-//! (`slot_queues.rs`), travels over the channel to the slot's home (`channel.rs`), and is started there in its sender's lane
-//! (`receiving.rs`, `lanes.rs`). A single server has no peers, and every name is local.
+//! These names are hashed into *slots*, and each slot is served by one member, its *home*. A *run* is one process of a member,
+//! from start to exit. The *view* is the table of which run serves each slot.
+//!
+//! Work for a name on another member is sent there as a peer message (`messages.rs`). The message waits in the slot's outgoing
+//! queue, its *gate* (`slot_queues.rs`), and travels over the channel to the home (`channel.rs`). There it is handled in its
+//! sender's incoming queue, or *lane* (`receiving.rs`, `lanes.rs`). A single server has no peers, and every name is local.
 
 mod channel;
 mod frame;
@@ -85,9 +88,9 @@ pub type Connect = Box<dyn Fn(Run) -> Option<Box<dyn Pipe>> + Send + Sync>;
 struct Peer {
     channel: Arc<Channel>,
     reading: tokio::sync::Mutex<Reading>,
-    /// The stanzas that its mirrors got last.
+    /// The stanzas most recently sent to it in mirror updates, so that they need not be sent twice.
     repeats: Mutex<Repeats>,
-    /// Requests for slots that the peer already sees at this run, held until this run's view catches up.
+    /// Requests for slots that are assigned to this run in the peer's newer view. They are held until this run's view catches up.
     early: Mutex<HashMap<Slot, VecDeque<Ask>, RandomState>>,
 }
 
@@ -132,7 +135,7 @@ impl Shared {
     }
 
     /// Whether a slot is closed for a move, but still assigned to this run.
-    fn is_going(&self, slot: Slot) -> bool {
+    fn is_moving_away(&self, slot: Slot) -> bool {
         !self.doors.of(slot).is(State::Leaving) && self.view.borrow().home(slot) == self.own
     }
 
@@ -160,8 +163,9 @@ pub type Outcome<M> = Option<<<M as PeerMessage>::Reply as ReplyKind>::Value>;
 /// A pending reply of kind `K`.
 pub struct Answer<K = ()> {
     reply: oneshot::Receiver<Reply>,
-    /// The sender's slot is moving. All its sessions are paused meanwhile, and the answer may itself be waiting for the move.
-    holds_move_up: bool,
+    /// The sender's slot is moving, so waiting for this answer would delay the move, during which all its sessions are paused.
+    /// The answer may itself be waiting for the move.
+    delays_slot_move: bool,
     kind: PhantomData<fn() -> K>,
 }
 
@@ -182,7 +186,7 @@ fn reply_channel() -> (Waiter, oneshot::Receiver<Reply>) {
 pub async fn handled<K>(answers: impl IntoIterator<Item = Answer<K>>) {
     let mut answers = answers
         .into_iter()
-        .filter(|one| !one.holds_move_up)
+        .filter(|one| !one.delays_slot_move)
         .peekable();
     if answers.peek().is_some() {
         let replies: Vec<_> = answers.map(|answer| answer.reply).collect();
@@ -205,7 +209,6 @@ impl Mailboxes {
         self.0.put(key, origin, position, stanza)
     }
 
-    /// Sends the queued stanzas.
     pub fn flush(&self) {
         self.0.flush();
     }
@@ -280,7 +283,8 @@ impl Peers {
         }
     }
 
-    /// The account, room, remote domain or host with `keep_together` that an address belongs to, with its slot.
+    /// The name that determines an address's slot, and that slot. The name is an account, a room, a remote domain, or a host with
+    /// `keep_together`.
     pub fn named(&self, address: &Jid) -> Option<(String, Slot)> {
         let (name, domain) = (address.bare_str(), address.domain());
         if !is_served(&self.0.as_ref()?.config.borrow(), address) {
@@ -336,7 +340,8 @@ impl Peers {
         self.enter(to).err()
     }
 
-    /// Orders a message from a local s2s stream with those of the same sender that come in as [`messages::Arrived`].
+    /// Waits for this sender's earlier stanzas that other members forwarded as [`messages::Arrived`], and blocks later ones until
+    /// the result is dropped. This keeps a stanza from a local s2s stream in order with them.
     pub async fn lane_of_arrivals(&self, from: &Jid) -> Option<Held> {
         self.0.as_ref()?.lanes.hold(from.bare_str()).await
     }
@@ -367,28 +372,27 @@ impl Peers {
         shared.map_or(0, |shared| shared.doors.of(self.slot(account)).opened())
     }
 
-    /// Waits until the view satisfies a condition.
-    pub async fn until(&self, holds: impl Fn(&View) -> bool) {
+    pub async fn until(&self, condition: impl Fn(&View) -> bool) {
         if let Some(mut views) = self.views() {
-            let _ = views.wait_for(|view| holds(view)).await;
+            let _ = views.wait_for(|view| condition(view)).await;
         }
     }
 
-    /// Sends a message to the home of a slot, after all earlier messages for that slot. `then` receives the outcome, in the order
-    /// of the answers, and must not block.
+    /// Sends a message to the home of a slot, after all earlier messages for that slot. `on_reply` receives the outcome, in the
+    /// order of the answers, and must not block.
     pub fn send<M: PeerMessage + 'static>(
         &self,
         slot: Slot,
         message: &M,
-        then: impl FnOnce(Outcome<M>) + Send + 'static,
+        on_reply: impl FnOnce(Outcome<M>) + Send + 'static,
     ) {
-        let then = move |reply| then(M::Reply::decode(reply));
-        self.send_raw(slot, message, Box::new(then));
+        let on_reply = move |reply| on_reply(M::Reply::decode(reply));
+        self.send_raw(slot, message, Box::new(on_reply));
     }
 
-    fn send_raw(&self, slot: Slot, message: &dyn Encode, then: Waiter) {
+    fn send_raw(&self, slot: Slot, message: &dyn Encode, on_reply: Waiter) {
         let Some(shared) = &self.0 else {
-            return then(Reply::Failed);
+            return on_reply(Reply::Failed);
         };
         let route = message.route();
         let (from, message) = (shared.slot_of_author(&route), message.encode());
@@ -396,41 +400,41 @@ impl Peers {
         let mut gates = shared.gates.lock();
         if gates.is_abandoned {
             drop(gates);
-            return then(Reply::Failed);
+            return on_reply(Reply::Failed);
         }
         if gates.bytes > PENDING_BYTES {
             drop(gates);
             shared.metrics.refused("between_homes");
-            return then(Reply::Failed);
+            return on_reply(Reply::Failed);
         }
         let waiting = if route.is_lasting {
             Waiting::Lasting
         } else {
             Waiting::Limited
         };
-        gates.hold((from, slot), message, waiting, then);
+        gates.hold((from, slot), message, waiting, on_reply);
         gates.open(slot, &shared.view.borrow(), &**shared);
     }
 
     /// Like [`Peers::send`], but returns an answer that the caller can await.
     pub fn ask<M: PeerMessage>(&self, slot: Slot, message: &M) -> Answer<M::Reply> {
-        let (reply, holds_move_up) = self.ask_raw(slot, message);
+        let (reply, delays_slot_move) = self.ask_raw(slot, message);
         Answer {
             reply,
-            holds_move_up,
+            delays_slot_move,
             kind: PhantomData,
         }
     }
 
     fn ask_raw(&self, slot: Slot, message: &dyn Encode) -> (oneshot::Receiver<Reply>, bool) {
         let (waiter, reply) = reply_channel();
-        let holds_move_up = self.0.as_ref().is_some_and(|shared| {
+        let delays_slot_move = self.0.as_ref().is_some_and(|shared| {
             let own = shared.slot_of_author(&message.route());
             // Bulk senders must wait even then, because nothing else limits their rate.
-            own.is_some_and(|own| shared.is_going(own)) && !self.is_busy()
+            own.is_some_and(|own| shared.is_moving_away(own)) && !self.is_busy()
         });
         self.send_raw(slot, message, waiter);
-        (reply, holds_move_up)
+        (reply, delays_slot_move)
     }
 
     /// Whether so many messages are unanswered that bulk senders should wait for each answer.
@@ -460,14 +464,14 @@ impl Peers {
         answer
     }
 
-    /// If this run took over slots from a dead run so recently that messages for them may still be repeated: the earliest time at
-    /// which the dead run can have handled those messages.
+    /// After a recent failover to this run, the earliest time at which the dead run can have handled messages that may now be
+    /// resent. `None` if no such resend is possible any more.
     pub fn inherited(&self) -> Option<Timestamp> {
         let (at, since) = (*self.0.as_ref()?.inherited.lock())?;
         (at.elapsed() < slot_queues::SENT_MAX).then_some(since)
     }
 
-    fn others(&self) -> Vec<Run> {
+    fn other_runs(&self) -> Vec<Run> {
         let Some(shared) = &self.0 else {
             return Vec::new();
         };
@@ -478,9 +482,9 @@ impl Peers {
 
     /// Sends a message to all other runs without waiting. The message is built only if there are any.
     pub fn tell_all<M: PeerMessage>(&self, message: impl FnOnce() -> Option<M>) {
-        let others = self.others();
-        if let Some(message) = (!others.is_empty()).then(message).flatten() {
-            for run in others {
+        let other_runs = self.other_runs();
+        if let Some(message) = (!other_runs.is_empty()).then(message).flatten() {
+            for run in other_runs {
                 self.tell_run(run, &message);
             }
         }
@@ -488,7 +492,7 @@ impl Peers {
 
     /// Sends a message to all runs, including this one. Returns whether all acknowledged it promptly.
     pub async fn give_all(&self, message: &dyn PeerMessage<Reply = ()>) -> bool {
-        let mut runs = self.others();
+        let mut runs = self.other_runs();
         runs.extend(self.0.as_ref().map(|shared| shared.own));
         let replies = self.ask_each(runs, message, SHORT_TIMEOUT).await;
         replies.iter().all(|reply| matches!(reply, Reply::Done))
@@ -496,13 +500,15 @@ impl Peers {
 
     /// Sends a message to all other runs, and collects their replies.
     pub async fn ask_all<M: PeerMessage>(&self, message: &M) -> Vec<Outcome<M>> {
-        let replies = self.ask_each(self.others(), message, ASK_ALL_TIMEOUT).await;
+        let replies = self
+            .ask_each(self.other_runs(), message, ASK_ALL_TIMEOUT)
+            .await;
         replies.into_iter().map(M::Reply::decode).collect()
     }
 
     /// Like [`Peers::ask_all`], but returns the run with each outcome.
     pub async fn ask_all_by_run<M: PeerMessage>(&self, message: &M) -> Vec<(Run, Outcome<M>)> {
-        let runs = self.others();
+        let runs = self.other_runs();
         let replies = self.ask_each(runs.clone(), message, ASK_ALL_TIMEOUT).await;
         let outcomes = replies.into_iter().map(M::Reply::decode);
         runs.into_iter().zip(outcomes).collect()

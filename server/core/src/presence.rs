@@ -57,7 +57,7 @@ use crate::spec::Component;
 
 /// Handles presence and subscription stanzas, and notifies rooms and [`PresenceWatcher`]s of changes.
 pub struct Presence {
-    /// Wakes devices, for subscription requests and for all other events.
+    /// Sends push notifications. Other modules also reach the service through this field.
     pub push: Arc<Push>,
     pub(crate) config: ConfigWatch,
     sessions: Arc<Sessions>,
@@ -76,21 +76,20 @@ pub struct Presence {
     rooms: OnceLock<Arc<dyn RoomPresence>>,
 }
 
-/// An account's own data that decides who sees its presence.
+/// The data that decides who sees an account's presence: its cached block list, and its contacts.
 #[derive(Default)]
-struct Own {
+struct AccountData {
     cache: Known,
     contacts: Contacts,
 }
 
-impl Own {
+impl AccountData {
     fn blocks(&self, jid: &Jid) -> bool {
         self.cache.as_deref().is_some_and(|own| own.blocks(jid))
     }
 }
 
 impl Presence {
-    /// Creates the presence service for `sessions`.
     pub fn new(
         config: ConfigWatch,
         sessions: Arc<Sessions>,
@@ -166,7 +165,7 @@ impl Presence {
         self.rooms.get().filter(|_| self.is_room(to))
     }
 
-    /// Whether an address belongs to a room of ours.
+    /// Whether an address belongs to a local room.
     pub fn is_room(&self, jid: &Jid) -> bool {
         let config = self.config.borrow();
         let destination = Destination::of(&config, jid);
@@ -236,8 +235,11 @@ impl Presence {
         let priority = priority(stanza)?;
         // Initial presence needs the roster at once. It is read first, so that a failure leaves nothing half done.
         let before = match from.priority() {
-            None => self.own(&from.bare).await.map_err(|e| storage_error(&e))?,
-            Some(_) => Own::default(),
+            None => self
+                .load_account(&from.bare)
+                .await
+                .map_err(|e| storage_error(&e))?,
+            Some(_) => AccountData::default(),
         };
         let update = stanza.child("x", ns::VCARD_UPDATE);
         from.set_hides_avatar(vcard::parse_update(update.as_ref()) == vcard::Update::NoPhoto);
@@ -252,23 +254,24 @@ impl Presence {
         from.set_arriving(false);
         self.sessions.hooks.presence(&from.full, &stamped);
         self.note_change(from);
-        // Read it again: a contact that was approved meanwhile either finds the new presence, or is in this copy.
-        let own = self.own(&from.bare).await;
-        self.to_own(from, &stamped);
+        // Read the roster again. A contact that was approved meanwhile has either been sent the new presence, or is in this copy.
+        let own = self.load_account(&from.bare).await;
+        self.send_to_own_resources(from, &stamped);
         match &own {
             Ok(own) => self.broadcast(own, &from.privacy, &stamped, None).await,
             Err(_) => self.backlog.defer(from),
         }
         if initial {
             let own = own.unwrap_or(before);
-            let mut seers = own.contacts.iter().filter(|contact| contact.state.from());
-            // In a cluster every contact may outlive this home.
+            let mut subscribers = own.contacts.iter().filter(|contact| contact.state.from());
+            // Record the session if a contact would still show it as available after a crash of this process. In a cluster, any
+            // contact might.
             let may_be_seen = self.sessions.peers.is_member()
-                || seers.any(|contact| config.host(contact.jid.domain()).is_none());
+                || subscribers.any(|contact| config.host(contact.jid.domain()).is_none());
             if may_be_seen && !has_record {
                 self.records.note(from);
             }
-            self.introduce(from, &own).await;
+            self.send_initial_presences(from, &own).await;
             self.show_requests(from, own.cache.as_deref()).await;
         }
         for watcher in self.watchers() {
@@ -277,7 +280,7 @@ impl Presence {
         Ok(())
     }
 
-    /// An available presence as it goes to others: `from` stamped, the avatar's hash put in.
+    /// Prepares an available presence for others, by setting `from` and adding the avatar's hash.
     async fn stamped(&self, config: &Config, from: &SessionHandle, stanza: &Stanza) -> Stanza {
         let stanza = stanza.rewrite().from(from.full.clone()).build();
         let host = config.host(from.bare.domain());
@@ -304,16 +307,16 @@ impl Presence {
                 .strip(&|child| child.is("x", ns::VCARD_UPDATE))
                 .build();
             let stamped = self.stamped(&config, &session, &bare).await;
-            let is_news = self.sessions.with(account.as_str(), |_| {
-                let is_news = session.presence().as_ref() == Some(&sent) && stamped != sent;
-                if is_news {
+            let has_changed = self.sessions.with(account.as_str(), |_| {
+                let has_changed = session.presence().as_ref() == Some(&sent) && stamped != sent;
+                if has_changed {
                     session.set_presence(Some((stamped.clone(), priority)));
                 }
-                is_news
+                has_changed
             });
-            if is_news {
-                self.to_own(&session, &stamped);
-                match self.own(account).await {
+            if has_changed {
+                self.send_to_own_resources(&session, &stamped);
+                match self.load_account(account).await {
                     Ok(own) => {
                         self.broadcast(&own, &session.privacy, &stamped, Some(&session))
                             .await
@@ -329,17 +332,17 @@ impl Presence {
         let stamped = stanza.rewrite().from(from.full.clone()).no_to().build();
         let addressed = stamped.rewrite().to(from.full.clone()).build();
         show(from, addressed);
-        self.gone(from, &stamped).await;
+        self.set_unavailable(from, &stamped).await;
     }
 
-    /// A session has ended: unavailable to everyone who saw it (RFC 6121 §4.5.2).
+    /// Sends unavailable presence to everyone who saw a session that has ended (RFC 6121 §4.5.2).
     pub async fn ended(&self, handle: &Arc<SessionHandle>) {
-        self.gone(handle, &unavailable_of(&handle.full.clone()))
+        self.set_unavailable(handle, &unavailable_of(&handle.full.clone()))
             .await;
     }
 
-    /// `stanza` is the unavailable presence, without `to`.
-    async fn gone(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
+    /// Marks a session as unavailable, and notifies everyone who saw it. `stanza` is the unavailable presence, without `to`.
+    async fn set_unavailable(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
         let (was_shown, was_available, is_last) = self.sessions.with(from.bare.as_str(), |entry| {
             let was_available = from.priority().is_some();
             let was_shown = from.presence().is_some();
@@ -363,14 +366,14 @@ impl Presence {
             self.last_activities.note(account, status);
         }
         if was_shown || from.has_any_directed() {
-            self.tell_gone(from, stanza, was_shown).await;
+            self.send_unavailable(from, stanza, was_shown).await;
         }
         if from.is_recorded() {
             self.records.note(from);
         }
     }
 
-    /// Rediscovers the client's pubsub interests (XEP-0163 §4.3) after it resumes a session from an earlier run.
+    /// Rediscovers the client's pubsub interests (XEP-0163 §4.3) after it resumes a session from before a restart or failover.
     pub fn resumed(&self, handle: &Arc<SessionHandle>) {
         if let Some(presence) = handle.presence().filter(|_| handle.interests().is_none()) {
             for watcher in self.watchers() {
@@ -405,9 +408,9 @@ impl Presence {
         }
     }
 
-    async fn tell_gone(&self, from: &Arc<SessionHandle>, stanza: &Stanza, was_shown: bool) {
+    async fn send_unavailable(&self, from: &Arc<SessionHandle>, stanza: &Stanza, was_shown: bool) {
         // Ignore the current configuration: everyone who saw the session must learn that it is unavailable.
-        let own = self.stored(&from.bare).await;
+        let own = self.load_stored_account(&from.bare).await;
         if own.is_err() && was_shown {
             self.backlog.defer(from);
         }
@@ -415,12 +418,13 @@ impl Presence {
         if was_shown {
             self.note_change(from);
             self.sessions.hooks.presence(&from.full, stanza);
-            self.to_own(from, stanza);
+            self.send_to_own_resources(from, stanza);
             self.broadcast(&own, &from.privacy, stanza, None).await;
         }
         for to in from.take_directed() {
-            let knows = was_shown && own.contacts.state(to.bare_str()).from() && from.shows_to(&to);
-            if !knows && (!own.blocks(&to) || self.is_room(&to)) {
+            let got_broadcast =
+                was_shown && own.contacts.state(to.bare_str()).from() && from.shows_to(&to);
+            if !got_broadcast && (!own.blocks(&to) || self.is_room(&to)) {
                 self.deliver(&to, stanza).await;
             }
         }
@@ -430,23 +434,26 @@ impl Presence {
     }
 
     /// Loads an account and its contacts. Anonymous users and hosts without rosters have no contacts.
-    async fn own(&self, account: &BareJid) -> Result<Own, eider_storage::Error> {
+    async fn load_account(&self, account: &BareJid) -> Result<AccountData, eider_storage::Error> {
         let cache = self.cache.load(account).await?;
         let contacts = match &cache {
             Some(cache) if self.has_rosters(account) => self.rosters.contacts(cache.id).await?,
             _ => Contacts::default(),
         };
-        Ok(Own { cache, contacts })
+        Ok(AccountData { cache, contacts })
     }
 
-    /// Like [`Presence::own`], but loads the contacts even if the host has disabled rosters or was removed.
-    async fn stored(&self, account: &BareJid) -> Result<Own, eider_storage::Error> {
+    /// Like [`Presence::load_account`], but loads the contacts even if the host has disabled rosters or was removed.
+    async fn load_stored_account(
+        &self,
+        account: &BareJid,
+    ) -> Result<AccountData, eider_storage::Error> {
         let cache = self.cache.load(account).await?;
         let contacts = match &cache {
             Some(cache) => self.rosters.contacts(cache.id).await?,
             None => Contacts::default(),
         };
-        Ok(Own { cache, contacts })
+        Ok(AccountData { cache, contacts })
     }
 
     fn has_rosters(&self, account: &BareJid) -> bool {
@@ -455,12 +462,12 @@ impl Presence {
         host.is_some_and(|host| host.has(Feature::Roster))
     }
 
-    /// The contacts of an account of ours; none where it does not exist.
+    /// The contacts of a local account. Empty if the account does not exist.
     ///
     /// # Errors
     /// If the database fails.
     pub async fn contacts(&self, account: &BareJid) -> Result<Contacts, eider_storage::Error> {
-        Ok(self.own(account).await?.contacts)
+        Ok(self.load_account(account).await?.contacts)
     }
 
     /// XEP-0012: when an account was last available, and its last status text.
@@ -478,8 +485,8 @@ impl Presence {
         Ok(record.and_then(|record| record.last_activity))
     }
 
-    /// Whether `viewer` may see the presence of `owner`: itself, subscribed to it, or shown
-    /// directed presence. `None` where that is not in memory: [`Presence::contacts`] reads it.
+    /// Whether `viewer` may see the presence of `owner`: it is the same account, is subscribed, or was sent directed presence.
+    /// `None` if the roster is not in memory; [`Presence::contacts`] loads it.
     pub fn may_see(&self, owner: &BareJid, viewer: &BareJid) -> Option<bool> {
         if owner == viewer {
             return Some(true);
@@ -512,7 +519,7 @@ fn request_of(kind: PresenceType) -> Option<Request> {
     }
 }
 
-/// Whether a known account refuses what comes from `jid`.
+/// Whether the account exists and blocks `jid`.
 fn refuses(cache: Option<&CachedAccount>, jid: &Jid) -> bool {
     cache.is_some_and(|cached| cached.blocks(jid))
 }
@@ -528,7 +535,7 @@ fn with_caps(from: &SessionHandle, presence: Stanza) -> Stanza {
     presence.rewrite().append(&caps).build()
 }
 
-/// RFC 6121 §4.7.2.3: -128 to 127, 0 where absent.
+/// Parses the priority: -128 to 127, and 0 by default (RFC 6121 §4.7.2.3).
 fn priority(stanza: &Stanza) -> Result<i8, StanzaError> {
     match stanza.child("priority", ns::CLIENT) {
         None => Ok(0),
@@ -560,10 +567,10 @@ fn push(to: &SessionHandle, stanza: Stanza) {
 
 /// Whether this is a `<delay/>` in the name of a local host, which only that host may add.
 pub(crate) fn forged_delay(config: &Config, child: &Child<'_>) -> bool {
-    let says = |child: &Child<'_>| {
+    let is_from_local_host = |child: &Child<'_>| {
         let element = child.element();
         let from = element.attr("from").map(Jid::parse);
         from.is_some_and(|from| from.is_ok_and(|from| config.host(from.domain()).is_some()))
     };
-    child.is("delay", ns::DELAY) && says(child)
+    child.is("delay", ns::DELAY) && is_from_local_host(child)
 }

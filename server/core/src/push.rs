@@ -1,8 +1,9 @@
-//! XEP-0357: wakes devices that have no live stream, through the app servers that they have registered.
+//! XEP-0357: sends push notifications, through app servers, to wake devices that are not connected.
 //!
-//! `select.rs` turns a stanza into a [`Wake`] for the devices that want it. The account's home queues it (`queue.rs`), and one
-//! task per device decides whether a notification is needed and sends it (`sender.rs`). Markers in the database let the next
-//! start or the next home continue (`markers.rs`). A duplicate notification is harmless, so every doubt is resolved by sending.
+//! `select.rs` turns a stanza into a [`Wake`] for the devices that want it. The cluster member that serves the account (its
+//! *home*) queues it (`queue.rs`), and one task per device decides whether a notification is needed and sends it (`sender.rs`). A
+//! *marker* is a database row for a pending notification, which lets it survive a restart or a failover (`markers.rs`). A
+//! duplicate notification is harmless, so one is sent whenever it might be needed.
 
 mod app_server;
 mod departures;
@@ -35,11 +36,11 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::stanza::Stanza;
 use parking_lot::Mutex;
-use queue::{Added, Due, Queue};
+use queue::{Added, PendingEvent, Queue};
 pub use registered::Registered;
 pub use select::{InRoom, Mentions, Wake, is_unspaced};
 use sender::Sender;
-use silent::Shown;
+use silent::ShownChats;
 use summary::Summary;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -69,9 +70,9 @@ pub struct Push {
     flushing: tokio::sync::Mutex<()>,
     loading: Arc<Semaphore>,
     declining: Arc<Semaphore>,
-    /// Keep the changes to an account's list of left rooms in order. Accounts share them by id.
+    /// Locks that serialise the changes to each account's list of left rooms. The account's id selects the lock.
     departures: [tokio::sync::Mutex<()>; 16],
-    shown: Shown,
+    shown: ShownChats,
     /// Cancelled when the server shuts down. The markers of waiting devices then stay in the database.
     stop: CancellationToken,
 }
@@ -98,7 +99,7 @@ impl Push {
             loading: Arc::new(Semaphore::new(LOADING_MAX)),
             declining: Arc::new(Semaphore::new(DECLINING_MAX)),
             departures: Default::default(),
-            shown: Shown::new(),
+            shown: ShownChats::new(),
             stop: CancellationToken::new(),
         })
     }
@@ -138,8 +139,8 @@ impl Push {
         }
     }
 
-    /// Writes the markers for a subscription request before it is stored at the time `at`, so that no crash comes between the
-    /// two. The result must be passed to [`Push::end_request`].
+    /// Writes the markers for a subscription request before it is stored at the time `at`, so that a crash cannot leave a stored
+    /// request without a notification. The result must be passed to [`Push::end_request`].
     pub(crate) async fn begin_request(
         &self,
         account: &CachedAccount,
@@ -147,7 +148,7 @@ impl Push {
         at: Timestamp,
     ) -> Option<(Wake, bool)> {
         let wake = Wake::for_request(account, stanza, at)?;
-        if !self.is_on(account.bare()) {
+        if !self.is_enabled(account.bare()) {
             return None;
         }
         let markers: Vec<PushDue> = wake.markers().collect();
@@ -200,14 +201,14 @@ impl Push {
     fn enqueue(self: &Arc<Self>, wake: &Wake, is_marked: bool) {
         for device in &wake.devices {
             let (key, summary, since) = ((wake.id, *device), wake.summary.clone(), Instant::now());
-            // An event with a marker has passed this check before.
+            // Clear a notification only if the device may be showing one. An event with a marker has already passed this check.
             if summary.clears() && !is_marked && !self.shown.take(key, &summary.sender) {
                 continue;
             }
             let added = self
                 .queue
                 .lock()
-                .add(key, Due { summary, since }, is_marked);
+                .add(key, PendingEvent { summary, since }, is_marked);
             match added {
                 Added::First(events) => {
                     let sender = Sender {
@@ -251,7 +252,7 @@ impl Push {
         if peers.serves(slot) {
             return false;
         }
-        // An older home would send it as a visible notification, and without checking that there is one to clear.
+        // A member of an older version would send it as a visible notification, and without checking that there is one to clear.
         if summary.clears() && !peers.all_support(FeatureLevel::V0_2) {
             return false;
         }
@@ -270,7 +271,7 @@ impl Push {
     }
 
     /// Whether the account's host offers push.
-    fn is_on(&self, account: &BareJid) -> bool {
+    fn is_enabled(&self, account: &BareJid) -> bool {
         let config = self.config.borrow();
         let host = config.host(account.domain());
         host.is_some_and(|host| host.has(Feature::Push))
@@ -280,7 +281,6 @@ impl Push {
         (self.sessions).with(account.as_str(), |entry| entry?.find(resource).cloned())
     }
 
-    /// Reports the size of the queue.
     pub fn measure(&self, metrics: &Metrics) {
         self.queue.lock().measure(metrics);
     }

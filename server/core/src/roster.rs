@@ -34,18 +34,16 @@ const LOCKS: usize = 256;
 /// The assumed average number of contacts, for sizing the cache.
 const CONTACTS_PER_ACCOUNT: u64 = 16;
 /// The number of attempts if an item is changed concurrently.
-const TRIES: usize = 5;
+const ATTEMPTS: usize = 5;
 
 /// Why a change of the roster is refused.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The database failed.
     #[error("storage: {0}")]
     Storage(#[from] eider_storage::Error),
-    /// There is no such item.
     #[error("the contact is not in the roster")]
     NotFound,
-    /// The roster is full, or others change the item all the time.
+    /// The roster is full, or every attempt conflicted with a concurrent change to the item.
     #[error("the roster is full, or the item is being changed concurrently")]
     Full,
     /// A shared group keeps the contact in the roster.
@@ -53,7 +51,6 @@ pub enum Error {
         "this contact is in a shared group with you; block the contact, or ask an administrator"
     )]
     Shared,
-    /// Too many subscription requests are pending.
     #[error("too many subscription requests are pending")]
     TooManyRequests,
 }
@@ -77,9 +74,9 @@ impl Error {
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
     pub items: u32,
-    /// Requests that wait for the user's answer.
+    /// The maximum number of subscription requests that wait for the user's answer.
     pub pending: u32,
-    /// Bytes of such a request; a longer one is kept without its payloads.
+    /// The maximum size of such a request. A larger one is stored without its child elements.
     pub pending_bytes: u32,
 }
 
@@ -92,14 +89,14 @@ pub enum Got {
     Changes(Vec<Element>),
 }
 
-/// What a removal entails.
+/// The stanzas to send after a roster item is removed.
 #[derive(Debug)]
 pub struct Removal {
     /// `<query/>` of the push.
     pub push: Element,
     /// The subscription stanzas for the contact, between the bare JIDs and in order.
-    pub told: Vec<Request>,
-    /// What the contact sees of the account's presence, before that.
+    pub cancellations: Vec<Request>,
+    /// The presence that the contact gets before those stanzas.
     pub presence: Presence,
 }
 
@@ -116,20 +113,21 @@ pub struct Rosters {
 /// expect to find the contacts that they have just loaded.
 #[derive(Clone)]
 struct ByContacts {
-    heaviest: u64,
+    weight_cap: u64,
 }
 
-/// One account weighs at most the cache's capacity divided by this, which exceeds the number of shards.
-const HEAVIEST_PART: u64 = 1_024;
+/// An entry's weight is capped at the cache's capacity divided by this. It must exceed the number of the cache's shards, so that
+/// an entry fits into one.
+const WEIGHT_CAP_DIVISOR: u64 = 1_024;
 
 impl Weighter<AccountId, Contacts> for ByContacts {
     fn weight(&self, _: &AccountId, contacts: &Contacts) -> u64 {
-        (1 + contacts.len() as u64).min(self.heaviest)
+        (1 + contacts.len() as u64).min(self.weight_cap)
     }
 }
 
-pub(crate) fn shown(item: &RosterItem) -> Element {
-    let shown = ItemView {
+pub(crate) fn item_element(item: &RosterItem) -> Element {
+    let view = ItemView {
         jid: &item.jid,
         name: item.name.as_deref(),
         subscription: state_of(item, false).as_str(),
@@ -137,11 +135,11 @@ pub(crate) fn shown(item: &RosterItem) -> Element {
         approved: item.approved,
         groups: &item.groups,
     };
-    shown.to_element()
+    view.to_element()
 }
 
 pub(crate) fn removed(jid: &str) -> Element {
-    let shown = ItemView {
+    let view = ItemView {
         jid,
         name: None,
         subscription: "remove",
@@ -149,7 +147,7 @@ pub(crate) fn removed(jid: &str) -> Element {
         approved: false,
         groups: &[],
     };
-    shown.to_element()
+    view.to_element()
 }
 
 pub(crate) fn push(version: i64, item: Element) -> Element {
@@ -166,12 +164,12 @@ pub(crate) fn stored_state(state: State) -> Subscription {
 }
 
 impl Rosters {
-    /// Rosters in this database; those of about `accounts_max` accounts are held in memory.
+    /// Reads rosters from `storage`, and caches those of about `accounts_max` accounts.
     pub fn new(storage: Arc<dyn Storage>, accounts_max: usize, peers: Peers) -> Rosters {
         let locks = (0..LOCKS).map(|_| Arc::default()).collect();
         let weight_max = accounts_max as u64 * CONTACTS_PER_ACCOUNT;
-        let heaviest = (weight_max / HEAVIEST_PART).max(1);
-        let by_contacts = ByContacts { heaviest };
+        let weight_cap = (weight_max / WEIGHT_CAP_DIVISOR).max(1);
+        let by_contacts = ByContacts { weight_cap };
         Rosters {
             storage,
             hasher: RandomState::new(),
@@ -199,7 +197,11 @@ impl Rosters {
             return Ok(Got::Changes(changes.iter().filter_map(interim).collect()));
         }
         let roster = self.storage.roster_items(account).await?;
-        let items = roster.items.iter().filter(|item| !item.hidden).map(shown);
+        let items = roster
+            .items
+            .iter()
+            .filter(|item| !item.hidden)
+            .map(item_element);
         let whole = query(Some(&roster.version.to_string()), items);
         self.contacts.insert(account, Contacts::new(roster.items));
         Ok(Got::Whole(whole))
@@ -218,7 +220,7 @@ impl Rosters {
         subscription: Option<Subscription>,
         limits: Limits,
     ) -> Result<Element, Error> {
-        for _ in 0..TRIES {
+        for _ in 0..ATTEMPTS {
             let before = self.storage.roster_item(account, jid.as_str()).await?;
             let mut item = RosterItem {
                 jid: jid.as_str().to_owned(),
@@ -251,7 +253,7 @@ impl Rosters {
         match put.await {
             Ok(version) => {
                 self.update(account, |contacts| contacts.with(item));
-                Ok(Some(push(version, shown(item))))
+                Ok(Some(push(version, item_element(item))))
             }
             Err(eider_storage::Error::Conflict(_)) => Ok(None),
             Err(error) => {
@@ -282,7 +284,7 @@ impl Rosters {
         let version = version.ok_or(Error::NotFound)?;
         let mut removal = Removal {
             push: push(version, removed(&item.jid)),
-            told: Vec::new(),
+            cancellations: Vec::new(),
             presence: Presence::Nothing,
         };
         if jid.is_bare() {
@@ -292,7 +294,7 @@ impl Rosters {
                 listed: true,
                 approved: item.approved,
             };
-            (removal.told, removal.presence) = subscription::removal(entry);
+            (removal.cancellations, removal.presence) = subscription::removal(entry);
             if pending {
                 self.storage.pending_remove(account, jid.bare_str()).await?;
             }
@@ -344,7 +346,7 @@ impl Rosters {
         request: Request,
         limits: Limits,
     ) -> Result<(Outbound, Option<Element>), Error> {
-        for _ in 0..TRIES {
+        for _ in 0..ATTEMPTS {
             let (item, before) = self.read(account, contact).await?;
             let is_shared = item.as_ref().is_some_and(|item| item.shared.is_some());
             if is_shared && matches!(request, Request::Unsubscribe | Request::Unsubscribed) {
@@ -357,7 +359,7 @@ impl Rosters {
             else {
                 continue;
             };
-            if decision.kept == PendingChange::Drop {
+            if decision.pending == PendingChange::Drop {
                 self.storage
                     .pending_remove(account, contact.as_str())
                     .await?;
@@ -376,11 +378,11 @@ impl Rosters {
         account: AccountId,
         contact: &BareJid,
         request: Request,
-        kept: Bytes,
+        stanza_bytes: Bytes,
         now: Timestamp,
         limits: Limits,
     ) -> Result<(Inbound, Option<Element>), Error> {
-        for _ in 0..TRIES {
+        for _ in 0..ATTEMPTS {
             let (item, before) = self.read(account, contact).await?;
             let decision = subscription::inbound(before, request);
             let Some(pushed) = self
@@ -389,7 +391,7 @@ impl Rosters {
             else {
                 continue;
             };
-            match decision.kept {
+            match decision.pending {
                 PendingChange::Unchanged => {}
                 PendingChange::Drop => {
                     self.storage
@@ -400,7 +402,7 @@ impl Rosters {
                     let from = contact.as_str().to_owned();
                     let request = PendingRequest {
                         from,
-                        stanza: kept,
+                        stanza: stanza_bytes,
                         at: now,
                     };
                     let put = self.storage.pending_put(account, &request, limits.pending);
@@ -414,8 +416,8 @@ impl Rosters {
         Err(Error::Full)
     }
 
-    /// Writes what a decision changed: the push of the item, if there is one. `None`: the
-    /// item has changed meanwhile.
+    /// Stores the change from `before` to `next`, and returns its roster push if the item changed. The outer `None` means that a
+    /// concurrent change conflicted.
     async fn apply(
         &self,
         account: AccountId,
@@ -425,7 +427,7 @@ impl Rosters {
         next: Entry,
         limits: Limits,
     ) -> Result<Option<Option<Element>>, Error> {
-        let kept = |e: Entry| {
+        let item_fields = |e: Entry| {
             (
                 e.listed,
                 e.approved,
@@ -433,7 +435,7 @@ impl Rosters {
                 e.state.pending_out(),
             )
         };
-        if !next.listed || kept(before) == kept(next) {
+        if !next.listed || item_fields(before) == item_fields(next) {
             return Ok(Some(None));
         }
         let written = RosterItem {
@@ -450,12 +452,12 @@ impl Rosters {
             .map(Some))
     }
 
-    /// Contacts that are in memory, without waiting.
+    /// An account's contacts, if they are cached.
     pub fn cached_contacts(&self, account: AccountId) -> Option<Contacts> {
         self.contacts.get(&account)
     }
 
-    /// Every contact with a bare JID.
+    /// An account's contacts, from the cache or the database. Items with full JIDs are left out.
     ///
     /// # Errors
     /// If the database fails.
@@ -512,7 +514,6 @@ impl Rosters {
         self.storage.pending_list(account).await
     }
 
-    /// Reports the size of the cache.
     pub fn measure(&self, metrics: &Metrics) {
         metrics.cache(
             "roster_contacts",
@@ -526,7 +527,7 @@ impl Rosters {
 fn interim(change: &RosterChange) -> Option<Element> {
     match change {
         RosterChange::Set(item) if item.hidden => None,
-        RosterChange::Set(item) => Some(push(item.version, shown(item))),
+        RosterChange::Set(item) => Some(push(item.version, item_element(item))),
         RosterChange::Removed { jid, version } => Some(push(*version, removed(jid))),
     }
 }

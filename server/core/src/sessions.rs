@@ -1,4 +1,5 @@
-//! The registry of this member's sessions. It maps each bare JID to its session handles and delivery debts.
+//! The registry of the sessions on this server. It maps each bare JID to its session handles and its *ledger* of delivery
+//! *debts*: the stored messages that no client has acknowledged yet. Such a message is *owed*, and an acknowledgement *pays* it.
 //!
 //! The map is sharded, and no lock is held across an `await`. Delivery pushes to mailboxes under the shard lock, so that stanzas
 //! from two senders reach all resources in the same order.
@@ -72,15 +73,15 @@ impl Entry {
             .cloned()
     }
 
-    /// The best session, if there may be debts for it to read. These are debts that no session holds. If it is connected, they
-    /// include debts held only by disconnected sessions, whose clients may never return.
+    /// The session that should read owed messages from storage, if there may be any that no session was sent. A connected session
+    /// also reads those that were sent only to disconnected sessions, whose clients may never return.
     pub fn reader(&self) -> Option<Arc<SessionHandle>> {
         let heir = self.heir()?;
-        let reaches = |holder| !heir.has_stream() || reaches_client(&self.sessions, holder);
+        let reaches = |holder| !heir.has_stream() || is_connected(&self.sessions, holder);
         self.ledger.has_unserved(reaches).then_some(heir)
     }
 
-    /// Tells that session to catch up. This happens under the account's lock, so later messages follow the owed ones.
+    /// Makes [`Entry::reader`] read the owed messages. This happens under the account's lock, so later messages follow them.
     pub fn pass_on(&self) {
         if let Some(reader) = self.reader() {
             let _ = reader.mailbox.control(Control::CatchUp);
@@ -89,20 +90,21 @@ impl Entry {
 
     /// Claims a debt for a session that is catching up. Returns false if it is paid, or if a connected session holds it.
     pub fn claim(&mut self, position: i64, reader: u64) -> bool {
-        let reaches = |holder| reaches_client(&self.sessions, holder);
+        let reaches = |holder| is_connected(&self.sessions, holder);
         self.ledger.claim(position, reader, reaches)
     }
 
     /// The session that has been disconnected for the longest time.
-    fn longest_away(&self) -> Option<Arc<SessionHandle>> {
-        let away = self.sessions.iter().filter(|other| !other.has_stream());
-        away.min_by_key(|other| other.about.waits_since.load(Ordering::Relaxed))
+    fn longest_disconnected(&self) -> Option<Arc<SessionHandle>> {
+        let disconnected = self.sessions.iter().filter(|other| !other.has_stream());
+        disconnected
+            .min_by_key(|other| other.about.waits_since.load(Ordering::Relaxed))
             .cloned()
     }
 }
 
 /// Whether the session with this key is connected.
-fn reaches_client(sessions: &[Arc<SessionHandle>], key: u64) -> bool {
+fn is_connected(sessions: &[Arc<SessionHandle>], key: u64) -> bool {
     let mut sessions = sessions.iter();
     sessions.any(|session| session.key == key && session.has_stream())
 }
@@ -116,22 +118,23 @@ pub enum NoPlace {
 }
 
 /// The ledger of an account whose last session has just ended.
-struct Left {
+struct RetainedLedger {
     /// A new account with the same name has a different archive, and must not get this ledger.
     account: Option<AccountId>,
     ledger: Ledger,
-    /// How many times paid debts have been collected for storage since then.
+    /// How often [`Sessions::take_dirty_ledgers`] has run since the session ended.
     collected: u8,
 }
 
 /// After this many collections of paid debts, a retained ledger's state is certainly in storage.
-const LEFT_COLLECTIONS: u8 = 2;
+const RETAINED_COLLECTIONS: u8 = 2;
 
 #[derive(Default)]
 struct ShardState {
     entries: HashMap<BareJid, Box<Entry>, RandomState>,
-    /// Paid debts are written with a delay. Ledgers stay here meanwhile, so that a new login does not get them again.
-    left: HashMap<BareJid, Left, RandomState>,
+    /// Acknowledgements are written with a delay. Ledgers stay here meanwhile, so that a new login does not get the same messages
+    /// again.
+    retained: HashMap<BareJid, RetainedLedger, RandomState>,
 }
 
 type Shard = Mutex<ShardState>;
@@ -199,15 +202,18 @@ impl Sessions {
         max: usize,
     ) -> Result<(), NoPlace> {
         let mut shard = self.shard(handle.bare.as_str()).lock();
-        let ShardState { entries, left } = &mut *shard;
+        let ShardState { entries, retained } = &mut *shard;
         let entry = entries.entry(handle.bare.clone()).or_insert_with(|| {
-            let left = left.remove(handle.bare.as_str());
-            let left = left.filter(|left| left.account == handle.account);
+            let retained = retained.remove(handle.bare.as_str());
+            let retained = retained.filter(|retained| retained.account == handle.account);
             Box::new(Entry {
                 // Most accounts have one session.
                 sessions: Vec::with_capacity(1),
                 copied: Copied::default(),
-                ledger: left.map_or_else(|| Ledger::new(stored), |left| left.ledger.reopened()),
+                ledger: retained.map_or_else(
+                    || Ledger::new(stored),
+                    |retained| retained.ledger.reopened(),
+                ),
             })
         });
         // Sessions of a removed account with the same name must end first, because their debts are different.
@@ -219,7 +225,7 @@ impl Sessions {
             return Err(NoPlace::Taken(holder.clone()));
         }
         if entry.sessions.len() >= max {
-            return Err(NoPlace::Full(entry.longest_away()));
+            return Err(NoPlace::Full(entry.longest_disconnected()));
         }
         entry.sessions.push(handle.clone());
         Ok(())
@@ -228,18 +234,18 @@ impl Sessions {
     /// Removes a session and passes its debts to the account's other sessions. `save` is called under the lock if the paid debts
     /// have changed. Returns true if this was the last session and the account is certainly owed nothing.
     pub fn remove(&self, handle: &SessionHandle, save: impl FnOnce(Acknowledged)) -> bool {
-        self.take_out(handle, save, |entry| {
+        self.remove_with(handle, save, |entry| {
             entry.ledger.release(handle.key);
             entry.pass_on();
         })
     }
 
-    /// Removes a session that continues on another home. It keeps the debts that it holds or has left in storage.
+    /// Removes a session that continues on another cluster member. Its debts are not passed to other sessions.
     pub fn remove_moved(&self, handle: &SessionHandle, save: impl FnOnce(Acknowledged)) {
-        self.take_out(handle, save, |_| {});
+        self.remove_with(handle, save, |_| {});
     }
 
-    fn take_out(
+    fn remove_with(
         &self,
         handle: &SessionHandle,
         save: impl FnOnce(Acknowledged),
@@ -259,12 +265,12 @@ impl Sessions {
             && let Some((bare, entry)) = shard.entries.remove_entry(handle.bare.as_str())
         {
             is_settled = entry.ledger.is_settled();
-            let left = Left {
+            let retained = RetainedLedger {
                 account: handle.account,
                 ledger: entry.ledger,
                 collected: 0,
             };
-            shard.left.insert(bare, left);
+            shard.retained.insert(bare, retained);
         }
         is_settled
     }
@@ -272,7 +278,10 @@ impl Sessions {
     /// Drops the retained ledgers of accounts that have moved to another home.
     pub fn forget_left(&self, is_gone: impl Fn(&str) -> bool) {
         for shard in &self.shards {
-            shard.lock().left.retain(|bare, _| !is_gone(bare.as_str()));
+            shard
+                .lock()
+                .retained
+                .retain(|bare, _| !is_gone(bare.as_str()));
         }
     }
 
@@ -312,7 +321,6 @@ impl Sessions {
         (self.shards.iter()).all(|shard| shard.lock().entries.is_empty())
     }
 
-    /// The number of sessions.
     pub fn count(&self) -> usize {
         self.shards
             .iter()
@@ -332,9 +340,9 @@ impl Sessions {
         let mut dirty = Vec::new();
         for shard in &self.shards {
             let mut shard = shard.lock();
-            shard.left.retain(|_, left| {
-                left.collected += 1;
-                left.collected <= LEFT_COLLECTIONS
+            shard.retained.retain(|_, retained| {
+                retained.collected += 1;
+                retained.collected <= RETAINED_COLLECTIONS
             });
             for entry in shard.entries.values_mut() {
                 // Most ledgers are unchanged, and reading their sessions would cost two more cache misses each.

@@ -28,7 +28,7 @@ use crate::account::cache::CachedAccount;
 use crate::push::visible;
 
 /// The part of a conversation that is searched for a message from the other side.
-const NEWEST: PageRequest = PageRequest {
+const RECENT_MESSAGES: PageRequest = PageRequest {
     direction: Direction::Backward,
     anchor: None,
     limit: 20,
@@ -40,7 +40,7 @@ const NEWEST: PageRequest = PageRequest {
 const WARNING_INTERVAL: Duration = Duration::from_secs(3_600);
 const WARNED_HOSTS_MAX: usize = 256;
 
-/// Remembers who has written to accounts without full trust. After a restart, the accounts' archives take its place.
+/// Remembers who has written to accounts without full trust. After a restart, the accounts' archives are searched instead.
 pub struct Correspondents {
     hasher: std::hash::RandomState,
     pairs: Cache<u64, ()>,
@@ -49,12 +49,13 @@ pub struct Correspondents {
 }
 
 /// Whether a person wrote this message. Clients send receipts and chat states by themselves, also to spammers.
-fn is_written(message: &Stanza) -> bool {
+fn is_from_person(message: &Stanza) -> bool {
     let kind = message.message_type();
     !matches!(kind, MessageType::Error | MessageType::Groupchat) && visible(message).is_some()
 }
 
-/// False if a stanza certainly reaches nobody. It then counts only for its sender, and not against other new accounts.
+/// False if the recipient certainly does not exist. The stanza then counts towards its sender's limit, but not towards the limit
+/// that all new accounts share.
 async fn may_exist(storage: &dyn Storage, to: &Addressee) -> Result<bool, StanzaError> {
     let Some(name) = to.jid.localpart().filter(|_| to.needs_account) else {
         return Ok(true);
@@ -75,7 +76,7 @@ impl Correspondents {
 
     /// Notes a message to an account.
     pub fn note(&self, account: &CachedAccount, from: &Jid, message: &Stanza) {
-        if account.status.trust == Trust::Trusted || !is_written(message) {
+        if account.status.trust == Trust::Trusted || !is_from_person(message) {
             return;
         }
         let is_occupant = message.has("x", ns::MUC_USER);
@@ -111,10 +112,13 @@ impl Correspondents {
             with: Some((jid.bare_str().to_owned(), jid.resource().map(str::to_owned))),
             ..ArchiveFilter::default()
         };
-        let rows = storage.archive_query(account, &filter, &NEWEST).await?.rows;
+        let rows = storage
+            .archive_query(account, &filter, &RECENT_MESSAGES)
+            .await?
+            .rows;
         let mut received = rows.into_iter().filter(|row| !row.flags.outgoing);
-        let has_written =
-            received.any(|row| Stanza::parse_stored(row.bytes).is_ok_and(|one| is_written(&one)));
+        let has_written = received
+            .any(|row| Stanza::parse_stored(row.bytes).is_ok_and(|one| is_from_person(&one)));
         if has_written {
             self.add(account, jid.as_str());
         }
@@ -175,7 +179,7 @@ impl Correspondents {
             has_text: to.has_text,
             now,
             strangers_max: strangers.0,
-            // A contact request is the way out of this limit, so there is room for one more.
+            // Allow a contact request even at the limit, because becoming a contact is how a user gets past it.
             messages_max: messages
                 .0
                 .saturating_add(u32::from(to.is_request && messages.0 > 0)),

@@ -11,7 +11,7 @@ pub enum Status {
     Partial,
 }
 
-/// Whom a request or a disco feature concerns.
+/// The kind of entity that handles a request or announces a disco feature.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Target {
     /// A host itself.
@@ -22,7 +22,7 @@ pub enum Target {
     Component(Component),
 }
 
-/// A service of a host with a domain of its own: `upload.example.org`.
+/// A built-in service of a host with its own domain, for example `upload.example.org`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Component {
     /// Files of the host's accounts (XEP-0363).
@@ -36,7 +36,6 @@ pub enum Component {
 }
 
 impl Component {
-    /// All services.
     pub const ALL: [Component; 4] = [
         Component::Upload,
         Component::Rooms,
@@ -44,7 +43,6 @@ impl Component {
         Component::Proxy,
     ];
 
-    /// Its domain.
     pub fn domain(self, host: &Host) -> String {
         match self {
             Component::Upload => format!("upload.{}", host.name),
@@ -64,7 +62,7 @@ impl Component {
         }
     }
 
-    /// Whether the host has it.
+    /// Whether the service is enabled for the host.
     pub fn is_served(self, config: &Config, host: &Host) -> bool {
         match self {
             Component::Upload => config.takes_uploads(host),
@@ -94,9 +92,8 @@ pub struct Spec {
     pub name: &'static str,
     /// Version implemented.
     pub version: &'static str,
-    /// Whether the support is complete or partial.
     pub status: Status,
-    /// What is left out, or why it is here.
+    /// A remark for readers, for example which parts are not supported.
     pub note: &'static str,
     /// Disco features, each with the kind of entity that announces it.
     pub features: &'static [(Target, &'static str)],

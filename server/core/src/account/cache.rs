@@ -27,11 +27,12 @@ use crate::peers::{Peers, messages};
 use crate::push::{Devices, Registered};
 use crate::spam::Correspondents;
 
-/// How long a total that is at its limit is trusted. It is then read again, because recent acknowledgements may not have been
-/// stored when it was read.
+/// How long a full backlog's size is cached. It is then read again, because recent acknowledgements may not have been stored when
+/// it was read.
 const FULL_TOTAL_TTL: Duration = Duration::from_secs(5);
 
-/// The size of an account's offline backlog: read from the database once, and then counted in memory.
+/// The size of an account's offline backlog, which is the stored messages that no client has acknowledged. It is read from the
+/// database once, and then counted in memory.
 #[derive(Debug, Default)]
 pub struct Owed {
     count: Mutex<Count>,
@@ -76,13 +77,13 @@ impl Owed {
             .is_some_and(|(_, read_at)| now < read_at + FULL_TOTAL_TTL)
     }
 
-    fn was_read(&self, total: DebtTotals, now: Instant) {
+    fn set_total(&self, total: DebtTotals, now: Instant) {
         self.count.lock().total = Some((total, now));
     }
 
     /// Resets the total to zero because everything was acknowledged, even if that is not stored yet.
     pub fn settle(&self, now: Instant) {
-        self.was_read(DebtTotals::default(), now);
+        self.set_total(DebtTotals::default(), now);
     }
 
     /// Discards the total because the account is receiving its messages, and it is unknown how many will remain.
@@ -95,7 +96,7 @@ impl Owed {
 /// exceed the limit. If this is dropped before the commit, the message no longer counts.
 #[derive(Debug)]
 pub struct Counted {
-    cache: Arc<CachedAccount>,
+    account: Arc<CachedAccount>,
     archived: bool,
     bytes: u64,
     stored: AtomicBool,
@@ -103,14 +104,14 @@ pub struct Counted {
 
 impl Counted {
     /// Starts counting a message of this size.
-    pub fn new(cache: Arc<CachedAccount>, archived: bool, bytes: u64) -> Counted {
-        let mut count = cache.owed.count.lock();
+    pub fn new(account: Arc<CachedAccount>, archived: bool, bytes: u64) -> Counted {
+        let mut count = account.owed.count.lock();
         let submitted = count.submitted.of_mut(archived);
         submitted.rows += 1;
         submitted.bytes += bytes;
         drop(count);
         Counted {
-            cache,
+            account,
             archived,
             bytes,
             stored: AtomicBool::new(false),
@@ -122,8 +123,8 @@ impl Counted {
         if self.stored.swap(true, Ordering::Relaxed) {
             return;
         }
-        let mut count = self.cache.owed.count.lock();
-        self.take_back(&mut count);
+        let mut count = self.account.owed.count.lock();
+        self.remove_submitted(&mut count);
         if let Some((total, _)) = &mut count.total {
             let total = total.of_mut(self.archived);
             total.rows += 1;
@@ -131,7 +132,7 @@ impl Counted {
         }
     }
 
-    fn take_back(&self, count: &mut Count) {
+    fn remove_submitted(&self, count: &mut Count) {
         let submitted = count.submitted.of_mut(self.archived);
         submitted.rows -= 1;
         submitted.bytes -= self.bytes;
@@ -141,7 +142,7 @@ impl Counted {
 impl Drop for Counted {
     fn drop(&mut self) {
         if !*self.stored.get_mut() {
-            self.take_back(&mut self.cache.owed.count.lock());
+            self.remove_submitted(&mut self.account.owed.count.lock());
         }
     }
 }
@@ -149,7 +150,6 @@ impl Drop for Counted {
 /// The cached data of one account.
 #[derive(Debug)]
 pub struct CachedAccount {
-    /// The account's id in the database.
     pub id: AccountId,
     /// Whether logins are refused.
     pub disabled: bool,
@@ -163,7 +163,6 @@ pub struct CachedAccount {
     pub owed: Owed,
     /// The devices that are registered for push notifications, if there are any.
     pub push: Option<Box<Devices>>,
-    /// Its privacy lists, if there are any.
     pub privacy: Option<Box<CachedLists>>,
     bare: BareJid,
     blocked: HashSet<String>,
@@ -194,7 +193,6 @@ impl CachedAccount {
         }
     }
 
-    /// The account's address.
     pub fn bare(&self) -> &BareJid {
         &self.bare
     }
@@ -202,20 +200,19 @@ impl CachedAccount {
     /// The user's archive preference for messages with `peer` (XEP-0441 §2). If `None`, the host's default applies.
     pub(crate) fn archive_choice(&self, peer: &Jid) -> Option<ArchiveDefault> {
         let preferences = self.archive_preferences.as_ref()?;
-        let names = |list: &[String]| {
+        let lists_peer = |list: &[String]| {
             list.iter()
                 .any(|jid| jid == peer.as_str() || jid == peer.bare_str())
         };
-        if names(&preferences.always) {
+        if lists_peer(&preferences.always) {
             return Some(ArchiveDefault::Always);
         }
-        if names(&preferences.never) {
+        if lists_peer(&preferences.never) {
             return Some(ArchiveDefault::Never);
         }
         Some(preferences.default)
     }
 
-    /// Whether the account has a contact policy.
     pub fn has_policy(&self) -> bool {
         !matches!(self.status.contact_policy, ContactPolicy::Everyone)
     }
@@ -270,9 +267,9 @@ pub struct AccountCache {
     peers: Peers,
     /// The accounts that may have push registrations, whether they are cached or not.
     pub registered: Registered,
-    /// Which addresses the hosts keep apart.
+    /// The configured barriers, which stop all stanzas between certain domains.
     pub barriers: Arc<Barriers>,
-    /// Who has written to accounts without full trust.
+    /// The addresses that have written to accounts without full trust.
     pub correspondents: Correspondents,
 }
 
@@ -292,12 +289,10 @@ impl AccountCache {
         }
     }
 
-    /// Makes accounts respect these barriers.
     pub fn with_barriers(self, barriers: Arc<Barriers>) -> AccountCache {
         AccountCache { barriers, ..self }
     }
 
-    /// The database that accounts are loaded from.
     pub fn storage(&self) -> &dyn Storage {
         &*self.storage
     }
@@ -362,9 +357,9 @@ impl AccountCache {
     /// # Errors
     /// Fails if a query fails.
     pub async fn load_owed(&self, account: &BareJid) -> Result<(), eider_storage::Error> {
-        if let Some(cache) = self.load(account).await? {
-            let _turn = cache.owed.reading.lock().await;
-            if cache.owed.is_fresh(Instant::now()) {
+        if let Some(cached) = self.load(account).await? {
+            let _guard = cached.owed.reading.lock().await;
+            if cached.owed.is_fresh(Instant::now()) {
                 return Ok(());
             }
             let rows_max = {
@@ -374,8 +369,8 @@ impl AccountCache {
                     .saturating_add(limits.offline_archived_messages);
                 both.saturating_add(1)
             };
-            let total = self.storage.archive_debt_total(cache.id, rows_max).await?;
-            cache.owed.was_read(total, Instant::now());
+            let total = self.storage.archive_debt_total(cached.id, rows_max).await?;
+            cached.owed.set_total(total, Instant::now());
         }
         Ok(())
     }
@@ -411,7 +406,6 @@ impl AccountCache {
         self.registered.invalidate();
     }
 
-    /// Reports its size.
     pub fn measure(&self, metrics: &Metrics) {
         metrics.cache("accounts", self.cache.weight(), self.cache.capacity());
     }
@@ -429,7 +423,7 @@ impl std::fmt::Debug for AccountCache {
 mod tests {
     use super::*;
 
-    fn cache(blocked: &[&str]) -> Arc<CachedAccount> {
+    fn cached(blocked: &[&str]) -> Arc<CachedAccount> {
         let bare = BareJid::parse("anna@localhost").unwrap();
         Arc::new(CachedAccount {
             id: AccountId(1),
@@ -447,9 +441,9 @@ mod tests {
     }
 
     #[test]
-    fn who_blocks_the_own_domain_does_not_block_itself() {
-        let cache = cache(&["localhost"]);
-        let blocks = |jid: &str| cache.blocks(&Jid::parse(jid).unwrap());
+    fn an_account_that_blocks_its_domain_does_not_block_itself() {
+        let cached = cached(&["localhost"]);
+        let blocks = |jid: &str| cached.blocks(&Jid::parse(jid).unwrap());
         assert!(blocks("bert@localhost/x") && blocks("localhost"));
         assert!(!blocks("anna@localhost") && !blocks("anna@localhost/other"));
     }
@@ -463,37 +457,37 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_stored_is_not_owed_and_nothing_is_read_for_it() {
-        let cache = cache(&[]);
+    fn a_message_dropped_before_its_commit_no_longer_counts() {
+        let cached = cached(&[]);
         let now = Instant::now();
-        let has_room = || cache.owed.has_room(0, &bound(true, 1), now);
-        cache.owed.settle(now);
-        let under_way = Counted::new(cache.clone(), true, 10);
+        let has_room = || cached.owed.has_room(0, &bound(true, 1), now);
+        cached.owed.settle(now);
+        let uncommitted = Counted::new(cached.clone(), true, 10);
         assert_eq!(has_room(), Some(false));
-        drop(under_way);
+        drop(uncommitted);
         assert_eq!(has_room(), Some(true));
-        let stored = Counted::new(cache.clone(), true, 10);
+        let stored = Counted::new(cached.clone(), true, 10);
         stored.stored();
-        assert_eq!(cache.owed.has_room(0, &bound(true, 2), now), Some(true));
+        assert_eq!(cached.owed.has_room(0, &bound(true, 2), now), Some(true));
         drop(stored);
         assert_eq!(has_room(), Some(false));
-        let other = cache.owed.has_room(0, &bound(false, 1), now);
+        let other = cached.owed.has_room(0, &bound(false, 1), now);
         assert_eq!(other, Some(true), "each kind has its own bound");
     }
 
     #[test]
     fn a_full_total_is_read_again_after_a_while_and_not_before() {
-        let cache = cache(&[]);
+        let cached = cached(&[]);
         let now = Instant::now();
         let mut total = DebtTotals::default();
         total.archived.rows = 9;
-        cache.owed.was_read(total, now);
-        let has_room = |rows_max, now| cache.owed.has_room(0, &bound(true, rows_max), now);
+        cached.owed.set_total(total, now);
+        let has_room = |rows_max, now| cached.owed.has_room(0, &bound(true, rows_max), now);
         assert_eq!(has_room(9, now), Some(false));
-        assert!(cache.owed.is_fresh(now));
+        assert!(cached.owed.is_fresh(now));
         let later = now + FULL_TOTAL_TTL;
         assert_eq!(has_room(9, later), None);
-        assert!(!cache.owed.is_fresh(later));
+        assert!(!cached.owed.is_fresh(later));
         assert_eq!(has_room(10, later), Some(true));
     }
 }

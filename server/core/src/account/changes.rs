@@ -40,7 +40,7 @@ use crate::sessions::{SessionHandle, Sessions};
 /// How long the name of a destroyed room stays reserved.
 pub const ROOM_HELD_MICROS: i64 = 30 * 24 * 3_600 * 1_000_000;
 
-/// A prepared account name of a host that is served.
+/// The normalised name of an account on a local host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Account {
     pub localpart: String,
@@ -61,10 +61,10 @@ impl Account {
         config.host(&self.host)?.max_accounts
     }
 
-    /// Checks that this server keeps the account's password.
+    /// Checks that the account's password is stored on this server.
     ///
     /// # Errors
-    /// If the host's account source does.
+    /// If the password is managed by the host's account source, such as LDAP.
     pub fn check_is_local(&self, config: &Config) -> Result<(), Error> {
         let host = config.host(&self.host);
         if host.is_some_and(|host| host.is_from_source(&self.localpart)) {
@@ -77,7 +77,6 @@ impl Account {
         }
     }
 
-    /// The bare JID.
     pub fn jid(&self) -> String {
         format!("{}@{}", self.localpart, self.host)
     }
@@ -103,7 +102,7 @@ impl Change {
     }
 
     /// The name of the change in hook events, if hooks are notified of it.
-    fn word(&self) -> Option<&'static str> {
+    fn event_name(&self) -> Option<&'static str> {
         Some(match self {
             Change::Add(_) | Change::Create(_) => "created",
             Change::Password(_) => "password",
@@ -119,7 +118,7 @@ impl Change {
         })
     }
 
-    /// Why sessions of the account end once this is done.
+    /// The reason with which the account's sessions are closed after this change. `None` if they stay open.
     pub fn ends(&self) -> Option<Kick> {
         match self {
             Change::Password(_) => Some(Kick::CredentialsChanged),
@@ -136,16 +135,14 @@ impl Change {
 /// Why an account was not changed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The account to create already exists.
     #[error("the account {0} already exists")]
     Exists(String),
-    /// The account to change does not exist.
     #[error("there is no account {0}")]
     Missing(String),
-    /// The host has its `max_accounts`.
+    /// The host has reached its `max_accounts`.
     #[error("the host has reached its maximum number of accounts")]
     HostFull,
-    /// No mechanism takes this password.
+    /// The password is invalid, or is not managed by this server.
     #[error("{0}")]
     Password(String),
     /// An internal failure, for example of the random number generator.
@@ -172,12 +169,12 @@ impl From<Error> for Told {
 }
 
 impl From<Told> for Error {
-    fn from(told: Told) -> Error {
-        match told {
+    fn from(error: Told) -> Error {
+        match error {
             Told::Exists(account) => Error::Exists(account),
             Told::Missing(account) => Error::Missing(account),
             Told::Password(why) => Error::Password(why),
-            // `Told` is released, so it cannot get another variant.
+            // Older members must be able to decode this error, so `HostFull` has no variant of its own and is sent as text.
             Told::Failed(why) if why == Error::HostFull.to_string() => Error::HostFull,
             Told::Failed(why) => Error::Failed(why),
             Told::Unavailable(why) => eider_storage::Error::Unavailable(why).into(),
@@ -186,13 +183,12 @@ impl From<Told> for Error {
     }
 }
 
-/// Changes accounts, and ends sessions. The one place that does.
+/// Changes accounts, and closes the sessions that a change affects.
 #[derive(Clone)]
 pub struct AccountChanges {
-    /// The bound sessions.
     pub sessions: Arc<Sessions>,
     pub(super) cache: Arc<AccountCache>,
-    /// Tells contacts of accounts that are removed.
+    /// Notifies the contacts of an account that is removed.
     pub(crate) presence: Arc<Presence>,
     pub(super) storage: Arc<dyn Storage>,
 }
@@ -253,7 +249,7 @@ impl AccountChanges {
     pub async fn kick(&self, jid: &str, reason: Kick) -> usize {
         let Ok(jid) = Jid::parse(jid) else { return 0 };
         let peers = &self.sessions.peers;
-        // For any other reason a session ends itself.
+        // Only an administrator's kick is forwarded to the account's home.
         match peers
             .remote_slot(&jid)
             .filter(|_| reason == Kick::Administrator)
@@ -266,7 +262,7 @@ impl AccountChanges {
         }
     }
 
-    /// [`AccountChanges::kick`] at the account's home.
+    /// Does the work of [`AccountChanges::kick`] on the account's home, the cluster member that serves it.
     pub async fn kick_locally(&self, jid: &Jid, reason: Kick) -> usize {
         let mut handles = self.sessions.of(jid.bare_str());
         handles.retain(|handle| {
@@ -278,7 +274,7 @@ impl AccountChanges {
 
     /// Changes an account, and runs to completion even if the caller is cancelled. A removed account's contacts are notified
     /// first, and the cache is invalidated whatever the outcome. Sessions that are no longer authorised are closed, except
-    /// `asking`, which the caller must first answer. Returns the number of closed sessions.
+    /// `requester`, which the caller must first answer. Returns the number of closed sessions.
     ///
     /// # Errors
     /// Fails if the account already exists or is missing, the password is unusable, or the database or the account's home
@@ -288,21 +284,25 @@ impl AccountChanges {
         config: Arc<Config>,
         account: Account,
         change: Change,
-        asking: Option<Arc<SessionHandle>>,
+        requester: Option<Arc<SessionHandle>>,
     ) -> Result<usize, Error> {
         let (peers, jid) = (&self.sessions.peers, account.jid());
-        let is_own = asking.as_ref().is_some_and(|one| one.bare.as_str() == jid);
+        let is_own = requester
+            .as_ref()
+            .is_some_and(|one| one.bare.as_str() == jid);
         let other_account = BareJid::parse(&jid).ok().filter(|_| !is_own);
         let Some((slot, jid)) =
             other_account.and_then(|jid| Some((peers.remote_slot(&jid.to_jid())?, jid)))
         else {
-            return self.change_locally(config, account, change, asking).await;
+            return self
+                .change_locally(config, account, change, requester)
+                .await;
         };
-        let asked = messages::Change {
+        let request = messages::Change {
             account: jid,
             change,
         };
-        let reply = peers.ask(slot, &asked).get().await;
+        let reply = peers.ask(slot, &request).get().await;
         Ok(reply.ok_or_else(no_answer)??)
     }
 
@@ -323,14 +323,14 @@ impl AccountChanges {
         config: Arc<Config>,
         account: Account,
         change: Change,
-        asking: Option<Arc<SessionHandle>>,
+        requester: Option<Arc<SessionHandle>>,
     ) -> Result<usize, Error> {
         let this = self.clone();
         to_its_end(async move {
-            let ended = this.changed(&config, &account, &change, asking.as_deref(), None);
+            let ended = this.apply_change(&config, &account, &change, requester.as_deref(), None);
             let ended = ended.await?;
             if matches!(change, Change::Remove) {
-                this.forget(account.jid(), asking).await;
+                this.forget(account.jid(), requester).await;
             }
             Ok(ended)
         })
@@ -338,29 +338,30 @@ impl AccountChanges {
     }
 
     /// Deletes a removed account's pubsub subscriptions and affiliations after its sessions have ended, so that the name's next
-    /// owner does not inherit them. If `asking` is set, this runs in the background: that session ends only once it is answered.
-    async fn forget(&self, jid: String, asking: Option<Arc<SessionHandle>>) {
+    /// owner does not inherit them. If `requester` is set, this runs in the background: that session ends only once it is
+    /// answered.
+    async fn forget(&self, jid: String, requester: Option<Arc<SessionHandle>>) {
         let storage = self.storage.clone();
         let forget = async move {
             if let Err(error) = storage.pubsub_forget(&jid).await {
                 tracing::warn!(account = jid, %error, "cannot delete the pubsub subscriptions and affiliations of a removed account");
             }
         };
-        match asking {
+        match requester {
             None => forget.await,
-            Some(asking) => drop(tasks::spawn(async move {
-                asking.ended().cancelled().await;
+            Some(requester) => drop(tasks::spawn(async move {
+                requester.ended().cancelled().await;
                 forget.await;
             })),
         }
     }
 
-    async fn changed(
+    async fn apply_change(
         &self,
         config: &Config,
         account: &Account,
         change: &Change,
-        asking: Option<&SessionHandle>,
+        requester: Option<&SessionHandle>,
         invitation: Option<&str>,
     ) -> Result<usize, Error> {
         let (jid, storage) = (account.jid(), self.storage.as_ref());
@@ -372,8 +373,10 @@ impl AccountChanges {
         if sets_password {
             account.check_is_local(config)?;
         }
-        let events = match change.word() {
-            Some(word) => account_events(storage, config, (&account.host, &jid), word).await?,
+        let events = match change.event_name() {
+            Some(event_name) => {
+                account_events(storage, config, (&account.host, &jid), event_name).await?
+            }
             None => Vec::new(),
         };
         self.end_grants(account, change).await?;
@@ -409,17 +412,18 @@ impl AccountChanges {
             return Ok(0);
         };
         let mut handles = self.sessions.of(&jid);
-        handles.retain(|handle| asking.is_none_or(|asking| asking.key != handle.key));
+        handles.retain(|handle| requester.is_none_or(|requester| requester.key != handle.key));
         let ended = end(&handles, reason).await;
         if matches!(
             change,
             Change::Password(_) | Change::Update(StatusUpdate::DisabledBySource(true))
         ) {
-            self.push().password_changed(&jid, asking).await;
+            self.push().password_changed(&jid, requester).await;
         }
         Ok(ended)
     }
 
+    /// Notifies the contacts of an account that is about to be removed.
     async fn leaving(&self, account: &str) {
         let Ok(bare) = account.parse::<BareJid>() else {
             return;
@@ -443,6 +447,7 @@ pub(super) fn no_answer() -> eider_storage::Error {
     eider_storage::Error::Unknown("the account's home member did not answer".into())
 }
 
+/// Closes these sessions, waits until they have ended, and returns their number.
 pub(super) async fn end(handles: &[Arc<SessionHandle>], kick: Kick) -> usize {
     let mut ended = 0;
     for handle in handles {
@@ -469,7 +474,8 @@ async fn change_stored(
         Change::Create(new) => return create(storage, config, account, new, events).await,
         Change::Update(update) => {
             let id = id(storage, account).await?;
-            // A new password in the source does not end tokens, so they must not become valid again with the account.
+            // A password change in the source does not revoke login tokens. Delete them now, or they would be valid again when
+            // the account is enabled.
             if *update == StatusUpdate::DisabledBySource(true) {
                 for client in storage.client_list(id).await? {
                     storage.client_remove(id, &client.id).await?;

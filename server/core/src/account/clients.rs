@@ -18,7 +18,7 @@ pub use crate::peers::payload::Client;
 use crate::sessions::SessionHandle;
 use crate::sessions::resumable::jid_digest;
 
-/// The clients of all accounts. It works on any member.
+/// Lists and revokes clients. On any cluster member, it forwards the request to the account's home.
 #[derive(Clone)]
 pub struct Clients(AccountChanges);
 
@@ -81,7 +81,7 @@ impl Clients {
         clients.retain(|client| client.id == id);
         if let Some(client) = clients.first().cloned() {
             let this = self.clone();
-            // The session that asks may be the one that ends.
+            // This must run to completion, because the revoked client may be the one that made the request.
             to_its_end(async move { this.end(&account, &login, client).await }).await?;
         }
         Ok(clients)
@@ -97,22 +97,26 @@ impl Clients {
         let accepts_tokens = config.login.sasl2 && config.login.tokens;
         let mut clients = Vec::new();
         for record in records {
-            let place = sessions
+            let index = sessions
                 .iter()
                 .position(|session| session.full.resource() == Some(&record.resource));
-            let session = place.map(|place| sessions.remove(place));
-            clients.push(recorded(
+            let session = index.map(|index| sessions.remove(index));
+            clients.push(client_from_record(
                 accepts_tokens && has_token(&record, login, now),
                 record,
                 session,
                 now,
             ));
         }
-        clients.extend(sessions.iter().map(|session| unrecorded(session, now)));
+        clients.extend(
+            sessions
+                .iter()
+                .map(|session| client_from_session(session, now)),
+        );
         for (resource, enabled_at) in self.0.push().resources(account).await? {
             let is_listed = |client: &Client| client.resource.as_ref() == Some(&resource);
             if !clients.iter().any(is_listed) {
-                clients.push(registered(account, resource, enabled_at));
+                clients.push(client_from_push_registration(account, resource, enabled_at));
             }
         }
         clients.extend(self.passwords(account, login));
@@ -151,18 +155,18 @@ impl Clients {
 }
 
 /// A client that has logged in with SASL2.
-fn recorded(
+fn client_from_record(
     has_token: bool,
     record: ClientRecord,
     session: Option<Arc<SessionHandle>>,
     now: Timestamp,
 ) -> Client {
-    let known = |text: String| Some(text).filter(|text| !text.is_empty());
+    let non_empty = |text: String| Some(text).filter(|text| !text.is_empty());
     Client {
         id: record.id,
-        software: known(record.software),
-        device: known(record.device),
-        resource: known(record.resource),
+        software: non_empty(record.software),
+        device: non_empty(record.device),
+        resource: non_empty(record.resource),
         first_seen: record.first_seen.0,
         last_seen: session
             .as_ref()
@@ -174,7 +178,7 @@ fn recorded(
 }
 
 /// A client that is known only by its session.
-fn unrecorded(session: &SessionHandle, now: Timestamp) -> Client {
+fn client_from_session(session: &SessionHandle, now: Timestamp) -> Client {
     Client {
         id: format!("{:016x}", jid_digest(session.full.as_str())),
         software: None,
@@ -189,7 +193,11 @@ fn unrecorded(session: &SessionHandle, now: Timestamp) -> Client {
 }
 
 /// A client that is known only by its push registration. It has the same id as while it had a session.
-fn registered(account: &BareJid, resource: String, enabled_at: Timestamp) -> Client {
+fn client_from_push_registration(
+    account: &BareJid,
+    resource: String,
+    enabled_at: Timestamp,
+) -> Client {
     Client {
         id: format!("{:016x}", jid_digest(&format!("{account}/{resource}"))),
         software: None,

@@ -20,9 +20,9 @@ use eider_xmpp::jid::BareJid;
 
 use crate::account::changes::{self, Account, AccountChanges, Change};
 
-/// How often the server looks for inviters and invitees whom a failure has kept from becoming contacts.
+/// How often the server retries making an inviter and an invitee contacts, if that failed at registration.
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
-/// How many of them it handles each time.
+/// The maximum number of invitations in one retry.
 const RETRY_BATCH: u32 = 500;
 
 /// An invitation together with its token. It does not implement `Debug`, which keeps the token out of the log.
@@ -30,7 +30,6 @@ const RETRY_BATCH: u32 = 500;
 pub struct Invitation {
     /// The hash of the token, by which operators list and revoke the invitation.
     pub id: String,
-    /// The kind of invitation.
     pub kind: Kind,
     /// The host of the account that it creates or resets.
     pub host: String,
@@ -38,7 +37,6 @@ pub struct Invitation {
     pub inviter: Option<BareJid>,
     /// The user name, unless the invitee may choose it.
     pub name: Option<String>,
-    /// When it expires.
     pub expires: Timestamp,
     /// The secret in its links.
     pub token: String,
@@ -50,7 +48,6 @@ pub struct Invitation {
 
 /// The description of an invitation to create.
 pub struct NewInvitation<'a> {
-    /// The kind of invitation.
     pub kind: Kind,
     /// The host of the account that it creates or resets.
     pub host: &'a str,
@@ -68,10 +65,8 @@ pub enum Error {
     /// The token is unknown, used, revoked, expired or of another kind.
     #[error("the invitation is invalid, has expired or has already been used")]
     Invalid,
-    /// The host does not allow this invitation.
     #[error("this host does not allow the invitation")]
     NotAllowed,
-    /// The inviter has reached the limit.
     #[error("the limit of {0} invitations is reached; try again when one of them has expired")]
     TooMany(u32),
     /// The name is not a valid localpart.
@@ -374,7 +369,8 @@ impl Invitations {
         jid: &BareJid,
     ) -> Result<bool, eider_storage::Error> {
         let account = Account::of(jid);
-        // A removal holds the name before it deletes the account, so in this order one of the two is found.
+        // The order matters. A concurrent removal reserves the name before it deletes the account, so either `exists` or
+        // `is_protected` is true.
         let is_taken = config.registration.reserved.contains(&account.localpart)
             || self.exists(jid).await?
             || account.is_protected(&*self.storage, config).await?
@@ -389,7 +385,7 @@ impl Invitations {
 }
 
 fn inviters(config: &Config, host: &str) -> Inviters {
-    // On a host with a source, only that decides who gets an account.
+    // A host with an account source, such as LDAP, has no invitations: the source decides who gets an account.
     let host = config.host(host).filter(|host| host.source.kind.is_none());
     host.map_or(Inviters::Off, |host| host.invitations)
 }

@@ -14,18 +14,18 @@ static WAITING: Semaphore = Semaphore::const_new(1_000);
 /// Only one write runs at a time, so that a storm of logins does not delay messages.
 static WRITING: Semaphore = Semaphore::const_new(1);
 
-/// Notes a login.
+/// Stores the time of a login in the background.
 pub fn note(storage: &Arc<dyn Storage>, login: &LoginRecord) {
     let now = eider_base::clock::timestamp();
     if login.status.last_login > Some(now.minus_seconds(PRECISION_SECONDS)) {
         return;
     }
-    let Ok(place) = WAITING.try_acquire() else {
+    let Ok(permit) = WAITING.try_acquire() else {
         return;
     };
     let (storage, id) = (storage.clone(), login.id);
     tasks::spawn(async move {
-        let _held = (place, WRITING.acquire().await);
+        let _permits = (permit, WRITING.acquire().await);
         let update = StatusUpdate::LastLogin(now);
         if let Err(error) = storage.account_update(id, &update, &[]).await {
             tracing::debug!(%error, "cannot store the time of a login");

@@ -7,10 +7,10 @@ use serde::Deserialize;
 
 use super::changes::AccountChanges;
 
-/// Steps in which a destroyed room's archive is deleted at once. Background maintenance deletes the rest of a larger one.
+/// The maximum number of batches of a destroyed room's archive that are deleted here. Background maintenance deletes the rest.
 const SWEEP_STEPS: usize = 100;
 
-/// Deletes them. This must run before the account is removed, which deletes its affiliations.
+/// Deletes the account's abandoned rooms and nodes. This must run before the account is removed, which deletes its affiliations.
 ///
 /// # Errors
 /// If storage fails. Running it again continues with what is left.
@@ -76,7 +76,7 @@ async fn delete_nodes(
         if storage.pubsub_has_items_of_others(node.id, account).await? {
             continue;
         }
-        // Items stay until the notification has been sent, so there is none if nobody would get it.
+        // A pending deletion notification delays the removal of the items, so create one only if somebody could receive it.
         let is_followed = node.subscriptions > 0 || node.collection.is_some();
         let id = format!("deleted-{}", node.id);
         let farewell = is_followed.then(|| eider_pubsub::farewell(service, &id, name));

@@ -21,7 +21,6 @@ const BLOCK_LIST_NAME: &str = "blocklist";
 /// All lists of an account. The serialised form is stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lists {
-    /// The name of the default list.
     pub default: Option<String>,
     /// The items of each list, sorted by their order.
     pub lists: BTreeMap<String, Vec<Item>>,
@@ -96,8 +95,8 @@ impl Lists {
     }
 }
 
-/// For each item of a default list, the address that it blocks unconditionally. An item does not if an earlier one may allow
-/// some of the same stanzas, because the block list has no exceptions.
+/// For each item of a default list, the address that it blocks unconditionally, if any. An item yields `None` if an earlier item
+/// may allow some of the same stanzas, because the block list cannot express exceptions.
 fn blocks_in(owner: &BareJid, items: &[Item]) -> Vec<Option<Jid>> {
     let (mut allowed, mut blocks) = (Vec::<&Subject>::new(), Vec::new());
     for item in items {
@@ -122,7 +121,8 @@ fn may_overlap(subject: &Subject, jid: &Jid) -> bool {
     covers(&other.bare().to_jid(), jid) || covers(&jid.bare().to_jid(), other)
 }
 
-/// The lists in the account cache. The default list lacks its blocks, which [`CachedAccount::blocks`] applies to all sessions.
+/// An account's privacy lists in the account cache. Block list entries are omitted from the default list, because
+/// [`CachedAccount::blocks`] applies them to all sessions.
 #[derive(Debug)]
 pub struct CachedLists {
     owner: Jid,
@@ -190,7 +190,7 @@ impl CachedLists {
     }
 }
 
-/// Copies the list that applies to a session into its state. An active list that no longer exists is declined.
+/// Copies the list that applies to a session into its state. An active list that no longer exists is deactivated.
 pub fn apply(lists: Option<&CachedLists>, state: &mut Privacy) {
     let exists = |name: &String| lists.is_some_and(|all| all.lists.lists.contains_key(name));
     state.active = state.active.take().filter(exists);
@@ -236,7 +236,7 @@ impl CachedAccount {
             // The server answers an IQ for the account.
             false => all.retain(|session| kind != Traffic::Iq && session.priority().is_some()),
         }
-        // A session's own copy outlasts the host's switch for privacy lists.
+        // A session's own copy of its list still applies after the host has disabled privacy lists.
         let is_denied_by =
             |one: &SessionHandle| self.denies(Some(one), other, kind) || one.denies(other, kind);
         self.blocks(other)

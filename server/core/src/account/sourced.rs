@@ -1,4 +1,5 @@
-//! Creates the accounts of people from a host's account source when they are first needed: at a login, or for a stanza.
+//! Accounts whose users are managed by an external account source, such as LDAP, SQL or an OpenID Connect provider. The local
+//! account is created when it is first needed: at a login, or when a stanza is addressed to it.
 
 pub mod binding;
 mod provider;
@@ -28,7 +29,6 @@ pub const MISMATCH: &str = "the account belongs to an earlier user of this name 
 
 /// The accounts of the hosts that have a source. Any member of a cluster can use it for any account.
 pub struct SourcedAccounts {
-    /// The sources of all hosts.
     pub sources: Arc<AccountSources>,
     /// The refresh tokens from OpenID Connect providers. It is set during the start, when their key is known.
     pub grants: OnceLock<eider_sources::oidc::Grants>,
@@ -47,8 +47,8 @@ fn stored_kind(kind: SourceKind) -> AccountSource {
     }
 }
 
-/// The updates for an account that may log in with this source.
-fn welcome(status: &AccountStatus, source: AccountSource) -> Vec<StatusUpdate> {
+/// The updates that assign an account to `source`, and enable it if a source had disabled it.
+fn activation_updates(status: &AccountStatus, source: AccountSource) -> Vec<StatusUpdate> {
     let mut updates = Vec::new();
     if status.source != source {
         updates.push(StatusUpdate::Source(source));
@@ -60,7 +60,6 @@ fn welcome(status: &AccountStatus, source: AccountSource) -> Vec<StatusUpdate> {
 }
 
 impl SourcedAccounts {
-    /// Creates accounts through `changes`.
     pub fn new(
         sources: Arc<AccountSources>,
         config: ConfigWatch,
@@ -87,7 +86,8 @@ impl SourcedAccounts {
         }
     }
 
-    /// The source to ask about an account that does not exist, unless it has recently not known the name.
+    /// The source in which to look up an account that does not exist. `None` for a local name, or one that a recent lookup did
+    /// not find.
     pub fn source_to_ask(&self, account: &BareJid) -> Option<Arc<HostSource>> {
         let (source, name) = (self.sources.of(account.domain())?, account.localpart()?);
         let is_local = source.settings.local_accounts.iter().any(|one| one == name);
@@ -105,20 +105,20 @@ impl SourcedAccounts {
         sender: Sender,
     ) -> Result<(), StanzaError> {
         let text = "the server cannot look the recipient up now; try again later";
-        let later = || {
+        let temporary_error = || {
             let error = StanzaError::new(StanzaCondition::ResourceConstraint);
             error.kind(ErrorType::Wait).text(text)
         };
-        // The sender's other stanzas would wait behind each timeout.
+        // Fail at once, or the sender's other stanzas would wait for each lookup to time out.
         if source.is_slow() {
-            return Err(later());
+            return Err(temporary_error());
         }
         if !source.unknown.count(sender, Instant::now()) {
             let error = StanzaError::over("unknown_names_per_minute");
             return Err(error.kind(ErrorType::Wait).text(text));
         }
         let found = self.discover(source, account).await;
-        if found.map_err(|_| later())? != Some(false) {
+        if found.map_err(|_| temporary_error())? != Some(false) {
             source.unknown.take_back(sender);
         }
         Ok(())
@@ -149,7 +149,7 @@ impl SourcedAccounts {
         Ok(found)
     }
 
-    /// Creates an account, unless somebody else was faster.
+    /// Creates an account. It is not an error if a concurrent request has already created it.
     async fn create(
         &self,
         source: &HostSource,
@@ -166,7 +166,7 @@ impl SourcedAccounts {
             display_name: person.display_name.clone(),
         };
         let created = self.change(account, Change::Create(new)).await;
-        // The notice from the account's home may arrive after its reply.
+        // The cache invalidation from the account's home member may arrive after its reply, so invalidate here too.
         self.cache.forget_locally(account.as_str());
         match created {
             Err(Error::Exists(_)) => Ok(()),
@@ -180,7 +180,8 @@ impl SourcedAccounts {
         if matches!(change, Change::Update(StatusUpdate::Suspend))
             && !changes.sessions.peers.all_support(FeatureLevel::V0_2)
         {
-            // An older home does not know this change, so it is only asked to close the sessions.
+            // A member of an older version cannot decode this change. Store it here, and only ask the account's home to close the
+            // sessions.
             let changed = changes.change_for_member(config, account, change).await;
             changes.kick(account.as_str(), Kick::Administrator).await;
             changed?;
@@ -198,6 +199,7 @@ impl SourcedAccounts {
         Ok(self.changes.storage.account_login(host, name).await?)
     }
 
+    /// Returns the account of a person whom the source has authenticated, and creates or enables it if necessary.
     async fn admit(&self, account: &BareJid, person: &Person) -> Result<LoginRecord, Error> {
         let missing = || Error::Missing(account.to_string());
         let source = self.sources.of(account.domain()).ok_or_else(missing)?;
@@ -207,15 +209,16 @@ impl SourcedAccounts {
             login = self.read(account).await?;
         }
         let login = login.ok_or_else(missing)?;
-        // A web service's check has no id if its lookup has failed, which must not give away a former user's account.
+        // An HTTP source can accept a password without returning the person's id. Look the id up, so that a new user of the name
+        // does not get a former user's disabled account.
         let mut person = person.clone();
         if source.kind == SourceKind::Http && person.id.is_none() && login.disabled {
             let (name, steps) = (account.localpart().unwrap_or_default(), Steps::default());
             let found = source.look_up(name, &steps).await;
-            if let Found::Exists(shown) | Found::Disabled(shown) =
+            if let Found::Exists(found_person) | Found::Disabled(found_person) =
                 found.map_err(|fault| Error::Failed(fault.0))?
             {
-                person = shown;
+                person = found_person;
             }
         }
         let is_own = self
@@ -225,7 +228,7 @@ impl SourcedAccounts {
             tracing::warn!(%account, "login refused: {MISMATCH}");
             return Err(Error::Exists(account.to_string()));
         }
-        let updates = welcome(&login.status, stored_kind(source.kind));
+        let updates = activation_updates(&login.status, stored_kind(source.kind));
         if updates.is_empty() {
             return Ok(login);
         }

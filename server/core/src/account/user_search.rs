@@ -1,6 +1,7 @@
-//! XEP-0055: keeps the index of the user search in step with vCards, and turns a search into terms for it.
+//! XEP-0055: updates the user search index when vCards change, and converts a query into search terms.
 //!
-//! The index has each word after a space and the number of its field, so that a term matches the start of a word in one field.
+//! Each indexed word is prefixed with a space and its field's number, as in `" 0anna"`. A substring search for a term of the same
+//! form therefore matches the start of a word in one field.
 
 use eider_storage::{AccountId, Error, SearchEntry, Storage};
 use eider_xmpp::element::Element;
@@ -20,7 +21,7 @@ const VALUE_CHARACTERS: usize = 100;
 
 /// The terms for a value of the field with this number. `*`, which users of other servers append, is ignored.
 pub fn terms(field: usize, value: &str) -> Vec<String> {
-    let value = cut(value).to_lowercase();
+    let value = truncate(value).to_lowercase();
     let words = value.split(|c: char| c.is_whitespace() || c == '*');
     words
         .filter(|word| !word.is_empty())
@@ -28,7 +29,7 @@ pub fn terms(field: usize, value: &str) -> Vec<String> {
         .collect()
 }
 
-fn cut(value: &str) -> String {
+fn truncate(value: &str) -> String {
     value.trim().chars().take(VALUE_CHARACTERS).collect()
 }
 
@@ -38,7 +39,7 @@ fn entry(account: &BareJid, vcard: Option<&Element>) -> SearchEntry {
             path.iter()
                 .try_fold(vcard, |at, name| at.child(name, ns::VCARD))
         });
-        cut(&found.map(Element::text).unwrap_or_default())
+        truncate(&found.map(Element::text).unwrap_or_default())
     };
     let (mut first, mut last) = (text(&["N", "GIVEN"]), text(&["N", "FAMILY"]));
     // Many clients set only the full name.
@@ -56,7 +57,8 @@ fn entry(account: &BareJid, vcard: Option<&Element>) -> SearchEntry {
     SearchEntry { card, words }
 }
 
-/// Writes an account's entry from its vCard. `is_listed` is whether everybody on the host may find it; `None` keeps that.
+/// Writes an account's entry from its vCard. `is_listed` is whether everybody on the host may find the account. `None` leaves
+/// that setting unchanged.
 ///
 /// # Errors
 /// If the database fails.

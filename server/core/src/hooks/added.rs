@@ -27,7 +27,7 @@ pub struct Added {
 }
 
 impl Added {
-    /// Its options.
+    /// Converts it to the form of a configured hook.
     pub fn hook(&self) -> Hook {
         Hook {
             name: self.name.clone(),
@@ -71,17 +71,17 @@ pub(super) async fn read_or_none(storage: &dyn Storage) -> Result<Vec<Added>, Er
 }
 
 impl Hooks {
-    /// Changes the stored list and applies it on this member.
+    /// Changes the stored list and applies it on this cluster member.
     ///
     /// # Errors
-    /// That of `edit`, or of the database.
+    /// If `edit` or the database fails.
     pub async fn change<T, E: From<Error>>(
         &self,
         storage: &dyn Storage,
         edit: impl FnOnce(&mut Vec<Added>) -> Result<T, E>,
     ) -> Result<T, E> {
-        let _turn = match &self.0 {
-            Some(shared) => Some(shared.turn.lock().await),
+        let _guard = match &self.0 {
+            Some(shared) => Some(shared.update_lock.lock().await),
             None => None,
         };
         let before = storage.meta_init(KEY, b"[]").await?;
@@ -108,12 +108,12 @@ impl Hooks {
         storage: &dyn Storage,
         account: &str,
     ) -> Result<(), Error> {
-        let is_meant = |one: &Added| one.jid.as_deref() == Some(account);
-        if !read_or_none(storage).await?.iter().any(is_meant) {
+        let targets_account = |one: &Added| one.jid.as_deref() == Some(account);
+        if !read_or_none(storage).await?.iter().any(targets_account) {
             return Ok(());
         }
         let removed = self.change(storage, |all| {
-            Ok::<Vec<Added>, Error>(all.extract_if(.., |one| is_meant(one)).collect())
+            Ok::<Vec<Added>, Error>(all.extract_if(.., |one| targets_account(one)).collect())
         });
         let removed = removed.await?;
         if let Some(shared) = &self.0 {

@@ -1,5 +1,5 @@
-//! Limits the events that wait in the database. The keeper counts them periodically and drops the oldest, so that a hook that is
-//! down never slows or refuses messages.
+//! Limits the hook events that wait in the database. The keeper (the cluster member that does maintenance) counts them
+//! periodically and drops the oldest, so that a hook that is down never slows or refuses messages.
 
 use std::time::Duration;
 
@@ -10,21 +10,21 @@ use super::{Running, Shared};
 
 /// How often the backlogs are counted.
 const COUNT_INTERVAL: Duration = Duration::from_secs(2);
-/// Without hooks, only the events of removed ones can be left. They are counted in every this many rounds.
+/// If there are no hooks, only events of removed hooks can remain, so counting happens only once in this many intervals.
 const IDLE_ROUNDS: u64 = 300;
 /// The events of an unknown hook are kept this long, because the keeper may be the last member to get a new configuration.
 const ORPHAN_SECONDS: u64 = 24 * 3_600;
 /// The most events that one transaction drops.
 const STEP_EVENTS: u64 = 1_000;
 
-/// Runs until it is dropped.
+/// Counts and trims the backlogs periodically, until the future is dropped.
 pub(super) async fn watch(shared: &Shared) {
     for round in 1_u64.. {
         tokio::time::sleep(COUNT_INTERVAL).await;
         let is_due = !shared.running.read().is_empty() || round.is_multiple_of(IDLE_ROUNDS);
         let backlogs = if is_due && shared.is_keeper() {
             // The health check reports a database outage.
-            limit(shared).await.ok()
+            trim_backlogs(shared).await.ok()
         } else {
             None
         };
@@ -32,7 +32,7 @@ pub(super) async fn watch(shared: &Shared) {
     }
 }
 
-async fn limit(shared: &Shared) -> Result<Vec<HookBacklog>, Error> {
+async fn trim_backlogs(shared: &Shared) -> Result<Vec<HookBacklog>, Error> {
     let backlogs = shared.storage.hook_backlogs().await?;
     let running = shared.running.read().clone();
     let orphaned = eider_base::clock::timestamp().minus_seconds(ORPHAN_SECONDS);

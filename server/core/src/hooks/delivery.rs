@@ -1,7 +1,8 @@
 //! Sends a hook's waiting events, oldest first, and repeats each until it is accepted.
 //!
-//! The events of one subject are sent one at a time, so they keep their order. That also holds while an old and a new keeper
-//! overlap, because neither sends an event before the earlier ones were accepted.
+//! Events with the same subject (the account or room that they concern) are sent one at a time, so they keep their order. Only
+//! one cluster member, the keeper, sends stored events. The order holds even while an old and a new keeper overlap, because
+//! neither sends an event before the earlier ones were accepted.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -109,7 +110,7 @@ pub(super) async fn run(shared: Arc<Shared>, hook: Arc<Running>, queue: Queue) {
             continue;
         };
         if page.is_empty() {
-            // The events that failed were dropped, or are now another member's concern.
+            // Nothing is failing any more: the failed events were dropped, or another member now sends them.
             if backoff.reset() {
                 delivery.hook.is_failing.store(false, Ordering::Relaxed);
             }

@@ -34,7 +34,7 @@ pub(super) fn event(kind: &str, subject: &str, data: Value) -> HookEvent {
 }
 
 /// The same event for each of these hooks. It is only built if there are any.
-fn for_each<'a>(
+fn event_per_hook<'a>(
     hooks: impl Iterator<Item = &'a Definition>,
     build: impl FnOnce() -> HookEvent,
 ) -> Vec<HookEvent> {
@@ -52,8 +52,8 @@ fn for_each<'a>(
 
 /// Shortens a text from a hook, and removes the characters that XML or a terminal cannot take.
 pub(super) fn printable(text: &str) -> String {
-    let kept = text.chars().filter(|c| is_printable(*c));
-    kept.take(TEXT_CHARS).collect()
+    let characters = text.chars().filter(|c| is_printable(*c));
+    characters.take(TEXT_CHARS).collect()
 }
 
 /// The local hosts that these addresses belong to.
@@ -89,10 +89,12 @@ fn is_reported(stanza: &Stanza, is_stored: bool) -> bool {
     !stanza.is_error() && (is_stored || stanza.has("body", ns::CLIENT))
 }
 
-/// Whether one of a message's `parties` is a hook's JID, so that a copy for `own` could start a loop with a bot that answers.
+/// Whether one of a message's `parties` is the JID of a hook. Reporting the message to the hook `own` could then start a loop
+/// with a bot that answers.
 ///
-/// A hook that was added for one host counts only for that host's added hooks, or it could hide any user from the others.
-/// Replies to copies are the exception: they go to a domain.
+/// The JID of a hook that a host's administrator added is considered only for that host's added hooks. Otherwise the
+/// administrator could hide any user's messages from all other hooks. For a reply to an event, which is addressed to a domain,
+/// all hooks count.
 fn may_loop(own: &Definition, running: &[Arc<Running>], parties: &[&Jid]) -> bool {
     let is_reply = matches!(parties, [_, to] if to.is_domain());
     running.iter().map(|one| &one.definition).any(|other| {
@@ -137,7 +139,7 @@ impl Hooks {
                 && hook.covers(&hosts)
                 && (hook.jid.is_none() || !(is_copy || may_loop(own, &running, &[from, to])))
         });
-        for_each(wanting, || {
+        event_per_hook(wanting, || {
             let mut data = describe(stanza);
             data["offline"] = is_offline.into();
             event(Message.as_str(), to.bare_str(), data)
@@ -158,7 +160,7 @@ impl Hooks {
             return Vec::new();
         };
         let (config, address) = (shared.config.borrow().clone(), room.to_jid());
-        // Only the room's host: the sender's host may not learn what is said in another host's room.
+        // Only hooks of the room's host get the event. The sender's host must not see the messages of another host's room.
         let hosts = hosts_of(&config, [&address, &address]);
         let running = shared.running.read();
         let all = running.iter().map(|running| &running.definition);
@@ -168,7 +170,7 @@ impl Hooks {
                 && hook.covers(&hosts)
                 && (hook.jid.is_none() || !may_loop(own, &running, &[sender]))
         });
-        for_each(wanting, || {
+        event_per_hook(wanting, || {
             let mut data = describe(stanza);
             data["room"] = room.as_str().into();
             data["nick"] = stanza.from().and_then(Jid::resource).into();
@@ -196,7 +198,7 @@ impl Hooks {
     }
 
     /// Queues an event in memory. It does not wait, and needs no database.
-    fn post(
+    fn queue_in_memory(
         &self,
         kind: HookEventKind,
         hosts: &[&str],
@@ -210,13 +212,13 @@ impl Hooks {
         let all = running.iter().map(|running| &running.definition);
         let wanting =
             all.filter(|Definition { hook, .. }| hook.events.contains(&kind) && hook.covers(hosts));
-        let events = for_each(wanting, || event(kind.as_str(), subject, data()));
+        let events = event_per_hook(wanting, || event(kind.as_str(), subject, data()));
         self.delivered(&events, false);
     }
 
     /// Reports the presence that a local client broadcasts.
     pub fn presence(&self, from: &Jid, stanza: &Stanza) {
-        self.post(
+        self.queue_in_memory(
             HookEventKind::Presence,
             &[from.domain()],
             from.bare_str(),
@@ -233,18 +235,18 @@ impl Hooks {
     /// Reports that a session has started.
     pub fn login(&self, jid: &Jid, address: Option<IpAddr>, mechanism: &str) {
         let data = || json!({ "jid": jid.as_str(), "address": address, "mechanism": mechanism });
-        self.post(HookEventKind::Login, &[jid.domain()], jid.bare_str(), data);
+        self.queue_in_memory(HookEventKind::Login, &[jid.domain()], jid.bare_str(), data);
     }
 
     /// Reports that a session has ended.
     pub fn logout(&self, jid: &Jid, reason: &str) {
         let data = || json!({ "jid": jid.as_str(), "reason": reason });
-        self.post(HookEventKind::Logout, &[jid.domain()], jid.bare_str(), data);
+        self.queue_in_memory(HookEventKind::Logout, &[jid.domain()], jid.bare_str(), data);
     }
 
     /// Reports that an alert has begun or ended. Without a host, only hooks for the whole server get it.
     pub fn alert(&self, host: Option<&str>, data: Value) {
-        self.post(HookEventKind::Alert, host.as_slice(), "", || data);
+        self.queue_in_memory(HookEventKind::Alert, host.as_slice(), "", || data);
     }
 }
 
@@ -273,7 +275,9 @@ async fn stored(
     let wanting = all
         .iter()
         .filter(|Definition { hook, .. }| hook.events.contains(&kind) && hook.covers(&[host]));
-    Ok(for_each(wanting, || event(kind.as_str(), subject, data)))
+    Ok(event_per_hook(wanting, || {
+        event(kind.as_str(), subject, data)
+    }))
 }
 
 /// The events to store with a change to an account.

@@ -100,7 +100,8 @@ impl Hooks {
         self.wanting(bits).is_some()
     }
 
-    /// The question about a stanza, if it is a message or a room join that a hook filters. `address` is that of a local client.
+    /// Prepares the filter calls for a stanza, if it is a message or a room join that a hook filters. `address` is the sender's
+    /// IP address, if it is a local client.
     pub fn about_stanza(
         &self,
         from: &Jid,

@@ -27,7 +27,7 @@ const LINE_BYTES: u64 = 64 * 1024;
 const QUEUED_MAX: usize = 64;
 /// The most events that a program may have read without answering.
 const UNANSWERED_MAX: usize = 1_024;
-/// A program hangs if an answer is this much later than the hook's timeout.
+/// A program is considered hung if an answer is this much later than the hook's timeout.
 const HANG_MARGIN: Duration = Duration::from_secs(10);
 /// After running this long, a program is restarted without the backoff of earlier failures.
 const STABLE_AFTER: Duration = Duration::from_secs(30);
@@ -99,7 +99,7 @@ async fn supervise(
         if started.elapsed() >= STABLE_AFTER {
             backoff.reset();
         }
-        // Nobody waits for the restart.
+        // During the backoff, calls fail at once instead of waiting for the restart.
         let refusing = async {
             while let Some((_, reply)) = requests.recv().await {
                 let _ = reply.send(Err(error.clone()));
@@ -146,12 +146,12 @@ async fn run(
             limit.as_secs()
         )
     };
-    let how = tokio::select! {
-        how = write(stdin, requests, unanswered) => how,
-        how = read(stdout, &mut child, unanswered) => how,
-        how = hanging => how,
+    let failure = tokio::select! {
+        failure = write(stdin, requests, unanswered) => failure,
+        failure = read(stdout, &mut child, unanswered) => failure,
+        failure = hanging => failure,
     };
-    format!("{program} {how}")
+    format!("{program} {failure}")
 }
 
 async fn write(
@@ -176,7 +176,7 @@ async fn write(
             break;
         }
     }
-    // The program has probably exited, and the reader learns how.
+    // The program has probably exited. `read` reports its exit status.
     std::future::pending().await
 }
 

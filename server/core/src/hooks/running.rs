@@ -25,11 +25,10 @@ const CALLS_MAX: usize = 256;
 /// Everything that determines how a hook runs. If it changes, the hook is restarted.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Definition {
-    /// Its options.
     pub hook: Hook,
     /// The name under which its events are stored.
     pub queue: String,
-    /// The targets that it may have, if it was added at run time.
+    /// The restrictions on its target. Only hooks that were added at run time have any.
     pub limits: Option<HookApi>,
 }
 
@@ -88,7 +87,7 @@ pub(super) enum Outcome {
 /// The metric labels of the outcomes, in their order.
 const OUTCOMES: [&str; 5] = ["accepted", "allowed", "refused", "failed", "dropped"];
 
-/// What a hook keeps when it is restarted with other options.
+/// The queue and counters of a hook, which survive when it is restarted with other options.
 #[derive(Default)]
 pub(super) struct State {
     pub(super) memory: Mutex<Memory>,

@@ -24,7 +24,7 @@ use tokio::net::{TcpStream, lookup_host};
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(61);
 
 /// The public CAs and those of the system, which may include the operator's own.
-static AUTHORITIES: LazyLock<RootCertStore> = LazyLock::new(|| {
+static ROOT_CERTIFICATES: LazyLock<RootCertStore> = LazyLock::new(|| {
     let mut roots = public_authorities();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     roots
@@ -45,7 +45,7 @@ impl Webhook {
     ) -> Result<Webhook, String> {
         let key = key.ok_or("the secret is not valid")?;
         let connector = Connector(networks.map(Arc::from));
-        let client = Https::over(connector, AUTHORITIES.clone(), REQUEST_TIMEOUT, true);
+        let client = Https::over(connector, ROOT_CERTIFICATES.clone(), REQUEST_TIMEOUT, true);
         Ok(Webhook {
             url: url.parse::<Uri>().map_err(|error| error.to_string())?,
             key: hmac::Key::new(hmac::HMAC_SHA256, &key),
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_are_checked_as_they_are_reached() {
+    fn mapped_and_unspecified_addresses_do_not_bypass_the_network_check() {
         let networks = [
             "::/0".parse().unwrap(),
             "0.0.0.0/8".parse().unwrap(),

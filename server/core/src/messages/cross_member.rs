@@ -1,6 +1,7 @@
-//! The sender's side of a message whose sender and recipient have different homes.
+//! The sender's side of a message (its archive entry and carbons) when sender and recipient are served by different cluster
+//! members, their homes.
 //!
-//! Such a message takes two commits: first at the recipient's home, and then at the sender's. It is handled after both.
+//! Such a message takes two commits: first at the recipient's home, and then at the sender's. It is acknowledged after both.
 
 use eider_storage::AccountId;
 use eider_xmpp::payload::carbons::Copies;
@@ -21,7 +22,7 @@ pub fn keep_own(writer: &Writer, own: Message, weight: u32, done: oneshot::Sende
     writer.submit_until_stored(own, weight, done);
 }
 
-/// Reduces the sender's side of a room message to what is sent to the room's home.
+/// Extracts what a room's home needs to store the sender's side of a message: the sender's archive, and whether to send carbons.
 pub fn kept(own: &Message) -> SenderCopy {
     SenderCopy {
         archive: own.rows.first().map(|row| row.owner.0),
@@ -30,7 +31,7 @@ pub fn kept(own: &Message) -> SenderCopy {
 }
 
 /// The inverse of [`kept`]: rebuilds the sender's side at the room's home.
-pub fn own_side(stanza: Stanza, kept: SenderCopy) -> Option<Message> {
+pub fn own_side(stanza: Stanza, copy: SenderCopy) -> Option<Message> {
     let (from, to) = (stanza.from()?.clone(), stanza.to()?.clone());
     let row = |account| Row {
         owner: AccountId(account),
@@ -39,9 +40,9 @@ pub fn own_side(stanza: Stanza, kept: SenderCopy) -> Option<Message> {
         debt: false,
     };
     Some(Message {
-        rows: kept.archive.map(row).into_iter().collect(),
+        rows: copy.archive.map(row).into_iter().collect(),
         carbons: Copies {
-            sent: kept.carbons,
+            sent: copy.carbons,
             received: false,
         },
         ..Message::new(stanza, from, to)

@@ -1,5 +1,8 @@
 //! Delivers stanzas to the mailboxes of an account's sessions, and decides which resources get a message or a carbon copy
 //! (RFC 6121 §8.5, XEP-0280).
+//!
+//! A stored message is a delivery *debt* until a client acknowledges it. The account's ledger (`sessions/ledger.rs`) records
+//! which sessions have been sent each one.
 
 use std::sync::Arc;
 
@@ -47,12 +50,12 @@ pub enum Verdict {
 /// Applies RFC 6121 §8.5.2 and §8.5.3 to a message for an existing account.
 ///
 /// `resource_bound` is `None` for a bare JID, and otherwise whether the named resource is bound. `reachable` is whether any
-/// resource is available with a non-negative priority. `kept` is whether the message would be stored for offline delivery.
+/// resource is available with a non-negative priority. `is_storable` is whether the message would be stored for offline delivery.
 pub(crate) fn message_verdict(
     kind: MessageType,
     resource_bound: Option<bool>,
     reachable: bool,
-    kept: bool,
+    is_storable: bool,
 ) -> Verdict {
     use MessageType::{Chat, Error, Groupchat, Headline, Normal};
     match (resource_bound, kind) {
@@ -61,7 +64,7 @@ pub(crate) fn message_verdict(
         (Some(false), Headline | Error) | (None, Error) => Verdict::Drop,
         (None, Headline) if reachable => Verdict::Deliver(Takers::Everyone),
         (None, Headline) => Verdict::Drop,
-        (Some(false), Chat) | (None, Chat | Normal) if reachable || kept => {
+        (Some(false), Chat) | (None, Chat | Normal) if reachable || is_storable => {
             Verdict::Deliver(Takers::Account)
         }
         // The message can be neither delivered nor stored, so the sender must be told.
@@ -73,7 +76,6 @@ pub(crate) fn message_verdict(
 pub struct Incoming<'a> {
     /// The stanza without stanza-ids.
     pub stanza: &'a Stanza,
-    /// The address it was sent to.
     pub to: &'a Jid,
     /// Which resources get it.
     pub takers: Takers,
@@ -86,7 +88,6 @@ pub struct Incoming<'a> {
 /// A row that has just been committed.
 #[derive(Debug, Clone, Copy)]
 pub struct Stored {
-    /// The account that owns the row.
     pub owner: AccountId,
     /// The row's position in that account's archive.
     pub position: i64,
@@ -119,13 +120,12 @@ impl LocalDelivery {
         }
     }
 
-    /// Also wakes devices through `push`.
+    /// Enables push notifications for delivered messages.
     pub fn with_push(mut self, push: &Arc<Push>) -> LocalDelivery {
         self.push = Some(push.clone());
         self
     }
 
-    /// The service that wakes devices.
     pub fn push(&self) -> Option<&Arc<Push>> {
         self.push.as_ref()
     }
@@ -133,7 +133,7 @@ impl LocalDelivery {
     /// Delivers a message to the recipient's resources or remote server, and then sends carbons to the sender's other
     /// resources. `positions` are those of its committed rows.
     pub fn deliver(&self, message: &Message, positions: &[i64]) {
-        // Confirm first, so that the sender's home stores its side before a reply can arrive there.
+        // Confirm first, so that the sender's cluster member archives the message before a reply to it can arrive there.
         if let Some(receipt) = &message.receipt {
             receipt.done();
         }
@@ -151,15 +151,15 @@ impl LocalDelivery {
         let mut bounced = false;
         if let Some(takers) = message.takers {
             let stored = stored(false);
-            let taken = self.message(&Incoming {
+            let accepted = self.message(&Incoming {
                 stanza: &message.stanza,
                 to: &message.to,
                 takers,
                 carbons: message.carbons.received,
                 stored,
             });
-            // The resource has gone since the verdict, and no debt will deliver the message later.
-            bounced = !taken && !stored.is_some_and(|stored| stored.debt);
+            // Bounce if the resource has gone since the pipeline checked it, and the message is not stored for later delivery.
+            bounced = !accepted && !stored.is_some_and(|stored| stored.debt);
         }
         if let Some(push) = &self.push {
             for wake in &message.wakes {
@@ -176,7 +176,8 @@ impl LocalDelivery {
                 self.bounce(&message.stanza, &error);
             }
         }
-        // Every resource already has a message to its own account, as its recipient or as a received carbon.
+        // A message to the sender's own account needs no sent carbons: every resource already got it, directly or as a received
+        // carbon.
         if message.carbons.sent && message.from.bare_str() != message.to.bare_str() {
             self.sent_carbons(&message.from, &message.stanza, stored(true));
         }
@@ -367,13 +368,13 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
     if debt.is_some() && !targets.iter().any(|target| target.has_stream()) {
         // Otherwise the message would wait for a client that may never resume, although another one is connected.
         let connected = entry.sessions.iter().filter(|handle| handle.has_stream());
-        targets.extend(best(connected, stanza));
+        targets.extend(highest_priority(connected, stanza));
     }
-    let mut taken = false;
-    let (mut holders, mut leavers) = (Holders::new(), Holders::new());
+    let mut accepted = false;
+    let (mut holders, mut overflowed) = (Holders::new(), Holders::new());
     for handle in &targets {
         if debt.is_some_and(|position| entry.ledger.spares(position, handle.key)) {
-            taken = true;
+            accepted = true;
             continue;
         }
         let delivery = Delivery {
@@ -382,32 +383,32 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
         };
         match handle.mailbox.push(delivery) {
             Ok(()) => {
-                taken = true;
+                accepted = true;
                 holders.push(handle.key);
             }
             // The mailbox is full, so the session will read the message from storage.
             Err(Refused::Owed) => {
-                taken = true;
+                accepted = true;
                 if handle.takes_messages() {
-                    leavers.push(handle.key);
+                    overflowed.push(handle.key);
                 } else {
-                    // This session reads no owed messages.
+                    // This session never reads offline messages from storage, so record that it has missed a stanza.
                     handle.mailbox.add_gap(Gap::State);
                 }
             }
             // An error would make a remote room remove the occupant. This client will read the room's archive instead.
             Err(Refused::Full) if !handle.has_stream() || handle.can_hibernate() => {
-                taken |= is_groupchat(stanza);
+                accepted |= is_groupchat(stanza);
             }
             Err(Refused::Full | Refused::Closed) => {}
         }
     }
-    if taken && (incoming.carbons || entry.copied.is_answered_by(stanza)) {
+    if accepted && (incoming.carbons || entry.copied.is_answered_by(stanza)) {
         holders.extend(received_carbons(entry, &targets, stanza, debt));
     }
     if let Some(position) = debt {
         entry.ledger.add(position, holders);
-        for handle in targets.iter().filter(|one| leavers.contains(&one.key)) {
+        for handle in targets.iter().filter(|one| overflowed.contains(&one.key)) {
             // Without this record, the debt is gone as soon as another session has acknowledged it.
             let is_recorded = entry.ledger.leave(position, handle.key);
             if !is_recorded && (entry.sessions.len() > 1 || handle.can_hibernate()) {
@@ -415,7 +416,7 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
             }
         }
     }
-    taken
+    accepted
 }
 
 /// Whether a message is a room's broadcast.
@@ -442,12 +443,12 @@ fn targets(sessions: &[Arc<SessionHandle>], incoming: &Incoming<'_>) -> Targets 
             takers.cloned().collect()
         }
         // If the resource has gone since the verdict, the message is delivered as if addressed to the bare JID.
-        Takers::Resource | Takers::Account => best(sessions.iter(), incoming.stanza),
+        Takers::Resource | Takers::Account => highest_priority(sessions.iter(), incoming.stanza),
     }
 }
 
 /// The sessions with the highest non-negative priority among those of `sessions` whose privacy list allows the message.
-fn best<'a>(
+fn highest_priority<'a>(
     sessions: impl Iterator<Item = &'a Arc<SessionHandle>> + Clone,
     message: &Stanza,
 ) -> Targets {
@@ -470,9 +471,9 @@ fn received_carbons(
 ) -> Holders {
     let mut holders = Holders::new();
     for handle in entry.sessions.iter().filter(|handle| handle.carbons()) {
-        let has_it = debt.is_some_and(|position| entry.ledger.spares(position, handle.key));
+        let already_sent = debt.is_some_and(|position| entry.ledger.spares(position, handle.key));
         let is_target = || targets.iter().any(|target| target.key == handle.key);
-        if has_it || is_target() || handle.denies_message(stanza) {
+        if already_sent || is_target() || handle.denies_message(stanza) {
             continue;
         }
         let copy = carbons::received(stanza, &handle.bare, &handle.full);

@@ -50,7 +50,7 @@ struct Visitors {
     /// The clients of remote contacts that have sent available presence here.
     present: HashMap<BareJid, Vec<Arc<SessionHandle>>, RandomState>,
     /// The size of `known` at which unused entries are next removed.
-    full_at: usize,
+    prune_at: usize,
 }
 
 /// Sends stanzas to remote domains, and tracks the remote users who are in contact with this server.
@@ -60,16 +60,16 @@ pub struct RemoteDomains {
     writer: OnceLock<WeakWriter>,
     visitors: Mutex<Visitors>,
     answers: Arc<Answers>,
-    asking: Semaphore,
+    request_permits: Semaphore,
     strangers: Strangers,
     /// The highest outbox sequence number that this member has assigned or seen.
     last: Mutex<i64>,
-    /// Finds a domain's home, which is the only member with a queue for it.
+    /// Finds a domain's home: the one cluster member that has the outgoing queue for it.
     peers: Peers,
 }
 
 impl RemoteDomains {
-    /// Nobody can be reached before [`RemoteDomains::open`].
+    /// Creates it without a route. Nothing can be sent until [`RemoteDomains::open`] is called.
     pub fn new(config: ConfigWatch, peers: Peers) -> RemoteDomains {
         RemoteDomains {
             config,
@@ -77,7 +77,7 @@ impl RemoteDomains {
             writer: OnceLock::new(),
             visitors: Mutex::default(),
             answers: Arc::default(),
-            asking: Semaphore::new(REQUESTS_MAX),
+            request_permits: Semaphore::new(REQUESTS_MAX),
             strangers: Strangers::default(),
             last: Mutex::default(),
             peers,
@@ -102,8 +102,8 @@ impl RemoteDomains {
         &self,
         request: impl FnOnce(&str) -> Stanza + Send,
     ) -> Result<Option<Element>, StanzaError> {
-        let turn = timeout(REQUEST_TIMEOUT, self.asking.acquire()).await;
-        let _turn = turn.map_err(|_| StanzaError::new(StanzaCondition::RemoteServerTimeout))?;
+        let permit = timeout(REQUEST_TIMEOUT, self.request_permits.acquire()).await;
+        let _permit = permit.map_err(|_| StanzaError::new(StanzaCondition::RemoteServerTimeout))?;
         self.ask_now(request).await
     }
 
@@ -118,11 +118,11 @@ impl RemoteDomains {
         let asked = async {
             let mut expected = self.answers.expect();
             self.deliver(Outbound::fleeting(request(&expected.id)))?;
-            let none = |_| StanzaError::new(StanzaCondition::RemoteServerTimeout);
-            (&mut expected.answer).await.map_err(none)
+            let no_answer = |_| StanzaError::new(StanzaCondition::RemoteServerTimeout);
+            (&mut expected.answer).await.map_err(no_answer)
         };
-        let late = |_| StanzaError::new(StanzaCondition::RemoteServerTimeout);
-        let answer = timeout(REQUEST_TIMEOUT, asked).await.map_err(late)??;
+        let timed_out = |_| StanzaError::new(StanzaCondition::RemoteServerTimeout);
+        let answer = timeout(REQUEST_TIMEOUT, asked).await.map_err(timed_out)??;
         match answer.child("error", ns::CLIENT) {
             Some(error) => Err(StanzaError::from_element(&error)),
             None => Ok(answer.children().next().map(|payload| payload.element())),
@@ -136,7 +136,7 @@ impl RemoteDomains {
         assert!(set && self.writer.set(writer.weak()).is_ok(), "set once");
     }
 
-    /// Continues the outbox sequence above this number, which an earlier run or a domain's previous home has reached.
+    /// Continues the outbox sequence above this number, which was reached before a restart or by the domain's previous home.
     pub fn number_above(&self, given: i64) {
         let mut last = self.last.lock();
         *last = given.max(*last);
@@ -153,7 +153,7 @@ impl RemoteDomains {
         *last
     }
 
-    /// Keeps the slot of a stanza's addressee here.
+    /// Returns a guard that keeps this member the home of the recipient's domain, or else the slot to forward the stanza to.
     fn enter(&self, stanza: &Stanza) -> Result<Stay, Slot> {
         let domain = stanza.to().map(Jid::domain).unwrap_or_default();
         self.peers.enter_slot(self.peers.slot_of_domain(domain))
@@ -167,7 +167,7 @@ impl RemoteDomains {
         )
     }
 
-    /// Without federation there are still external components.
+    /// The route to a domain. If federation is disabled, only external components have one.
     fn route(&self, domain: &str) -> Option<Arc<dyn OutboundRoute>> {
         let config = self.config.borrow();
         let is_open = config.federation.enabled || config.component(domain).is_some();
@@ -192,7 +192,7 @@ impl RemoteDomains {
         self.deliver_by(outbound, |route, outbound| self.send_by(route, outbound))
     }
 
-    /// [`RemoteDomains::deliver`] at the domain's home, for a stanza that has already waited for its turn.
+    /// Like [`RemoteDomains::deliver`], but never forwards to another member. The caller must be the domain's home.
     ///
     /// # Errors
     /// Returns the error for the stanza's sender.
@@ -278,7 +278,7 @@ impl RemoteDomains {
             .ok_or(not_stored.kind(ErrorType::Wait))
     }
 
-    /// [`RemoteDomains::keep`] at the domain's home, on behalf of another member.
+    /// Does the work of [`RemoteDomains::keep`] at the domain's home, on behalf of another member.
     pub fn keep_locally(&self, stanza: Stanza, receipt: Receipt) {
         drop(self.submit(stanza, Some(receipt)));
     }
@@ -304,11 +304,11 @@ impl RemoteDomains {
         if let Some(known) = visitors.known.get(jid).and_then(Weak::upgrade) {
             return known;
         }
-        if visitors.known.len() >= visitors.full_at.max(VISITORS_MIN) {
+        if visitors.known.len() >= visitors.prune_at.max(VISITORS_MIN) {
             visitors
                 .known
                 .retain(|_, visitor| visitor.strong_count() > 0);
-            visitors.full_at = visitors.known.len() * 2;
+            visitors.prune_at = visitors.known.len() * 2;
         }
         let visitor = Arc::new(SessionHandle::visitor(jid.clone(), self.clone()));
         visitor.set_weight(SERVICE_WEIGHT);
@@ -359,8 +359,8 @@ impl RemoteDomains {
 
 impl OutboundRoute for RemoteDomains {
     fn send(&self, outbound: Outbound) -> Result<(), Refused> {
-        let ends = outbound.stanza.from().zip(outbound.stanza.to());
-        let route = ends.and_then(|(from, to)| {
+        let addresses = outbound.stanza.from().zip(outbound.stanza.to());
+        let route = addresses.and_then(|(from, to)| {
             self.route(to.domain())
                 .filter(|route| route.allows(from, to))
         });

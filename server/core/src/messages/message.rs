@@ -20,7 +20,6 @@ pub struct Message {
     /// The stanza as recipients get it, but without stanza-ids.
     pub stanza: Stanza,
     pub from: Jid,
-    /// The address it was sent to.
     pub to: Jid,
     /// Which of the recipient's resources get it. `None` if this member delivers it to no local account.
     pub takers: Option<Takers>,
@@ -40,11 +39,11 @@ pub struct Message {
     pub resend_key: Option<ResendKey>,
     /// The archived messages that it retracts, in the same commit.
     pub tombstones: Vec<Tombstone>,
-    /// The devices that may have to be woken for it. Their markers are committed with its rows.
+    /// The push notifications that it may cause. They are marked as pending in the same commit as its rows.
     pub wakes: Vec<Wake>,
     /// The events for hooks. They are committed with the message if that is stored.
     pub events: Vec<HookEvent>,
-    /// What the sender has asked to be told when it is delivered or stored (XEP-0079).
+    /// The notification for the sender when it is delivered or stored, if the sender requested one (XEP-0079).
     pub notification: Option<Stanza>,
     /// Set if the sender's home is another member, which waits for this confirmation.
     pub receipt: Option<Receipt>,
@@ -109,7 +108,6 @@ impl Message {
 /// A message's row in one account's archive.
 #[derive(Debug, Clone, Copy)]
 pub struct Row {
-    /// The account that owns the row.
     pub owner: AccountId,
     /// Whether the owner sent it.
     pub outgoing: bool,
@@ -120,19 +118,19 @@ pub struct Row {
 }
 
 impl Row {
-    /// Converts the row for storage. `message` is the index of the message's bytes in the commit, and `acked_up_to` returns an
-    /// account's watermark.
+    /// Converts the row for storage. `message` is the index of the message's bytes in the commit. `acked_up_to` returns the
+    /// archive position up to which an account has acknowledged all messages.
     pub(crate) fn owner_row(
         &self,
-        of: &Message,
+        original: &Message,
         message: usize,
         at: Timestamp,
         acked_up_to: impl Fn(&str, AccountId) -> i64,
     ) -> OwnerRow {
         let (own, peer) = if self.outgoing {
-            (&of.from, &of.to)
+            (&original.from, &original.to)
         } else {
-            (&of.to, &of.from)
+            (&original.to, &original.from)
         };
         OwnerRow {
             owner: self.owner,
@@ -146,13 +144,13 @@ impl Row {
                 debt: self.debt,
                 outgoing: self.outgoing,
             },
-            kind: kind(&of.stanza),
+            kind: kind(&original.stanza),
             acked_up_to: Position(acked_up_to(own.bare_str(), self.owner)),
         }
     }
 }
 
-/// The type of a message, as its rows have it.
+/// Converts a message's `type` attribute to its stored form.
 pub fn kind(stanza: &Stanza) -> MessageKind {
     match stanza.message_type() {
         MessageType::Normal => MessageKind::Normal,

@@ -21,7 +21,7 @@ use crate::sessions::{SessionHandle, Sessions};
 
 /// The database entry with the texts of all hosts, as JSON.
 const KEY: &str = "notices";
-/// A member can miss the peer message about a change, so a login makes it read texts of this age again.
+/// A login reloads the texts if they are older than this, because a cluster member can miss the message about a change.
 const MAX_AGE: Duration = Duration::from_secs(60);
 
 /// The stored texts of one host.
@@ -143,7 +143,7 @@ impl Notices {
         is_due
     }
 
-    /// An account counts as new until its first session has ended.
+    /// Sends the welcome message if the account is new, which it is until its first session has ended.
     async fn welcome(&self, session: &SessionHandle, text: &str) {
         let localpart = session.bare.localpart().unwrap_or_default();
         let found = self

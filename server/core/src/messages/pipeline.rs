@@ -32,7 +32,8 @@ use crate::sessions::Sessions;
 use crate::sessions::resends::resend_key;
 use crate::spec::Component;
 
-/// Which sides of a message this member processes.
+/// Which sides of a message this cluster member processes. Each side is processed by its account's home: the member that serves
+/// it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sides {
     /// The sender's and the recipient's.
@@ -96,7 +97,7 @@ impl Pipeline {
         stanza: &Stanza,
         sides: Sides,
     ) -> Next {
-        let (sender, recipient) = match self.facts_of(config, from, to, destination, sides) {
+        let (sender, recipient) = match self.cached_accounts(config, from, to, destination, sides) {
             Ok(known) => known,
             Err(missing) => return Next::Load(missing),
         };
@@ -111,7 +112,7 @@ impl Pipeline {
         let stanza = match self
             .check_sender_list(&outgoing)
             .and_then(|()| self.check_invitees(&outgoing, stanza))
-            .and_then(|()| outgoing.stages(stanza))
+            .and_then(|()| outgoing.apply_sender_rules(stanza))
         {
             Ok(stanza) => stanza,
             Err(error) => return Next::End(error_reply(&stanza.addressed(from, to), &error)),
@@ -121,7 +122,7 @@ impl Pipeline {
         }
         let with_rules = (stanza.has("amp", ns::AMP)).then(|| (stanza.clone(), recipient.clone()));
         let mut next = match destination.host() {
-            _ if sides == Sides::Sender => self.to_home(&outgoing, stanza),
+            _ if sides == Sides::Sender => self.to_other_member(&outgoing, stanza),
             Some(host) => self.incoming(host, &outgoing, recipient, stanza),
             None => self.to_remote_domain(&outgoing, stanza),
         };
@@ -144,25 +145,25 @@ impl Pipeline {
     }
 
     /// The sender's side of a message whose recipient's side is processed by another member.
-    fn to_home(&self, out: &Outgoing<'_>, stanza: Stanza) -> Next {
+    fn to_other_member(&self, out: &Outgoing<'_>, stanza: Stanza) -> Next {
         let Some(host) = out.config.host(out.from.domain()) else {
             return Next::CrossMember(Message::new(stanza, out.from.clone(), out.to.clone()));
         };
         match self.rows(host, out, None, &stanza, false) {
-            Ok(rows) => Next::CrossMember(self.own_side(host, out, rows, stanza)),
+            Ok(rows) => Next::CrossMember(self.sender_side(host, out, rows, stanza)),
             Err(account) => Next::LoadContacts(account),
         }
     }
 
     /// The sender's archive row, resend key and carbons for a message whose recipient is not on this member.
-    fn own_side(
+    fn sender_side(
         &self,
         host: &Host,
         out: &Outgoing<'_>,
         rows: SmallVec<[Row; 2]>,
         stanza: Stanza,
     ) -> Message {
-        let is_kept = offline::storable(&stanza, stanza.message_type());
+        let is_storable = offline::storable(&stanza, stanza.message_type());
         Message {
             carbons: Copies {
                 received: false,
@@ -171,7 +172,7 @@ impl Pipeline {
             text: self.text(out, &rows, &stanza),
             resend_key: out
                 .sender
-                .filter(|_| is_kept && rows.is_empty())
+                .filter(|_| is_storable && rows.is_empty())
                 .and_then(|cache| resend_key(cache.id, &stanza, eider_base::clock::timestamp())),
             rows,
             ..Message::new(stanza, out.from.clone(), out.to.clone())
@@ -192,14 +193,14 @@ impl Pipeline {
             Ok(rows) => rows,
             Err(account) => return Next::LoadContacts(account),
         };
-        let is_kept = offline::storable(&stanza, stanza.message_type());
+        let is_storable = offline::storable(&stanza, stanza.message_type());
         let message = Message {
-            outward: Some(if is_kept {
+            outward: Some(if is_storable {
                 Outward::Kept(0)
             } else {
                 Outward::Once
             }),
-            ..self.own_side(host, out, rows, stanza)
+            ..self.sender_side(host, out, rows, stanza)
         };
         if !message.is_stored() {
             Next::Deliver(message)
@@ -210,8 +211,8 @@ impl Pipeline {
 
     /// The text for the full-text index, if that is enabled and the message is archived.
     fn text(&self, out: &Outgoing<'_>, rows: &[Row], stanza: &Stanza) -> Option<String> {
-        let is_found = out.config.archive.full_text && rows.iter().any(|row| row.archived);
-        is_found.then(|| hints::readable_text(stanza)).flatten()
+        let is_indexed = out.config.archive.full_text && rows.iter().any(|row| row.archived);
+        is_indexed.then(|| hints::readable_text(stanza)).flatten()
     }
 
     /// The sender's side of a message to a room. Only a private message is archived and copied for the sender's account.
@@ -233,7 +234,7 @@ impl Pipeline {
     }
 
     /// The cached accounts of the sender and the recipient, or the accounts that must be loaded first.
-    fn facts_of(
+    fn cached_accounts(
         &self,
         config: &Config,
         from: &Jid,
@@ -275,20 +276,21 @@ impl Pipeline {
         }
         let known = recipient;
         let recipient = known.as_deref();
-        if let Some(cache) = recipient {
-            if self.refuses(host, out, cache, &stanza) {
+        if let Some(cached) = recipient {
+            if self.refuses(host, out, cached, &stanza) {
                 return refuse(&stanza, StanzaCondition::ServiceUnavailable);
             }
-            self.cache.correspondents.note(cache, out.from, &stanza);
+            self.cache.correspondents.note(cached, out.from, &stanza);
         }
-        let kept = recipient.is_some() && host.offline_messages && offline::storable(&stanza, kind);
-        let (verdict, reachable) = self.verdict(out.to, kind, kept);
+        let store_offline =
+            recipient.is_some() && host.offline_messages && offline::storable(&stanza, kind);
+        let (verdict, reachable) = self.verdict(out.to, kind, store_offline);
         let takers = match verdict {
             Verdict::Deliver(takers) => takers,
             Verdict::Refuse => return refuse_or_wake(host, &self.sessions, out, recipient, stanza),
             Verdict::Drop => return Next::End(None),
         };
-        let mut rows = match self.rows(host, out, recipient, &stanza, kept) {
+        let mut rows = match self.rows(host, out, recipient, &stanza, store_offline) {
             Ok(rows) => rows,
             Err(account) => return Next::LoadContacts(account),
         };
@@ -298,16 +300,16 @@ impl Pipeline {
             .and_then(|account| Wake::for_message(account, &self.sessions, &stanza, is_stored));
         // A message for a bound resource is not an offline message, even if that resource does not receive messages for the
         // bare JID (RFC 6121 §8.5.3.1).
-        let taken = reachable || takers == Takers::Resource;
-        if !taken && can_expire(&stanza) {
+        let is_online = reachable || takers == Takers::Resource;
+        if !is_online && can_expire(&stanza) {
             // An archive query would still return it after it has expired.
             rows.iter_mut().for_each(|row| row.archived &= !row.debt);
         }
-        let waits = rows.iter().find(|row| row.debt).filter(|_| !taken);
-        let waiting = waits.and_then(|row| Some((known?, row.archived)));
+        let offline_row = rows.iter().find(|row| row.debt).filter(|_| !is_online);
+        let waiting = offline_row.and_then(|row| Some((known?, row.archived)));
         let mut over_bound = false;
-        if let Some((cache, archived)) = &waiting {
-            match within_offline_bounds(out.config, cache, *archived, &stanza) {
+        if let Some((cached, archived)) = &waiting {
+            match within_offline_bounds(out.config, cached, *archived, &stanza) {
                 Some(within) => over_bound = !within,
                 None => return Next::LoadOwed(out.to.bare()),
             }
@@ -320,8 +322,8 @@ impl Pipeline {
             rows,
             text,
             resend_key,
-            owed: waiting.filter(|_| !over_bound).map(|(cache, archived)| {
-                Counted::new(cache, archived, stanza.as_bytes().len() as u64)
+            owed: waiting.filter(|_| !over_bound).map(|(cached, archived)| {
+                Counted::new(cached, archived, stanza.as_bytes().len() as u64)
             }),
             over_bound,
             wakes: Vec::from_iter(wake),
@@ -342,14 +344,14 @@ impl Pipeline {
         out: &Outgoing<'_>,
         recipient: Option<&CachedAccount>,
         stanza: &Stanza,
-        kept: bool,
+        store_offline: bool,
     ) -> Result<SmallVec<[Row; 2]>, BareJid> {
         let mut rows = SmallVec::new();
-        let worthy = hints::archivable(stanza);
+        let is_archivable = hints::archivable(stanza);
         let to_self = recipient.is_some() && out.from.bare_str() == out.to.bare_str();
         if let (Some(sender), Some(sender_host)) = (out.sender, out.config.host(out.from.domain()))
             && !to_self
-            && worthy
+            && is_archivable
             && self.archives(sender_host, sender, out.to)?
         {
             rows.push(Row {
@@ -359,14 +361,14 @@ impl Pipeline {
                 debt: false,
             });
         }
-        if let Some(cache) = recipient {
-            let archived = worthy && self.archives(host, cache, out.from)?;
-            if archived || kept {
+        if let Some(cached) = recipient {
+            let archived = is_archivable && self.archives(host, cached, out.from)?;
+            if archived || store_offline {
                 rows.push(Row {
-                    owner: cache.id,
+                    owner: cached.id,
                     outgoing: false,
                     archived,
-                    debt: kept,
+                    debt: store_offline,
                 });
             }
         }
@@ -374,20 +376,20 @@ impl Pipeline {
     }
 
     /// Whether an account archives its messages with `peer`. The error names the account if its contacts must be loaded first.
-    fn archives(&self, host: &Host, cache: &CachedAccount, peer: &Jid) -> Result<bool, BareJid> {
-        match archiving(host, cache, peer) {
+    fn archives(&self, host: &Host, cached: &CachedAccount, peer: &Jid) -> Result<bool, BareJid> {
+        match archiving(host, cached, peer) {
             Archiving::All => Ok(true),
             Archiving::Nothing => Ok(false),
             Archiving::Contacts if !host.has(Feature::Roster) => Ok(false),
-            Archiving::Contacts => match self.rosters.cached_contacts(cache.id) {
+            Archiving::Contacts => match self.rosters.cached_contacts(cached.id) {
                 Some(contacts) => Ok(contacts.find(peer.bare_str()).is_some()),
-                None => Err(cache.bare().clone()),
+                None => Err(cached.bare().clone()),
             },
         }
     }
 
     /// The verdict of RFC 6121 §8.5, and whether any resource receives messages for the bare JID.
-    fn verdict(&self, to: &Jid, kind: MessageType, kept: bool) -> (Verdict, bool) {
+    fn verdict(&self, to: &Jid, kind: MessageType, store_offline: bool) -> (Verdict, bool) {
         self.sessions.with(to.bare_str(), |entry| {
             let sessions = entry
                 .map(|entry| entry.sessions.as_slice())
@@ -396,7 +398,10 @@ impl Pipeline {
             let bound = to
                 .resource()
                 .map(|named| sessions.iter().any(|s| s.full.resource() == Some(named)));
-            (message_verdict(kind, bound, reachable, kept), reachable)
+            (
+                message_verdict(kind, bound, reachable, store_offline),
+                reachable,
+            )
         })
     }
 }
@@ -421,7 +426,7 @@ fn copies(host: &Host, out: &Outgoing<'_>, stanza: &Stanza) -> Copies {
 /// Undelivered messages are never deleted, so nothing else limits the archive of a user who never returns.
 fn within_offline_bounds(
     config: &Config,
-    cache: &CachedAccount,
+    cached: &CachedAccount,
     archived: bool,
     stanza: &Stanza,
 ) -> Option<bool> {
@@ -440,7 +445,7 @@ fn within_offline_bounds(
         rows_max: rows_max.into(),
         bytes_max,
     };
-    cache.owed.has_room(bytes, &bound, Instant::now())
+    cached.owed.has_room(bytes, &bound, Instant::now())
 }
 
 /// Refuses a message. A headline is always dropped silently, as it is if its addressee is offline (RFC 6121 §8.5.2.2.1).
@@ -452,7 +457,7 @@ fn refuse(stanza: &Stanza, condition: StanzaCondition) -> Next {
     Next::End(error_reply(stanza, &StanzaError::new(condition)))
 }
 
-/// The recipient, if it has devices that can be woken.
+/// The recipient, if it has registered for push notifications and the host has them enabled.
 fn with_push<'a>(host: &Host, recipient: Option<&'a CachedAccount>) -> Option<&'a CachedAccount> {
     recipient.filter(|account| account.push.is_some() && host.has(Feature::Push))
 }
@@ -466,8 +471,8 @@ fn is_local_mention(out: &Outgoing<'_>, stanza: &Stanza) -> bool {
         && stanza.has("mentions", ns::MENTIONS)
 }
 
-/// Refuses a message that no resource can get. If a device has asked for the group chat messages that this room sends to absent
-/// members, the message is accepted instead, and only wakes that device.
+/// Refuses a message that no resource can get. The exception is a group chat message that a room sends to an offline user whose
+/// device wants push notifications for that room. It is accepted, and only causes the notification.
 fn refuse_or_wake(
     host: &Host,
     sessions: &Sessions,
@@ -497,14 +502,14 @@ enum Archiving {
 }
 
 /// Applies the account's archive preferences (XEP-0441), unless the host overrides them.
-fn archiving(host: &Host, cache: &CachedAccount, peer: &Jid) -> Archiving {
+fn archiving(host: &Host, cached: &CachedAccount, peer: &Jid) -> Archiving {
     if !host.archives() {
         return Archiving::Nothing;
     }
     if host.archive_force == ArchiveForce::On {
         return Archiving::All;
     }
-    match cache.archive_choice(peer) {
+    match cached.archive_choice(peer) {
         Some(Preference::Always) => Archiving::All,
         Some(Preference::Never) => Archiving::Nothing,
         Some(Preference::Roster) => Archiving::Contacts,

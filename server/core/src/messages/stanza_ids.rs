@@ -34,7 +34,7 @@ pub fn imported_id(stored: &Stanza, by: &str) -> Option<String> {
     stanza_id::id_by(stored, by)
 }
 
-/// The time of an imported message in the archive of `by`, if its row has a later one.
+/// The original time of an imported message in the archive of `by`. It is recorded only if the row's timestamp is later.
 pub fn imported_time(stored: &Stanza, by: &str) -> Option<i64> {
     let mut delays = stored
         .children()
@@ -63,8 +63,8 @@ impl StanzaIds {
         imported_id(stored, by).unwrap_or_else(|| self.encode(owner, position.0))
     }
 
-    /// The positions of those of these ids that are from this owner's archive. Only ids that this server has not issued cause a
-    /// query.
+    /// Looks up the archive position of each id, and omits ids that are not in this owner's archive. Only ids that this server
+    /// has not issued need a query.
     ///
     /// # Errors
     /// If the database fails.
@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn leads_back_to_its_row_and_to_no_other_owner() {
+    fn an_id_decodes_only_for_its_owner() {
         let ids = StanzaIds::new(SealedIds::new(&[7; KEY_LEN_BYTES]));
         let id = ids.encode(AccountId(3), 41);
         assert_eq!(ids.decode(AccountId(3), &id), Some(41));

@@ -1,7 +1,10 @@
 //! The archive writer. It stores all messages that were queued during the previous commit in one transaction (group commit).
 //!
-//! The writer also delivers the messages, in commit order, so that messages from different senders reach a recipient in the
-//! order of its archive. Only then does it notify the sender's session.
+//! The writer also delivers the messages, in commit order, so that messages from different senders reach a recipient in the order
+//! of its archive. Only then does it notify the sender's session.
+//!
+//! A stored message is a delivery *debt* until a client acknowledges (*pays*) it. The writer also stores each account's
+//! *watermark*: the archive position up to which everything is acknowledged.
 
 mod heartbeat;
 mod queue;
@@ -41,8 +44,8 @@ const WAIT_MAX: Duration = Duration::from_millis(4_500);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// How often changed watermarks are written. In between, each new row also stores its owner's watermark.
 const LEDGER_PERIOD: Duration = Duration::from_secs(2);
-/// Senders' rows wait for a commit that carries a delivery until this long after the last one. An idle writer stores them at
-/// once.
+/// The sender's archive copy of an already delivered message is not urgent. It waits to share a commit with another message,
+/// until this long after the last commit that delivered one.
 const LINGER: Duration = Duration::from_millis(10);
 
 /// Why a message was not stored.
@@ -50,7 +53,7 @@ const LINGER: Duration = Duration::from_millis(10);
 pub enum NotStored {
     /// It is certainly not stored, so the sender can retry.
     Unavailable,
-    /// This member has been fenced and may no longer write.
+    /// The cluster has declared this member dead, so the database refuses its writes.
     Fenced,
 }
 
@@ -59,7 +62,6 @@ pub type Stored = Result<i64, NotStored>;
 
 /// A queued message and the channel for its result.
 pub struct Submission {
-    /// The message to store and deliver.
     pub message: Message,
     /// When it was submitted.
     pub since: Instant,
@@ -87,7 +89,7 @@ pub trait Deliver: Send + Sync {
 
 impl Submission {
     /// Whether it keeps its place in the queue instead of being refused.
-    fn stays(&self) -> bool {
+    fn must_stay_queued(&self) -> bool {
         self.is_retried && !self.done.is_closed()
     }
 
@@ -188,7 +190,7 @@ impl Writer {
         }
     }
 
-    /// Has the metrics show the queue. This does not keep the writer alive.
+    /// Registers the queue with the metrics. This does not keep the writer alive.
     pub fn show(&self, metrics: &Metrics) {
         let queue = self.closer.0.clone();
         metrics.on_scrape(move |metrics| queue.measure(metrics));
@@ -268,7 +270,7 @@ impl WriterTask {
         let mut ledger_due = Instant::now() + self.ledger_period;
         let mut lingers_until = Instant::now();
         while let Some(mut batch) = self.next_batch(lingers_until).await {
-            self.pulse.turn(Instant::now());
+            self.pulse.record_iteration(Instant::now());
             // Watermarks must be written even if the queue is never empty.
             if ledger_due <= Instant::now() {
                 ledger_due = Instant::now() + self.ledger_period;
@@ -276,7 +278,7 @@ impl WriterTask {
                 batch.paid.extend(self.deliver.paid());
             }
             if batch.is_empty() {
-                let _ = tokio::time::timeout_at(ledger_due, self.queue.news()).await;
+                let _ = tokio::time::timeout_at(ledger_due, self.queue.changed()).await;
                 continue;
             }
             let barriers = std::mem::take(&mut batch.barriers);
@@ -312,12 +314,12 @@ impl WriterTask {
     /// Takes the next batch. If it would hold only senders' rows, this first waits for another message until `deadline`.
     async fn next_batch(&self, deadline: Instant) -> Option<Batch> {
         while self.queue.may_linger() && Instant::now() < deadline {
-            let _ = tokio::time::timeout_at(deadline, self.queue.news()).await;
+            let _ = tokio::time::timeout_at(deadline, self.queue.changed()).await;
         }
         self.queue.take()
     }
 
-    /// False if the commit failed and some of its messages are in the queue again.
+    /// Commits and delivers a batch. Returns false if the commit failed and some of its messages were queued again.
     async fn write(&mut self, mut batch: Batch) -> bool {
         self.number(&mut batch.messages);
         let commit = self.commit_of(&batch);
@@ -337,12 +339,12 @@ impl WriterTask {
         self.metrics
             .commit_messages
             .observe(batch.messages.len() as f64);
-        let noted = if outcome.is_ok() {
+        let commit_outcome = if outcome.is_ok() {
             Outcome::Written
         } else {
             Outcome::Failed
         };
-        self.pulse.note(noted, Instant::now());
+        self.pulse.note(commit_outcome, Instant::now());
         match outcome {
             Ok(positions) => {
                 fault::reached(Point::Committed);
@@ -353,10 +355,10 @@ impl WriterTask {
             Err(error) => {
                 warn!(%error, messages = batch.messages.len(), "cannot store messages in the database");
                 self.metrics.commit_failures.inc();
-                let may_retry = may_pass(&error) && !self.queue.is_closed();
+                let may_retry = may_succeed_later(&error) && !self.queue.is_closed();
                 let messages = batch.messages.into_iter();
                 let (retried, refused): (Vec<_>, Vec<_>) =
-                    messages.partition(|one| may_retry && one.stays());
+                    messages.partition(|one| may_retry && one.must_stay_queued());
                 let is_settled = retried.is_empty();
                 self.queue.refused.inc_by(refused.len() as u64);
                 refuse(refused, &error);
@@ -500,7 +502,7 @@ fn refuse(messages: Vec<Submission>, error: &eider_storage::Error) {
 }
 
 /// Whether the same commit could succeed later. A full disk is among the `Other` errors.
-fn may_pass(error: &eider_storage::Error) -> bool {
+fn may_succeed_later(error: &eider_storage::Error) -> bool {
     error.is_transient() || matches!(error, eider_storage::Error::Other(_))
 }
 

@@ -1,4 +1,5 @@
-//! A channel: the stream of frames from this run to another. Frames arrive once and in order for as long as both runs live.
+//! A channel: the stream of frames from this run (one process of a cluster member) to another. Frames arrive once and in order
+//! for as long as both processes live.
 //!
 //! A channel survives the connections that carry it. The receiver reports how many bytes it has received, at the start of each
 //! connection and at intervals. The sender keeps the unconfirmed bytes, and resends them on the next connection.
@@ -18,9 +19,9 @@ use super::frame::Frame;
 /// The backlog for one run beyond which stanzas are refused if their session can catch up on them later.
 const BACKLOG_BYTES: usize = 32 * 1024 * 1024;
 /// The backlog beyond which even stanzas that the client has requested are refused.
-const ASKED_BYTES: usize = 8 * BACKLOG_BYTES;
+const REQUESTED_BACKLOG_BYTES: usize = 8 * BACKLOG_BYTES;
 /// The receiver confirms its position after this many bytes.
-const COUNT_AFTER_BYTES: u64 = 64 * 1024;
+const CONFIRM_AFTER_BYTES: u64 = 64 * 1024;
 /// The buffer space reserved for one read.
 const READ_BYTES: usize = 16 * 1024;
 
@@ -31,33 +32,32 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Pipe for T {}
 
 #[derive(Default)]
 struct Outgoing {
-    /// Not written yet.
-    fresh: BytesMut,
-    /// The writer has been woken, and will take `fresh`.
+    unwritten: BytesMut,
+    /// The writer has been woken, and will take `unwritten`.
     is_woken: bool,
-    /// `fresh` has something that the link must not hold back.
+    /// `unwritten` has a frame that must be flushed at once.
     is_urgent: bool,
     /// Written, but not confirmed yet.
     written: VecDeque<Bytes>,
     written_bytes: usize,
     /// The total number of confirmed bytes.
-    arrived: u64,
+    confirmed: u64,
     /// The last push. Holding its bytes keeps their address from being reused, so a repeat can be detected by pointer.
     pushed: Option<(u8, i64, Bytes)>,
 }
 
 impl Outgoing {
     fn bytes(&self) -> usize {
-        self.fresh.len() + self.written_bytes
+        self.unwritten.len() + self.written_bytes
     }
 
-    fn has_arrived(&mut self, count: u64) {
-        while self.arrived < count
+    fn confirm(&mut self, count: u64) {
+        while self.confirmed < count
             && let Some(first) = self.written.front_mut()
         {
-            let bytes = first.len().min((count - self.arrived) as usize);
+            let bytes = first.len().min((count - self.confirmed) as usize);
             first.advance(bytes);
-            self.arrived += bytes as u64;
+            self.confirmed += bytes as u64;
             self.written_bytes -= bytes;
             if first.is_empty() {
                 self.written.pop_front();
@@ -66,14 +66,14 @@ impl Outgoing {
     }
 
     /// Takes the unwritten bytes, and returns whether they are urgent.
-    fn take_fresh(&mut self) -> (Bytes, bool) {
+    fn take_unwritten(&mut self) -> (Bytes, bool) {
         self.is_woken = false;
-        let fresh = self.fresh.split().freeze();
-        if !fresh.is_empty() {
-            self.written_bytes += fresh.len();
-            self.written.push_back(fresh.clone());
+        let unwritten = self.unwritten.split().freeze();
+        if !unwritten.is_empty() {
+            self.written_bytes += unwritten.len();
+            self.written.push_back(unwritten.clone());
         }
-        (fresh, std::mem::take(&mut self.is_urgent))
+        (unwritten, std::mem::take(&mut self.is_urgent))
     }
 }
 
@@ -92,13 +92,12 @@ impl Incoming {
         pipe.write_u64(self.count).await
     }
 
-    /// Reads the next frame.
     pub async fn next(&mut self, pipe: &mut dyn Pipe) -> io::Result<Frame> {
         loop {
             if let Some(frame) = Frame::take(&mut self.buffer) {
                 return Ok(frame);
             }
-            if self.count - self.reported >= COUNT_AFTER_BYTES {
+            if self.count - self.reported >= CONFIRM_AFTER_BYTES {
                 self.begin(pipe).await?;
             }
             self.buffer.reserve(READ_BYTES);
@@ -114,19 +113,19 @@ impl Incoming {
 #[derive(Default)]
 pub struct Channel {
     out: Mutex<Outgoing>,
-    news: Notify,
+    wake_writer: Notify,
     is_connected: AtomicBool,
     /// An answer is overdue.
     pub is_slow: AtomicBool,
     /// Cancelled when the other run is dead.
-    pub over: CancellationToken,
+    pub closed: CancellationToken,
 }
 
 impl Channel {
     /// Sends a frame, regardless of the backlog.
     pub fn send(&self, frame: &Frame) {
         let mut out = self.out.lock();
-        frame.encode(&mut out.fresh);
+        frame.encode(&mut out.unwritten);
         out.is_urgent = true;
         self.wake(&mut out);
     }
@@ -134,7 +133,7 @@ impl Channel {
     /// Like [`Channel::send`], for a frame that no delivery is waiting for. The link may hold it back briefly.
     pub fn send_soon(&self, frame: &Frame) {
         let mut out = self.out.lock();
-        frame.encode(&mut out.fresh);
+        frame.encode(&mut out.unwritten);
         self.wake(&mut out);
     }
 
@@ -144,14 +143,14 @@ impl Channel {
     }
 
     fn wake(&self, out: &mut Outgoing) {
-        if !out.fresh.is_empty() && !std::mem::replace(&mut out.is_woken, true) {
-            self.news.notify_one();
+        if !out.unwritten.is_empty() && !std::mem::replace(&mut out.is_woken, true) {
+            self.wake_writer.notify_one();
         }
     }
 
     /// Whether the writer has taken everything that was queued.
     pub fn is_written(&self) -> bool {
-        self.out.lock().fresh.is_empty()
+        self.out.lock().unwritten.is_empty()
     }
 
     /// Whether an answer can be expected soon.
@@ -169,61 +168,67 @@ impl Channel {
     pub fn put(
         &self,
         key: u64,
-        (origin, is_asked): (u8, bool),
+        (origin, is_requested): (u8, bool),
         position: i64,
         stanza: &Bytes,
     ) -> bool {
         let mut out = self.out.lock();
-        if out.bytes() > if is_asked { ASKED_BYTES } else { BACKLOG_BYTES } {
+        if out.bytes()
+            > if is_requested {
+                REQUESTED_BACKLOG_BYTES
+            } else {
+                BACKLOG_BYTES
+            }
+        {
             return false;
         }
         out.is_urgent = true;
-        let is_last = out.pushed.as_ref().is_some_and(|last| {
+        let is_repeat = out.pushed.as_ref().is_some_and(|last| {
             (last.0, last.1) == (origin, position) && std::ptr::eq(&last.2[..], &stanza[..])
         });
-        if is_last {
-            Frame::PushAgain(key).encode(&mut out.fresh);
+        if is_repeat {
+            Frame::PushAgain(key).encode(&mut out.unwritten);
         } else {
             out.pushed = Some((origin, position, stanza.clone()));
-            Frame::Push(key, origin, position, stanza.clone()).encode(&mut out.fresh);
+            Frame::Push(key, origin, position, stanza.clone()).encode(&mut out.unwritten);
         }
         true
     }
 
-    /// Carries the channel until the connection breaks. `count` receives the number of new bytes in each write.
+    /// Writes the channel's frames to a connection until it breaks. `count` receives the number of new bytes in each write.
     pub async fn carry(&self, pipe: Box<dyn Pipe>, count: impl Fn(usize)) -> io::Result<()> {
         let (mut reading, mut writing) = tokio::io::split(pipe);
-        let arrived = reading.read_u64().await?;
-        let again: Vec<Bytes> = {
+        let confirmed = reading.read_u64().await?;
+        let unconfirmed: Vec<Bytes> = {
             let mut out = self.out.lock();
-            out.has_arrived(arrived);
+            out.confirm(confirmed);
             out.written.iter().cloned().collect()
         };
         self.is_connected.store(true, Ordering::Relaxed);
-        let counts = async {
+        let confirmations = async {
             loop {
-                let arrived = reading.read_u64().await?;
-                self.out.lock().has_arrived(arrived);
+                let confirmed = reading.read_u64().await?;
+                self.out.lock().confirm(confirmed);
             }
         };
         let frames = async {
-            for bytes in again {
+            for bytes in unconfirmed {
                 writing.write_all(&bytes).await?;
             }
             loop {
-                let (fresh, is_urgent) = self.out.lock().take_fresh();
-                count(fresh.len());
-                writing.write_all(&fresh).await?;
+                let (unwritten, is_urgent) = self.out.lock().take_unwritten();
+                count(unwritten.len());
+                writing.write_all(&unwritten).await?;
                 if is_urgent {
                     writing.flush().await?;
                 }
-                self.news.notified().await;
+                self.wake_writer.notified().await;
                 // Let other tasks add frames, so that they share one write.
                 tokio::task::yield_now().await;
             }
         };
         let ended = tokio::select! {
-            ended = counts => ended,
+            ended = confirmations => ended,
             ended = frames => ended,
         };
         self.is_connected.store(false, Ordering::Relaxed);

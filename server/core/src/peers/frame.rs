@@ -1,4 +1,6 @@
-//! The frames of a channel between two homes. The format, with sizes in bytes, is `[length 4][kind 1][number 8][rest]`.
+//! The frames that cluster members send each other. The format, with sizes in bytes, is `[length 4][kind 1][number 8][rest]`.
+//!
+//! A *run* is one process of a member. A *slot* is a group of accounts and rooms, and its *home* is the run that serves it.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use eider_base::slots::Slot;
@@ -7,7 +9,7 @@ use eider_base::slots::Slot;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Address {
     pub slot: Slot,
-    /// The revision of the sender's view.
+    /// The revision of the slot table by which the sender chose the receiver.
     pub revision: u64,
     /// Whether the request was sent before, to a home that has since failed.
     pub is_repeated: bool,
@@ -33,7 +35,6 @@ pub enum Frame {
 }
 
 impl Frame {
-    /// Appends the encoded frame to `to`.
     pub fn encode(&self, to: &mut BytesMut) {
         let start = to.len();
         to.put_u32(0);

@@ -1,4 +1,5 @@
-//! The slot of a name: that of its host if the host has `keep_together`, and otherwise a hash of the name.
+//! Maps an account or a room to its slot, the unit that is assigned to a cluster member. The slot is normally a hash of the name.
+//! If its host has `keep_together`, all names of the host share one slot.
 
 use std::collections::HashMap;
 use std::hash::BuildHasher as _;
@@ -11,7 +12,7 @@ use parking_lot::RwLock;
 
 use super::{Peers, Shared};
 
-/// With 1,000 hosts that are kept together, the filter lets 2% of other domains through.
+/// The size of the Bloom filter. With 1,000 hosts that are kept together, it has 2% false positives.
 const FILTER_WORDS: usize = 2_048;
 
 /// The domains of the hosts that are kept together. A slot is computed for every message, so other hosts take no lock here.
@@ -61,7 +62,7 @@ impl HostSlots {
         Slot::of(key, name)
     }
 
-    fn follow(&self, key: u64, config: &Config) {
+    fn apply_config(&self, key: u64, config: &Config) {
         let mut slots = HashMap::default();
         for (domain, host) in &config.kept_together {
             let (word, bit) = self.bit(domain);
@@ -98,13 +99,13 @@ impl Peers {
         shared.map_or(Slot::KEEPER, |shared| shared.slot(name))
     }
 
-    /// Returns the function that must get each configuration before it takes effect, so that a host is never served with other
-    /// slots than its own.
+    /// Returns a callback that updates the hosts' slots. Call it with each configuration before that takes effect, so that a
+    /// host's names are never mapped to the wrong slots.
     pub fn host_follower(&self) -> impl Fn(&Config) + Send + Sync + use<> {
         let shared = self.0.as_ref().map(std::sync::Arc::downgrade);
         move |config: &Config| {
             if let Some(shared) = shared.as_ref().and_then(std::sync::Weak::upgrade) {
-                shared.host_slots.follow(shared.key, config);
+                shared.host_slots.apply_config(shared.key, config);
             }
         }
     }
@@ -123,7 +124,7 @@ mod tests {
             let entries = domains.map(|domain| (domain, host.clone()));
             config.kept_together.extend(entries);
         }
-        slots.follow(7, &config);
+        slots.apply_config(7, &config);
         for host in hosts() {
             for name in ["a@", "room@muc.", ""].map(|start| format!("{start}{host}")) {
                 assert_eq!(slots.slot(7, &name), Slot::of(7, &host));
@@ -134,7 +135,7 @@ mod tests {
             assert_eq!(slots.slot(7, &other), Slot::of(7, &other));
         }
         config.kept_together.remove("1.example");
-        slots.follow(7, &config);
+        slots.apply_config(7, &config);
         assert_eq!(slots.slot(7, "a@1.example"), Slot::of(7, "a@1.example"));
     }
 }

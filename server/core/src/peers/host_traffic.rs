@@ -1,4 +1,5 @@
-//! Counts the stanzas that cross between members by the domains at their two ends, and sums them up by host on request.
+//! Counts the stanzas sent between cluster members for each pair of sender and recipient domain, and sums them by host on
+//! request.
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::BuildHasher as _;
@@ -9,7 +10,7 @@ use foldhash::fast::RandomState;
 
 use super::payload::HostRates;
 
-/// A host has about three pairs of its own, and the database can hold 1,000 hosts.
+/// The maximum number of domain pairs. A host has about three pairs of its own, and the database can hold 1,000 hosts.
 const PAIRS_MAX: usize = 8_192;
 
 /// The traffic from one domain to another.
@@ -26,7 +27,7 @@ pub struct Flow {
 pub struct Flows(HashMap<u64, Flow, RandomState>);
 
 impl Flows {
-    /// Counts one stanza. A domain that is not known is empty.
+    /// Counts one stanza. Pass an empty string for an unknown domain.
     pub fn count(&mut self, from: &str, to: &str, bytes: usize) {
         let key = self.0.hasher().hash_one((from, to));
         if let Some(flow) = self.0.get_mut(&key) {
@@ -35,10 +36,10 @@ impl Flows {
             return;
         }
         if self.0.len() >= PAIRS_MAX {
-            // Fewer than half of the flows can have more than twice the average.
+            // Keep only flows with more than twice the average count, which frees at least half of the entries.
             let total: u64 = self.0.values().map(|flow| flow.stanzas).sum();
-            let least = 2 * total / PAIRS_MAX as u64;
-            self.0.retain(|_, flow| flow.stanzas > least);
+            let threshold = 2 * total / PAIRS_MAX as u64;
+            self.0.retain(|_, flow| flow.stanzas > threshold);
         }
         let flow = Flow {
             from: from.into(),
@@ -49,14 +50,13 @@ impl Flows {
         self.0.insert(key, flow);
     }
 
-    /// Copies of the flows.
     pub fn all(&self) -> impl Iterator<Item = Flow> {
         self.0.values().cloned()
     }
 }
 
-/// The rates of flows that were counted for so many seconds. A flow belongs to the host that sends it. If it comes from a remote
-/// server or a component, it belongs to the host that receives it.
+/// Converts flows that were counted over `seconds` into rates per host. A flow belongs to the sending host, or to the receiving
+/// host if it comes from a remote server or a component.
 pub fn by_host(flows: &[Flow], seconds: f64, config: &Config) -> BTreeMap<String, HostRates> {
     let mut hosts = HashMap::<String, &str>::new();
     for host in &config.hosts {

@@ -1,4 +1,4 @@
-//! Lanes start the incoming messages of each sender in order.
+//! Handles messages from other cluster members in order for each sending account or room. A *lane* is the queue of one sender.
 //!
 //! Most handlers finish without waiting, and run directly in the channel's reader. A lane exists only while one of its sender's
 //! messages is waiting.
@@ -22,7 +22,7 @@ type Work = BoxFuture<'static, ()>;
 
 /// Blocks a lane until it is dropped. Returned by [`Lanes::hold`].
 pub struct Held {
-    _wakes: oneshot::Sender<()>,
+    _release: oneshot::Sender<()>,
 }
 
 /// The queues of all senders that have a message in progress.
@@ -39,20 +39,21 @@ impl Lanes {
         Some(self.lane(route.sender?, route.is_from_stream))
     }
 
-    fn lane(&self, sender: &str, has_arrived: bool) -> u64 {
-        self.hasher.hash_one((sender, has_arrived))
+    fn lane(&self, sender: &str, is_from_stream: bool) -> u64 {
+        self.hasher.hash_one((sender, is_from_stream))
     }
 
-    /// Waits for this sender's earlier stanzas from streams, and blocks its later ones until the result is dropped.
+    /// Waits for this sender's earlier stanzas from s2s or component streams, and blocks its later ones until the result is
+    /// dropped.
     pub async fn hold(self: &Arc<Self>, sender: &str) -> Option<Held> {
-        let (given, taken) = oneshot::channel();
+        let (guard_sender, guard_receiver) = oneshot::channel();
         let wait = async move {
-            let (held, let_go) = oneshot::channel();
-            drop(given.send(Held { _wakes: held }));
-            let _ = let_go.await;
+            let (held, released) = oneshot::channel();
+            drop(guard_sender.send(Held { _release: held }));
+            let _ = released.await;
         };
         self.run(Some(self.lane(sender, true)), Box::pin(wait));
-        taken.await.ok()
+        guard_receiver.await.ok()
     }
 
     /// Runs the work after everything that is already in its lane. Never blocks.

@@ -1,4 +1,6 @@
-//! The messages that members send each other: number, fields, reply and route of each.
+//! The messages that cluster members send each other: number, fields, reply and route of each. A *run* is one process of a
+//! member. An account's or room's *home* is the run that serves it. A *mirror* is a session's copy on the member that would take
+//! over.
 //!
 //! Members of neighbouring versions talk to each other during a rolling upgrade, so the number, the fields and the reply of a
 //! released message never change, and a number is never reused. `docs/develop/recipes.md` describes how to add a message.
@@ -22,7 +24,7 @@ use super::reply::{Json, Verdict};
 pub struct Who {
     /// Identifies the session within the cluster.
     pub key: u64,
-    /// The revision at which its slot moved to its home. If two homes speak for one client, the higher epoch wins.
+    /// The revision at which its slot moved to its home. If two homes report a session for one client, the higher epoch wins.
     pub epoch: u64,
     pub full: Jid,
     pub account: Option<i64>,
@@ -36,7 +38,7 @@ pub struct Who {
 /// the sessions that its client could not resume, each as the digest of its JID and its start time.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Doubt {
-    /// The key of the session that raised the doubt; the client's next session raises its own. The values 0 and 1 are not the
+    /// The key of the session that suspects a resend. The client's next session uses its own key. The values 0 and 1 are not the
     /// keys of sessions.
     pub by: u64,
     pub since: i64,
@@ -44,7 +46,7 @@ pub struct Doubt {
 }
 
 impl Doubt {
-    /// Whether a gate or a client may be repeating the message, as opposed to only an s2s stream.
+    /// Whether another member or a client may be resending the message. False if only an s2s stream may be.
     pub fn is_repeated(&self) -> bool {
         !self.failed.is_empty()
     }
@@ -75,7 +77,7 @@ pub struct MirrorNews {
     pub sent: Vec<(String, Option<i64>, bool)>,
     /// The session's read position in its rooms, each identified by its index in `state`.
     pub heard: Vec<(u32, i64)>,
-    /// The delivery debts that the account has cleared: all up to a position, and ranges above it.
+    /// The archive positions that the account has acknowledged: all up to a position, and ranges above it.
     pub paid: (i64, Vec<(i64, i64)>),
 }
 
@@ -140,7 +142,7 @@ protocol::messages! {
     9 => ShowAccount {
         from: BareJid,
         to: BareJid,
-        /// Its clients are shown as unavailable.
+        /// The clients of `from` are shown as unavailable.
         gone: bool,
         /// A subscription has changed.
         is_news: bool,
@@ -203,7 +205,7 @@ protocol::messages! {
     /// Presence may have been lost on the way to this domain.
     22 => Gap { domain: String } -> ();
 
-    /// This domain has opened a stream.
+    /// This remote domain has opened a stream to the sending member.
     23 => Met { domain: String } -> ();
 
     /// A presence was not delivered.
@@ -362,9 +364,9 @@ protocol::messages! {
 }
 
 /// Encodes a message or a reply with postcard.
-pub fn encode(what: &impl Serialize) -> Vec<u8> {
+pub fn encode(value: &impl Serialize) -> Vec<u8> {
     let bytes = Vec::with_capacity(256);
-    postcard::to_extend(what, bytes).expect("lists know their lengths")
+    postcard::to_extend(value, bytes).expect("lists know their lengths")
 }
 
 /// Decodes a message or a reply. `None` if the bytes do not fit the type, for example because a newer version sent them.

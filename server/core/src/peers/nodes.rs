@@ -1,4 +1,5 @@
-//! The slots of pubsub nodes, and messages that reach the subscribers of many slots at once.
+//! Assigns pubsub nodes to slots, and so to cluster members. Also sends a message directly to a member's process (a *run*), so
+//! that one message reaches the subscribers in all of its slots.
 
 use std::marker::PhantomData;
 use std::sync::atomic::Ordering;
@@ -25,8 +26,8 @@ impl Peers {
         Some(self.slot_of_node(service, node))
     }
 
-    /// The other run that serves a slot. `None` also if the slot's gate has messages, which [`Peers::ask_directly`] could
-    /// overtake.
+    /// The other run that serves a slot. Also `None` while messages are queued for the slot, because [`Peers::ask_directly`]
+    /// could overtake them.
     pub fn direct_home(&self, slot: Slot) -> Option<Run> {
         let shared = self.0.as_ref()?;
         let is_idle = !shared.doors.of(slot).is_busy.load(Ordering::SeqCst);
@@ -35,11 +36,11 @@ impl Peers {
         (is_idle && home != shared.own && view.runs.contains(&home)).then_some(home)
     }
 
-    /// Sends a message to a run, and not through a gate. It fails if the run dies, and is not repeated.
+    /// Sends a message to a run, bypassing the slots' queues. It fails if the run dies, and is not resent.
     pub fn ask_directly<M: PeerMessage>(&self, run: Run, message: &M) -> Answer<M::Reply> {
         Answer {
             reply: self.ask_run(run, message),
-            holds_move_up: false,
+            delays_slot_move: false,
             kind: PhantomData,
         }
     }

@@ -1,6 +1,6 @@
-//! Tracks which slots are served on this member, and how much work is running in each.
+//! Tracks which slots (groups of accounts and rooms) this cluster member serves, and how much work is running in each.
 //!
-//! A slot moves to another home only after all work in it has finished.
+//! Work holds a [`Stay`] guard. A slot moves to another member only after all its guards are dropped.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
@@ -21,15 +21,15 @@ pub enum State {
     Open,
 }
 
-/// Controls the entry of work into one slot.
+/// The state of one slot on this member, and the number of its [`Stay`] guards.
 #[derive(Default)]
 pub struct Door {
     state: AtomicU8,
     /// The revision at which the slot was last opened.
     opened: AtomicU64,
-    /// Whether this run has unanswered messages for the slot, which local work must not overtake.
+    /// Whether this member has unanswered peer messages for the slot, which local work must not overtake.
     pub is_busy: AtomicBool,
-    stays: AtomicU32,
+    guards: AtomicU32,
 }
 
 impl Door {
@@ -38,7 +38,6 @@ impl Door {
         self.state.load(SeqCst) >= state as u8
     }
 
-    /// Sets the slot's state.
     pub fn set(&self, state: State) {
         self.state.store(state as u8, SeqCst);
     }
@@ -55,7 +54,7 @@ impl Door {
 
     /// Whether no work is running in the slot.
     pub fn is_empty(&self) -> bool {
-        self.stays.load(SeqCst) == 0
+        self.guards.load(SeqCst) == 0
     }
 }
 
@@ -69,7 +68,6 @@ impl Default for Doors {
 }
 
 impl Doors {
-    /// The door of one slot.
     pub fn of(&self, slot: Slot) -> &Arc<Door> {
         &self.0[slot.index()]
     }
@@ -78,7 +76,7 @@ impl Doors {
     pub fn enter(&self, slot: Slot) -> Option<Stay> {
         let door = self.of(slot);
         // Count first and then check the state. Closing does the reverse, so one of the two always sees the other.
-        door.stays.fetch_add(1, SeqCst);
+        door.guards.fetch_add(1, SeqCst);
         let stay = Stay(Some(door.clone()));
         door.is(State::Leaving).then_some(stay)
     }
@@ -98,7 +96,7 @@ impl Stay {
 impl Drop for Stay {
     fn drop(&mut self) {
         if let Some(door) = &self.0 {
-            door.stays.fetch_sub(1, SeqCst);
+            door.guards.fetch_sub(1, SeqCst);
         }
     }
 }

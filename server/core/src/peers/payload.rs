@@ -54,10 +54,10 @@ pub enum Change {
     Remove,
     /// Enables or disables its logins.
     Enable(bool),
-    /// Creates it with more than a password.
+    /// Creates it with a source, a trust level or a display name.
     Create(NewAccount),
-    /// Changes its status. If the condition of `DisabledBySource` does not hold, nothing happens; if the account has another
-    /// `Subject`, the result is `Exists`.
+    /// Changes its status. `DisabledBySource` is conditional, and may do nothing. `Subject` fails with `Exists` if the account is
+    /// already bound to another one.
     Update(StatusUpdate),
 }
 
@@ -72,7 +72,7 @@ pub struct NewAccount {
     pub display_name: Option<String>,
 }
 
-/// Why the home of an account did not apply a [`Change`].
+/// The error of a [`Change`], in the form that is sent between members. See `account::changes::Error` for the variants.
 #[derive(Serialize, Deserialize)]
 pub enum Told {
     Exists(String),

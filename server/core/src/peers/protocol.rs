@@ -14,13 +14,13 @@ use futures_util::future::BoxFuture;
 use super::receiving::{RawReceipt, Receipt, Source};
 use super::reply::ReplyKind;
 
-/// The names that decide how a message is ordered and counted. The default has none: such a message waits in no lane.
+/// The addresses that decide how a message is ordered and counted. The default has none, so the message is handled at once.
 #[derive(Default)]
 pub struct Route<'a> {
-    /// The receiver handles the messages of one sender one after the other, in that sender's lane.
+    /// The receiver handles the messages of one sender one after the other, in that sender's queue (its *lane*).
     pub sender: Option<&'a str>,
-    /// The account or room whose home sends the message. When its slot moves, the message is flushed first, so that
-    /// messages from the next home do not overtake it.
+    /// The account or room on whose behalf this member sends the message. Before that moves to another member, the message is
+    /// flushed, so that messages from the new member do not overtake it.
     pub author: Option<&'a str>,
     /// The recipient of the stanza, for the traffic statistics.
     pub addressee: Option<&'a str>,
@@ -68,7 +68,7 @@ impl<'a> Route<'a> {
         self
     }
 
-    /// For a message that does not come from the home of its sender.
+    /// Clears the author, for a message that does not come from the member that serves its sender.
     pub fn without_author(mut self) -> Route<'a> {
         self.author = None;
         self

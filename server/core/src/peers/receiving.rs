@@ -1,4 +1,4 @@
-//! Reads the channels from other runs, and passes their messages to the handlers.
+//! Reads the channels from other runs (processes of cluster members), and passes their messages to the handlers.
 //!
 //! The reader never waits for a handler, so answers always get through.
 
@@ -28,13 +28,13 @@ use super::{Peer, Peers, Shared};
 /// Messages that cannot be decoded are logged at most once in this interval.
 pub(super) const REJECTION_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Handles what other homes send, and changes of the view.
+/// Handles messages from other members, and changes of the view: the table of which run is the home of each slot.
 pub trait Taker: Send + Sync {
     /// Handles a message. The sender's next message waits for the returned future, which must therefore not wait for other
     /// members, unless the message came from a remote server or a component.
     fn take(self: Arc<Self>, arrival: Arrival) -> BoxFuture<'static, ()>;
 
-    /// Delivers a stanza to a local session that is a remote session on `run`. Must not block.
+    /// Delivers a stanza that `run` has sent to the local session `key`. Must not block.
     fn pushed(&self, run: Run, key: u64, push: &Push);
 
     /// Reports the slots that get a new home, and the runs that have died. Returns the messages that the new homes must receive
@@ -54,7 +54,7 @@ pub struct Push {
     pub is_first: bool,
 }
 
-/// A received message, with its source and the reply that it is owed.
+/// A received message, with its source and the handle for replying to it.
 pub struct Arrival {
     pub source: Source,
     pub parcel: AnyMessage,
@@ -73,22 +73,22 @@ pub struct Source {
 /// The untyped part of a [`Receipt`]. Dropping it without a reply sends [`Reply::Failed`].
 pub struct RawReceipt {
     channel: Arc<Channel>,
-    /// The number to answer, or 0 if no answer is expected any more, and the guard that keeps the message's slot here.
-    owed: Mutex<(u64, Stay)>,
+    /// The request's number, or 0 if no answer is expected any more, and the guard that keeps the message's slot on this member.
+    pending: Mutex<(u64, Stay)>,
     /// No delivery waits for the reply, so the link may hold it back briefly.
     may_wait: bool,
 }
 
 impl std::fmt::Debug for RawReceipt {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Receipt({})", self.owed.lock().0)
+        write!(f, "Receipt({})", self.pending.lock().0)
     }
 }
 
 impl RawReceipt {
     /// Sends the reply. Only the first call has an effect.
     pub(super) fn answer(&self, reply: &Reply) {
-        let number = std::mem::take(&mut self.owed.lock().0);
+        let number = std::mem::take(&mut self.pending.lock().0);
         if number != 0 {
             let frame = Frame::Answer(number, messages::encode(reply).into());
             if self.may_wait {
@@ -100,11 +100,11 @@ impl RawReceipt {
     }
 
     fn begun(&self) -> Stay {
-        let mut owed = self.owed.lock();
-        if owed.0 != 0 {
-            self.channel.send(&Frame::Begun(owed.0));
+        let mut pending = self.pending.lock();
+        if pending.0 != 0 {
+            self.channel.send(&Frame::Begun(pending.0));
         }
-        std::mem::take(&mut owed.1)
+        std::mem::take(&mut pending.1)
     }
 }
 
@@ -114,7 +114,7 @@ impl Drop for RawReceipt {
     }
 }
 
-/// The reply that a handler owes, of the kind that its message declares. Dropping it without a reply reports a failure.
+/// The handle with which a handler replies to a message. Dropping it without a reply reports a failure.
 #[derive(Debug)]
 pub struct Receipt<K = ()>(RawReceipt, PhantomData<fn(K)>);
 
@@ -128,8 +128,8 @@ impl<K: ReplyKind> Receipt<K> {
         self.0.answer(&K::encode(value));
     }
 
-    /// Releases the sender's gate, for a handler that may take long or wait for other members. The slot stays on this member
-    /// until the result is dropped.
+    /// Reports that the message is accepted and the reply will follow, so that the sender's queue stops waiting for it. Use it in
+    /// a handler that may take long or wait for other members. The slot stays on this member until the result is dropped.
     pub fn begun(&self) -> Stay {
         self.0.begun()
     }
@@ -204,13 +204,13 @@ impl Shared {
             reading.incoming.begin(&mut *pipe).await?;
             loop {
                 let frame = reading.incoming.next(&mut *pipe).await?;
-                self.arrived(run, &peer, &mut reading.pushed, frame);
+                self.handle_frame(run, &peer, &mut reading.pushed, frame);
             }
         };
-        let _: Option<std::io::Result<()>> = peer.channel.over.run_until_cancelled(reading).await;
+        let _: Option<std::io::Result<()>> = peer.channel.closed.run_until_cancelled(reading).await;
     }
 
-    fn arrived(
+    fn handle_frame(
         self: &Arc<Self>,
         run: Run,
         peer: &Arc<Peer>,
@@ -260,14 +260,19 @@ impl Shared {
     }
 
     /// Handles a request, after earlier ones for its slot that are waiting for this run's view to catch up.
-    fn handle_request(self: &Arc<Self>, run: Run, peer: &Arc<Peer>, ask: Ask) {
-        let (slot, mut early) = (ask.1.slot, peer.early.lock());
+    fn handle_request(self: &Arc<Self>, run: Run, peer: &Arc<Peer>, request: Ask) {
+        let (slot, mut early) = (request.1.slot, peer.early.lock());
         if let Some(waiting) = early.get_mut(&slot) {
-            waiting.push_back(ask);
-        } else if let Some(ask) = self.admit(run, peer, ask) {
-            early.insert(slot, VecDeque::from([ask]));
+            waiting.push_back(request);
+        } else if let Some(request) = self.admit(run, peer, request) {
+            early.insert(slot, VecDeque::from([request]));
             let waiting = self.clone().admit_early(run, peer.clone(), slot);
-            tasks::spawn(peer.channel.over.clone().run_until_cancelled_owned(waiting));
+            tasks::spawn(
+                peer.channel
+                    .closed
+                    .clone()
+                    .run_until_cancelled_owned(waiting),
+            );
         }
     }
 
@@ -279,8 +284,9 @@ impl Shared {
             {
                 let mut early = peer.early.lock();
                 let mut waiting = early.remove(&slot).unwrap_or_default();
-                let mut asks = std::iter::from_fn(|| waiting.pop_front());
-                let Some(first) = asks.find_map(|ask| self.admit(run, &peer, ask)) else {
+                let mut requests = std::iter::from_fn(|| waiting.pop_front());
+                let Some(first) = requests.find_map(|request| self.admit(run, &peer, request))
+                else {
                     return;
                 };
                 waiting.push_front(first);
@@ -292,16 +298,16 @@ impl Shared {
 
     /// Accepts a request if its slot is served here, and refuses it otherwise. Returns it unhandled if the slot is not open and
     /// the sender's view is newer than this run's.
-    fn admit(&self, run: Run, peer: &Peer, ask: Ask) -> Option<Ask> {
-        let ((number, address, encoded), ends) = (&ask, self.ending.is_cancelled());
+    fn admit(&self, run: Run, peer: &Peer, request: Ask) -> Option<Ask> {
+        let ((number, address, encoded), is_stopping) = (&request, self.ending.is_cancelled());
         // Read the view first, because a slot opens before the view shows it.
-        let has_seen = self.view.borrow().revision >= address.revision;
+        let is_view_current = self.view.borrow().revision >= address.revision;
         let stay = self.doors.enter(address.slot);
-        if stay.is_none() && !has_seen && !ends {
-            return Some(ask);
+        if stay.is_none() && !is_view_current && !is_stopping {
+            return Some(request);
         }
         let is_open = self.doors.of(address.slot).opened() <= address.revision;
-        match stay.filter(|_| is_open && !ends) {
+        match stay.filter(|_| is_open && !is_stopping) {
             Some(stay) => self.take(
                 run,
                 &peer.channel,
@@ -318,13 +324,13 @@ impl Shared {
         &self,
         run: Run,
         channel: &Arc<Channel>,
-        owed: (u64, Stay),
+        pending: (u64, Stay),
         encoded: &[u8],
         is_repeated: bool,
     ) {
         let mut receipt = RawReceipt {
             channel: channel.clone(),
-            owed: Mutex::new(owed),
+            pending: Mutex::new(pending),
             may_wait: false,
         };
         // An early return drops the receipt, which replies with a failure that every version understands.

@@ -1,18 +1,19 @@
-//! Sends a stanza to a successor once, although the mirrors of many sessions get it.
+//! Deduplicates stanzas in mirror updates. A mirror is a session's copy on another cluster member. If many sessions get the same
+//! stanza, for example from a room, it is sent to that member only once.
 //!
-//! Both ends of a channel remember the last stanzas by serial number. An update names a stanza that it repeats by that number.
+//! Both ends remember the last stanzas by serial number, and an update refers to a repeated stanza by that number.
 
 use super::messages::{MirrorNews, MirrorShared};
 
 /// The number of stanzas that each end remembers.
-const CELLS: usize = 64;
+const CAPACITY: usize = 64;
 /// Larger stanzas are always sent whole.
 const STANZA_BYTES: usize = 32 * 1024;
 
-/// The stanzas that were last sent from one run to another, each with its serial number.
+/// The stanzas that were last sent from one member to another, each with its serial number.
 #[derive(Default)]
 pub struct Repeats {
-    cells: Vec<(u64, Box<str>)>,
+    stanzas: Vec<(u64, Box<str>)>,
     last: u64,
 }
 
@@ -21,7 +22,7 @@ impl Repeats {
     pub fn pack(&mut self, mut news: MirrorNews) -> MirrorShared {
         let mut serials = Vec::with_capacity(news.sent.len());
         for (stanza, debt, _) in &mut news.sent {
-            // A message with a delivery debt is for one account only.
+            // A message that is stored for delivery (`debt`) goes to one account only, so it is not worth remembering.
             let may_repeat = debt.is_none() && (1..=STANZA_BYTES).contains(&stanza.len());
             serials.push(may_repeat.then(|| self.serial(stanza)));
         }
@@ -29,7 +30,7 @@ impl Repeats {
     }
 
     fn serial(&mut self, stanza: &mut String) -> u64 {
-        let mut newest_first = (1..=self.last).rev().take(CELLS);
+        let mut newest_first = (1..=self.last).rev().take(CAPACITY);
         if let Some(serial) = newest_first.find(|serial| self.get(*serial) == Some(stanza.as_str()))
         {
             stanza.clear();
@@ -54,13 +55,13 @@ impl Repeats {
     }
 
     fn get(&self, serial: u64) -> Option<&str> {
-        let (held, stanza) = self.cells.get(serial as usize % CELLS)?;
+        let (held, stanza) = self.stanzas.get(serial as usize % CAPACITY)?;
         (*held == serial).then_some(&**stanza)
     }
 
     fn set(&mut self, serial: u64, stanza: &str) {
-        self.cells.resize_with(CELLS, Default::default);
-        self.cells[serial as usize % CELLS] = (serial, stanza.into());
+        self.stanzas.resize_with(CAPACITY, Default::default);
+        self.stanzas[serial as usize % CAPACITY] = (serial, stanza.into());
     }
 }
 
@@ -88,7 +89,7 @@ mod tests {
         };
         assert_eq!(sent_whole(news([0, 1, 0])), 2);
         assert_eq!(sent_whole(news([1, 0])), 0);
-        assert_eq!(sent_whole(news(0..=CELLS)), CELLS - 1);
+        assert_eq!(sent_whole(news(0..=CAPACITY)), CAPACITY - 1);
         assert_eq!(sent_whole(news([1, 0, 1])), 2);
         assert!(Repeats::default().unpack(sender.pack(news([1]))).is_none());
     }

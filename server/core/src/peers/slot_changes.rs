@@ -1,4 +1,5 @@
-//! Applies changes of the view to the peers: opens and closes slots, connects to new runs, and drops dead ones.
+//! Applies changes of the view, the table of which run (process of a cluster member) is the home of each slot. It opens and
+//! closes slots, connects to new runs, and drops dead ones.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -19,11 +20,11 @@ use super::{PENDING_BYTES, Peer, Peers, Shared, messages};
 /// How often waiting messages are checked for timeouts.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// The delay between attempts to connect to a run.
-const RETRY: Duration = Duration::from_millis(50);
+const RECONNECT_DELAY: Duration = Duration::from_millis(50);
 /// A repeated message was first sent at most this long before its slot moved here, including a margin for clock skew.
 const REPEATED_SECONDS: u64 = 180;
 /// The buffer size of a run's connection to itself.
-const LOOP_BYTES: usize = 64 * 1024;
+const LOOPBACK_BYTES: usize = 64 * 1024;
 
 impl Peers {
     /// Switches to a new view, in which the slots `opened` have moved to this run.
@@ -31,14 +32,14 @@ impl Peers {
         let Some(shared) = &self.0 else { return };
         let before = shared.view.borrow().clone();
         let dead: Vec<Run> = before.runs.difference(&view.runs).copied().collect();
-        let (homes, heirs) = shared.changes(&before, &view, opened);
+        let (homes, successors) = shared.changes(&before, &view, opened);
         for slot in opened {
             shared.doors.of(*slot).begin(view.revision);
         }
-        let first = shared.taker().map(|one| one.moved(&homes, &dead));
+        let priority_messages = shared.taker().map(|one| one.moved(&homes, &dead));
         view.runs.iter().for_each(|run| drop(shared.peer(*run)));
         for run in &dead {
-            shared.part(*run);
+            shared.mark_dead(*run);
         }
         let homes_before = opened.iter().map(|slot| before.home(*slot));
         let (moved, taken): (Vec<Run>, Vec<Run>) = homes_before
@@ -58,7 +59,7 @@ impl Peers {
         }
         let mut gates = shared.gates.lock();
         let lost: Vec<_> = dead.iter().flat_map(|run| gates.dead(*run)).collect();
-        for (slot, message) in first.unwrap_or_default() {
+        for (slot, message) in priority_messages.unwrap_or_default() {
             let (from, message) = (shared.slot_of_author(&message.route()), message.encode());
             gates.hold((from, slot), message, Waiting::First, Box::new(drop));
             shared.doors.of(slot).is_busy.store(true, Ordering::SeqCst);
@@ -71,8 +72,8 @@ impl Peers {
         for waiter in lost {
             waiter(Reply::Failed);
         }
-        if let Some(taker) = shared.taker().filter(|_| !heirs.is_empty()) {
-            taker.have_heirs(&heirs);
+        if let Some(taker) = shared.taker().filter(|_| !successors.is_empty()) {
+            taker.have_heirs(&successors);
         }
         // These slots closed and reopened here, which other members cannot see from the view.
         let stayed = opened
@@ -131,9 +132,9 @@ impl Peers {
     /// Returns the slots that still have messages waiting. Messages from other names are not awaited, because they may be for the
     /// closed slots of a member that is waiting for this one.
     pub async fn flush_slots(&self, slots: &Slots, time_limit: Duration) -> Slots {
-        let is_theirs = |from: &Option<Slot>| from.is_some_and(|from| slots.contains(&from));
-        let left = self.flush_from(is_theirs, time_limit).await;
-        left.into_iter().flatten().collect()
+        let is_from_slots = |from: &Option<Slot>| from.is_some_and(|from| slots.contains(&from));
+        let remaining = self.flush_from(is_from_slots, time_limit).await;
+        remaining.into_iter().flatten().collect()
     }
 
     /// Waits for the messages whose author's slot satisfies `counts`. Returns the authors' slots of those not accepted in time.
@@ -146,11 +147,11 @@ impl Peers {
             return Vec::new();
         };
         let mark = shared.gates.lock().mark();
-        let left = || {
+        let remaining = || {
             shared.with_gates(|gates, view| {
-                let is_away = |to: Slot| ![shared.own, NOBODY].contains(&view.home(to));
-                let untaken = gates.untaken(mark).filter(|(_, to)| is_away(*to));
-                untaken
+                let is_remote = |to: Slot| ![shared.own, NOBODY].contains(&view.home(to));
+                let unaccepted = gates.unaccepted(mark).filter(|(_, to)| is_remote(*to));
+                unaccepted
                     .map(|(from, _)| from)
                     .filter(&counts)
                     .collect::<Vec<_>>()
@@ -158,8 +159,8 @@ impl Peers {
         };
         let is_written = |peer: &Arc<Peer>| peer.channel.is_written() || !peer.channel.is_prompt();
         let are_written = || shared.peers.read().values().flatten().all(is_written);
-        until(time_limit, || are_written() && left().is_empty()).await;
-        left()
+        until(time_limit, || are_written() && remaining().is_empty()).await;
+        remaining()
     }
 
     /// Reports the size of the messages that wait for a slot's home.
@@ -178,10 +179,10 @@ impl Shared {
             let is_new = ![NOBODY, before.home(*slot)].contains(&now.home(*slot));
             is_new || opened.contains(slot)
         });
-        let heirs = Slot::all().filter(|slot| before.heir(*slot) != now.heir(*slot));
+        let successors = Slot::all().filter(|slot| before.heir(*slot) != now.heir(*slot));
         (
             homes.collect(),
-            heirs.chain(opened.iter().copied()).collect(),
+            successors.chain(opened.iter().copied()).collect(),
         )
     }
 
@@ -197,9 +198,9 @@ impl Shared {
     }
 
     /// Marks a run as dead permanently, and closes its channel. Nothing more is accepted from it.
-    fn part(&self, run: Run) {
+    fn mark_dead(&self, run: Run) {
         if let Some(peer) = self.peers.write().insert(run, None).flatten() {
-            peer.channel.over.cancel();
+            peer.channel.closed.cancel();
         }
     }
 }
@@ -209,7 +210,7 @@ async fn carry(shared: Weak<Shared>, run: Run, peer: Arc<Peer>) {
     let carrying = async {
         while let Some(shared) = shared.upgrade() {
             let pipe = if run == shared.own {
-                let (here, there) = tokio::io::duplex(LOOP_BYTES);
+                let (here, there) = tokio::io::duplex(LOOPBACK_BYTES);
                 let reader = shared.clone();
                 tasks::spawn(async move { reader.read(run, Box::new(there)).await });
                 Some(Box::new(here) as _)
@@ -226,10 +227,10 @@ async fn carry(shared: Weak<Shared>, run: Run, peer: Arc<Peer>) {
                 };
                 let _ = peer.channel.carry(pipe, count).await;
             }
-            sleep(RETRY).await;
+            sleep(RECONNECT_DELAY).await;
         }
     };
-    peer.channel.over.run_until_cancelled(carrying).await;
+    peer.channel.closed.run_until_cancelled(carrying).await;
 }
 
 /// Periodically fails the messages that have timed out, until the peers are dropped.
@@ -239,13 +240,13 @@ pub(super) async fn sweep(shared: Weak<Shared>) {
         let Some(shared) = shared.upgrade() else {
             return;
         };
-        shared.talkers.lock().turn(Instant::now());
-        let late = shared.with_gates(|gates, view| gates.sweep(view, &*shared));
-        if !late.is_empty() {
-            let parcels = late.len();
-            tracing::warn!(parcels, "messages to other members timed out");
+        shared.talkers.lock().rotate(Instant::now());
+        let timed_out = shared.with_gates(|gates, view| gates.sweep(view, &*shared));
+        if !timed_out.is_empty() {
+            let count = timed_out.len();
+            tracing::warn!(parcels = count, "messages to other members timed out");
         }
-        for waiter in late {
+        for waiter in timed_out {
             waiter(Reply::Failed);
         }
     }

@@ -1,4 +1,5 @@
-//! Gates: the sender's queues of peer messages, one per slot.
+//! The queues of messages to other cluster members. Each slot (a group of accounts and rooms) has one queue, called its *gate*.
+//! It sends to the slot's *home*: the *run*, or process of a member, that serves the slot.
 //!
 //! Each message is kept until it is answered, and never overtakes an earlier one for the same slot. A gate either sends to one
 //! run or holds its messages. It switches to another run only after the first has answered everything or is dead. This file does
@@ -16,13 +17,13 @@ use super::frame::{Address, Frame};
 use super::reply::Reply;
 
 /// How long a message waits for its slot to have a home.
-const HELD_MAX: Duration = Duration::from_secs(15);
+const NO_HOME_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a message waits for its answer once a home may have received it.
 pub const SENT_MAX: Duration = Duration::from_secs(60);
-/// While the gates hold more than this, lasting messages time out too, so that they leave room for message stanzas.
+/// While the gates hold more than this, [`Waiting::Lasting`] messages time out too, so that they leave room for message stanzas.
 const LASTING_BYTES: usize = 16 * 1024 * 1024;
 /// Messages with a number below this are sent before all others for their slot.
-const ORDINARY: u64 = 1 << 62;
+const FIRST_ORDINARY_NUMBER: u64 = 1 << 62;
 
 /// The callback that receives a message's reply.
 pub type Waiter = Box<dyn FnOnce(Reply) + Send>;
@@ -61,12 +62,11 @@ struct Gate {
     unanswered: u32,
     held: BTreeSet<u64>,
     /// That run has refused a message, because it does not serve the slot at that revision.
-    has_bounced: bool,
+    was_refused: bool,
 }
 
 /// The effects of the gates, which their owner carries out.
 pub trait GateOutput {
-    /// Sends a frame to a run.
     fn send(&self, run: Run, frame: &Frame);
     /// Reports whether a slot has waiting messages.
     fn is_busy(&self, slot: Slot, is_busy: bool);
@@ -85,7 +85,7 @@ pub struct Gates {
 }
 
 impl Gates {
-    fn keep(
+    fn add_pending(
         &mut self,
         waiting: Waiting,
         [from, slot]: [Option<Slot>; 2],
@@ -95,7 +95,7 @@ impl Gates {
         let base = if waiting == Waiting::First {
             0
         } else {
-            ORDINARY
+            FIRST_ORDINARY_NUMBER
         };
         self.last += 1;
         self.bytes += message.len();
@@ -121,13 +121,13 @@ impl Gates {
         waiting: Waiting,
         waiter: Waiter,
     ) {
-        let number = self.keep(waiting, [from, Some(slot)], message, waiter);
+        let number = self.add_pending(waiting, [from, Some(slot)], message, waiter);
         self.gates.entry(slot).or_default().held.insert(number);
     }
 
     /// Registers a waiter for a message that is sent directly to a run, and returns the number for that message.
     pub fn expect(&mut self, run: Run, waiter: Waiter) -> u64 {
-        let number = self.keep(Waiting::Limited, [None; 2], Bytes::new(), waiter);
+        let number = self.add_pending(Waiting::Limited, [None; 2], Bytes::new(), waiter);
         self.pending.entry(number).and_modify(|one| one.run = run);
         number
     }
@@ -143,11 +143,11 @@ impl Gates {
                 self.gates.remove(&slot);
                 return output.is_busy(slot, false);
             }
-            gate.has_bounced &= gate.revision == view.revision;
+            gate.was_refused &= gate.revision == view.revision;
             (gate.run, gate.revision) = (home, view.revision);
         }
         output.is_busy(slot, true);
-        if gate.has_bounced || gate.run != home || !view.runs.contains(&home) {
+        if gate.was_refused || gate.run != home || !view.runs.contains(&home) {
             return;
         }
         while let Some(number) = gate.held.pop_first()
@@ -165,7 +165,6 @@ impl Gates {
         }
     }
 
-    /// Calls [`Gates::open`] for every gate.
     pub fn open_all(&mut self, view: &View, output: &impl GateOutput) {
         for slot in self.gates.keys().copied().collect::<Vec<_>>() {
             self.open(slot, view, output);
@@ -198,7 +197,7 @@ impl Gates {
     /// Holds a message again, because the run that received it does not serve its slot.
     pub fn not_here(&mut self, number: u64, view: &View, output: &impl GateOutput) {
         if let Some((slot, gate)) = self.hold_again(number) {
-            gate.has_bounced = true;
+            gate.was_refused = true;
             self.open(slot, view, output);
         }
     }
@@ -215,14 +214,14 @@ impl Gates {
 
     /// Holds the unanswered messages of a dead run for the next home. Returns the waiters of those that cannot be repeated.
     pub fn dead(&mut self, run: Run) -> Vec<Waiter> {
-        let there = self.pending.iter_mut().filter(|(_, one)| one.run == run);
+        let sent_to_run = self.pending.iter_mut().filter(|(_, one)| one.run == run);
         let repeat = |(number, one): (&u64, &mut Pending)| {
             one.is_repeated = true;
             *number
         };
-        let there: Vec<u64> = there.map(repeat).collect();
+        let sent_to_run: Vec<u64> = sent_to_run.map(repeat).collect();
         let mut lost = Vec::new();
-        for number in there {
+        for number in sent_to_run {
             if self.hold_again(number).is_none() {
                 lost.extend(self.pending.remove(&number).map(|one| one.waiter));
             }
@@ -237,8 +236,8 @@ impl Gates {
         let is_late = |number: u64, one: &Pending| match one.run == NOBODY && !one.is_repeated {
             _ if self.is_abandoned => true,
             _ if one.waiting != Waiting::Limited && self.bytes <= LASTING_BYTES => false,
-            _ if number < ORDINARY => one.since + 2 * SENT_MAX < now,
-            true => one.since + HELD_MAX < now,
+            _ if number < FIRST_ORDINARY_NUMBER => one.since + 2 * SENT_MAX < now,
+            true => one.since + NO_HOME_TIMEOUT < now,
             false => one.since + SENT_MAX < now,
         };
         let late = self
@@ -250,20 +249,21 @@ impl Gates {
         let waiters = late.filter_map(|number| self.end(number, view, output));
         let waiters = waiters.collect();
         for gate in self.gates.values_mut().filter(|gate| gate.unanswered == 0) {
-            gate.has_bounced = false;
+            gate.was_refused = false;
         }
         self.open_all(view, output);
         waiters
     }
 
-    /// The position of the newest message, for [`Gates::untaken`].
+    /// The position of the newest message, for [`Gates::unaccepted`].
     pub fn mark(&self) -> u64 {
         self.last
     }
 
     /// The source and target slots of the messages up to `mark` that no home has accepted yet.
-    pub fn untaken(&self, mark: u64) -> impl Iterator<Item = (Option<Slot>, Slot)> {
-        let earlier = (self.pending.iter()).filter(move |(number, _)| *number % ORDINARY <= mark);
+    pub fn unaccepted(&self, mark: u64) -> impl Iterator<Item = (Option<Slot>, Slot)> {
+        let earlier = (self.pending.iter())
+            .filter(move |(number, _)| *number % FIRST_ORDINARY_NUMBER <= mark);
         earlier.filter_map(|(_, one)| Some((one.from, one.slot?)))
     }
 }

@@ -33,11 +33,11 @@ struct State {
     random: u64,
     table: View,
     homes: BTreeMap<Run, Arc<Home>>,
-    /// Who may write in each slot.
+    /// The run that may write in each slot.
     writers: BTreeMap<Slot, Run>,
-    /// The last number that was taken, by sender and slot.
+    /// The number of the last handled message, by sender and slot.
     taken: BTreeMap<(Run, Slot), u64>,
-    /// Ends all connections that there are now.
+    /// Cancelling it breaks all current connections.
     connections: CancellationToken,
     faults: Vec<String>,
     repeated: u32,
@@ -53,10 +53,10 @@ struct Home {
     run: Run,
     world: Arc<World>,
     peers: Peers,
-    /// Held while it follows the table, and while it writes that or is frozen.
+    /// The slots that it serves. Locked while it applies or changes the slot table, and to simulate a frozen process.
     served: tokio::sync::Mutex<Slots>,
     dead: CancellationToken,
-    /// Sent and not answered.
+    /// The number of sent messages without an answer.
     waiting: Mutex<u32>,
 }
 
@@ -65,19 +65,19 @@ fn slots() -> impl Iterator<Item = Slot> {
 }
 
 impl World {
-    fn below(&self, bound: u64) -> u64 {
+    fn random_below(&self, bound: u64) -> u64 {
         let mut state = self.state.lock();
         state.random += 1;
         mixed(state.random) % bound
     }
 
     async fn pause(&self, most_ms: u64) {
-        sleep(Duration::from_millis(self.below(most_ms))).await;
+        sleep(Duration::from_millis(self.random_below(most_ms))).await;
     }
 
-    fn someone(&self) -> Arc<Home> {
+    fn random_home(&self) -> Arc<Home> {
         let homes: Vec<_> = self.state.lock().homes.values().cloned().collect();
-        homes[self.below(homes.len() as u64) as usize].clone()
+        homes[self.random_below(homes.len() as u64) as usize].clone()
     }
 
     fn write(&self, change: impl FnOnce(&mut View)) {
@@ -87,7 +87,7 @@ impl World {
         self.revision.send_replace(table.revision);
     }
 
-    /// A connection that breaks in the middle of whatever it carries.
+    /// Opens a connection with tiny buffers, so that it can break in the middle of a frame.
     fn connect(&self, from: Run, to: Run) -> Option<Box<dyn Pipe>> {
         let state = self.state.lock();
         let (sender, home) = (
@@ -129,17 +129,17 @@ impl World {
         tokio::spawn(home.dead.clone().run_until_cancelled_owned(home.follow()));
     }
 
-    /// It is fenced before anybody serves in its place.
+    /// Kills a home, revokes its right to write, reassigns its slots, and starts the run `next`.
     async fn kill(self: &Arc<Self>, home: &Home, next: Run) {
         home.dead.cancel();
         self.state.lock().homes.remove(&home.run);
         self.pause(500).await;
         self.state.lock().writers.retain(|_, run| *run != home.run);
-        let heir = self.someone().run;
+        let successor = self.random_home().run;
         self.write(|table| {
             table.runs.remove(&home.run);
             let free = table.homes.iter_mut().filter(|run| **run == home.run);
-            free.for_each(|run| *run = heir);
+            free.for_each(|run| *run = successor);
         });
         self.start(next);
     }
@@ -165,8 +165,8 @@ impl Home {
         }
     }
 
-    /// Gives a slot to another, or closes it and thinks better of it.
-    async fn give(&self, to: Run) {
+    /// Closes a slot and assigns it to `to`. If that is this run, it simulates a cancelled move.
+    async fn move_slot(&self, to: Run) {
         let Some(slot) = self.served.lock().await.first().copied() else {
             return;
         };
@@ -186,10 +186,10 @@ impl Home {
     async fn talk(self: Arc<Self>, stop: CancellationToken) {
         for number in (1..).take_while(|_| !stop.is_cancelled() && !self.dead.is_cancelled()) {
             let slot = slots()
-                .nth(self.world.below(SLOTS.into()) as usize)
+                .nth(self.world.random_below(SLOTS.into()) as usize)
                 .expect("a slot");
             if self.peers.enter_slot(slot).is_ok() {
-                self.note((self.run, slot), number, false);
+                self.record_handled((self.run, slot), number, false);
             } else {
                 let text = format!(
                     "<presence from='{}@h' id='{} {number}'/>",
@@ -206,15 +206,15 @@ impl Home {
         }
     }
 
-    fn note(&self, (sender, slot): (Run, Slot), number: u64, is_repeated: bool) {
+    fn record_handled(&self, (sender, slot): (Run, Slot), number: u64, is_repeated: bool) {
         let mut state = self.world.state.lock();
         if self.dead.is_cancelled() || !state.homes.contains_key(&sender) {
             return;
         }
         let last = state.taken.entry((sender, slot)).or_default();
-        let is_again = std::mem::replace(last, number.max(*last)) >= number;
-        state.repeated += u32::from(is_again);
-        if (is_again && !is_repeated) || state.writers.get(&slot) != Some(&self.run) {
+        let is_duplicate = std::mem::replace(last, number.max(*last)) >= number;
+        state.repeated += u32::from(is_duplicate);
+        if (is_duplicate && !is_repeated) || state.writers.get(&slot) != Some(&self.run) {
             let fault = format!("{} takes {number} of {sender} for {slot:?}", self.run);
             state.faults.push(fault);
         }
@@ -227,8 +227,8 @@ impl Taker for Home {
             let AnyMessage::Bounce(messages::Bounce { error: stanza }) = &arrival.parcel else {
                 return;
             };
-            if self.world.below(8) == 0 {
-                // The database.
+            if self.world.random_below(8) == 0 {
+                // Simulates a database query.
                 self.world.pause(30).await;
             }
             let id = stanza.id().expect("an id").into_owned();
@@ -236,7 +236,7 @@ impl Taker for Home {
             let slot = slot.parse().ok().and_then(Slot::numbered).expect("a slot");
             let number = number.parse().expect("a number");
             let Source { run, repeated } = arrival.source;
-            self.note((run, slot), number, repeated.is_some());
+            self.record_handled((run, slot), number, repeated.is_some());
             arrival.receipt.answer(&Reply::Done);
         })
     }
@@ -265,8 +265,8 @@ async fn simulate(seed: u64) -> u32 {
     world.write(|table| slots().for_each(|slot| table.homes[slot.index()] = 1));
     for next in (MEMBERS as Run + 1..).take(FAULTS) {
         world.pause(200).await;
-        let home = world.someone();
-        match world.below(6) {
+        let home = world.random_home();
+        match world.random_below(6) {
             0 => {
                 world.kill(&home, next).await;
                 talk(next);
@@ -276,7 +276,7 @@ async fn simulate(seed: u64) -> u32 {
                 let _frozen = home.served.lock().await;
                 world.pause(400).await;
             }
-            _ => home.give(world.someone().run).await,
+            _ => home.move_slot(world.random_home().run).await,
         }
     }
     stop.cancel();
@@ -320,7 +320,7 @@ fn subscription(stanza: Stanza) -> messages::Subscription {
     messages::Subscription { stanza }
 }
 
-/// Of a name in such a slot.
+/// A presence from an account whose slot satisfies `fits`.
 fn presence(peers: &Peers, fits: impl Fn(Slot) -> bool) -> Stanza {
     let mut names = (0..).map(|number| format!("{number}@h"));
     let name = names.find(|name| fits(peers.slot(name))).expect("a name");
@@ -328,28 +328,28 @@ fn presence(peers: &Peers, fits: impl Fn(Slot) -> bool) -> Stanza {
 }
 
 #[tokio::test(start_paused = true)]
-async fn two_that_give_away_at_once_wait_only_for_what_their_slots_have_sent() {
+async fn concurrent_moves_wait_only_for_messages_from_the_moving_slots() {
     let (_world, [one, other]) = two_homes().await;
     for (peers, own) in [&one, &other] {
         peers.close(&Slots::from([*own]), TIMEOUT).await;
     }
     for ((peers, own), (_, closed)) in [(&one, &other), (&other, &one)] {
         let slots = Slots::from([*own]);
-        let of_who_stays = presence(peers, |slot| slot != *own);
-        let of_who_goes = presence(peers, |slot| slot == *own);
-        peers.send(*closed, &subscription(of_who_stays), drop);
-        let (stanza, doubt) = (of_who_goes.clone(), None);
+        let from_staying_slot = presence(peers, |slot| slot != *own);
+        let from_moving_slot = presence(peers, |slot| slot == *own);
+        peers.send(*closed, &subscription(from_staying_slot), drop);
+        let (stanza, doubt) = (from_moving_slot.clone(), None);
         peers.send(*closed, &messages::Arrived { stanza, doubt }, drop);
         let began = Instant::now();
         assert_eq!(peers.flush_slots(&slots, TIMEOUT).await, Slots::new());
         assert!(began.elapsed() < TIMEOUT);
-        peers.send(*closed, &subscription(of_who_goes), drop);
+        peers.send(*closed, &subscription(from_moving_slot), drop);
         assert_eq!(peers.flush_slots(&slots, TIMEOUT).await, slots);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn work_in_one_slot_keeps_no_other() {
+async fn work_in_one_slot_does_not_keep_another_open() {
     let (world, [(peers, busy), (_, idle)]) = two_homes().await;
     world.write(|table| table.homes[idle.index()] = 1);
     peers.until(|view| view.home(idle) == 1).await;
@@ -360,11 +360,11 @@ async fn work_in_one_slot_keeps_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_ends_in_a_closed_slot_does_not_wait_for_its_presence() {
+async fn a_sender_in_a_closed_slot_does_not_wait_for_answers() {
     let (_world, [(peers, own), _]) = two_homes().await;
     peers.close(&Slots::from([own]), TIMEOUT).await;
-    for (is_in_it, waits) in [(true, Duration::ZERO), (false, SHORT_TIMEOUT)] {
-        let gone = presence(&peers, |slot| (slot == own) == is_in_it);
+    for (is_in_closed_slot, waits) in [(true, Duration::ZERO), (false, SHORT_TIMEOUT)] {
+        let gone = presence(&peers, |slot| (slot == own) == is_in_closed_slot);
         let began = Instant::now();
         handled([peers.ask(own, &subscription(gone))]).await;
         assert_eq!(began.elapsed(), waits);
@@ -391,7 +391,7 @@ async fn presence_outlasts_an_outage_in_which_requests_time_out() {
             .expect("a member")
             .gates
             .lock()
-            .untaken(u64::MAX)
+            .unaccepted(u64::MAX)
             .count(),
         2
     );

@@ -1,4 +1,5 @@
-//! Counts recent peer messages by sender and recipient, to find the names that cause the most traffic between homes.
+//! Counts recent peer messages by sender and recipient, to find the accounts and rooms that cause the most traffic between
+//! cluster members.
 //!
 //! The number of counters is limited by the Misra-Gries algorithm: if there is no room for a new name, all counts are
 //! decremented. A name with more than a thousandth of the total is never dropped, and its count is too low by at most that much.
@@ -32,7 +33,6 @@ pub struct Talkers {
 }
 
 impl Talkers {
-    /// Starts with no counts.
     pub fn new(now: Instant) -> Talkers {
         Talkers {
             periods: [(now, Counts::default()), (now, Counts::default())],
@@ -54,7 +54,7 @@ impl Talkers {
     }
 
     /// Starts the next period if the current one is over.
-    pub fn turn(&mut self, now: Instant) {
+    pub fn rotate(&mut self, now: Instant) {
         if self.periods[1].0 + PERIOD <= now {
             self.periods[0] = std::mem::replace(&mut self.periods[1], (now, Counts::default()));
             self.flows[0] = std::mem::take(&mut self.flows[1]);
@@ -75,7 +75,7 @@ impl Talkers {
 }
 
 impl Shared {
-    /// Counts a peer message of so many bytes, unless its slot is served here and it only waits behind others.
+    /// Counts a peer message, unless its slot is served here and it is only queued to keep its order.
     pub(super) fn count_sent(&self, slot: Slot, route: &Route<'_>, bytes: usize) {
         let names = [route.sender, route.addressee];
         if names == [None, None] || self.doors.of(slot).is(State::Leaving) {
@@ -91,8 +91,8 @@ impl Shared {
 }
 
 impl Peers {
-    /// Counts a stanza from one domain to another that crosses between members without passing a gate. A room or a pubsub node
-    /// sends it once for all recipients on a member, so the first of them stands for all.
+    /// Counts a stanza that is sent directly to another member, bypassing the slots' queues. A room or a pubsub node sends it
+    /// once for all recipients on that member, so `to` is the domain of the first recipient.
     pub fn count_pushed(&self, from: &str, to: &str, bytes: usize) {
         if let Some(shared) = &self.0 {
             shared.talkers.lock().flows[1].count(from, to, bytes);
@@ -136,7 +136,7 @@ mod tests {
             }
         }
         let mut busy = |now| {
-            talkers.turn(now);
+            talkers.rotate(now);
             let rates = talkers.rates(now);
             assert!(rates.len() <= NAMES_MAX);
             let found = rates.into_iter().find(|(name, _)| name == "busy@h");

@@ -11,7 +11,6 @@ pub struct FeatureLevel(pub u32);
 impl FeatureLevel {
     /// The last build of 0.1.0, which is the oldest that can run beside this one.
     pub const V0_1: Self = Self(1);
-    /// Version 0.2.
     pub const V0_2: Self = Self(2);
     /// The level of this binary.
     pub const CURRENT: Self = Self::V0_2;

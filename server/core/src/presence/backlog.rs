@@ -18,16 +18,16 @@ use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use super::directed::enqueue;
-use super::{Own, Presence, unavailable_of};
+use super::{AccountData, Presence, unavailable_of};
 use crate::account::cache::CachedAccount;
 use crate::sessions::mailbox::Delivery;
 use crate::sessions::privacy::{Privacy, PrivacyCell};
 use crate::sessions::{Entry, SessionHandle};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
-/// Sessions whose presence waits to be broadcast.
+/// The maximum number of sessions whose presence waits to be broadcast.
 const OUTGOING_MAX: usize = 250_000;
-/// Held incoming presence, for all accounts together.
+/// The maximum size of held incoming presence, for all accounts together.
 const INCOMING_BYTES: usize = 32 * 1024 * 1024;
 /// Broadcasts that are retried concurrently.
 const CONCURRENCY: usize = 16;
@@ -35,7 +35,7 @@ const CONCURRENCY: usize = 16;
 /// The account of a session whose presence waits, and the privacy state that applies if the session has ended by then.
 type Sender = (AccountId, Option<Arc<Privacy>>);
 
-/// The presence that waits.
+/// The outgoing and incoming presence that waits for the database.
 #[derive(Default)]
 pub(super) struct Backlog {
     /// By the full JID of the session, which may have ended.
@@ -113,15 +113,15 @@ impl Presence {
         }
     }
 
-    /// Like [`Presence::own`], but waits while the database is unavailable. For background tasks.
-    pub(super) async fn own_when_available(&self, account: &BareJid) -> Own {
+    /// Like [`Presence::load_account`], but waits while the database is unavailable. For background tasks.
+    pub(super) async fn load_account_retrying(&self, account: &BareJid) -> AccountData {
         loop {
-            match self.own(account).await {
+            match self.load_account(account).await {
                 Ok(own) => return own,
                 Err(error) if error.is_transient() => sleep(RETRY_INTERVAL).await,
                 Err(error) => {
                     tracing::warn!(%account, %error, "cannot read the contacts of an account");
-                    return Own::default();
+                    return AccountData::default();
                 }
             }
         }
@@ -170,7 +170,7 @@ impl Presence {
         if jids.is_empty() {
             return Ok(());
         }
-        // Otherwise every broadcast would fail and be deferred again, twice a second.
+        // Check the database first, or during an outage every broadcast would fail and be deferred again, twice a second.
         self.storage.ping().await?;
         let retry = |jid: Jid| async move {
             let Some(sender) = self.backlog.outgoing.lock().remove(&jid) else {
@@ -197,9 +197,10 @@ impl Presence {
         loop {
             let presence = current();
             let own = match presence {
-                Some(_) => self.own(&jid.bare()).await?,
-                None if self.is_served(jid) => self.stored(&jid.bare()).await?,
-                // The next home finds the session's record.
+                Some(_) => self.load_account(&jid.bare()).await?,
+                None if self.is_served(jid) => self.load_stored_account(&jid.bare()).await?,
+                // The account has moved to another member, which finds the session's stored record and sends its unavailable
+                // presence.
                 None => return Ok(()),
             };
             // The account may have been removed, and its name registered again.
@@ -210,7 +211,7 @@ impl Presence {
             let live = session().filter(|_| presence.is_some());
             let privacy = live.as_ref().map_or(&ended, |one| &one.privacy);
             self.broadcast(&own, privacy, &stanza, None).await;
-            // Otherwise this broadcast may have overtaken a newer one.
+            // If the presence has changed meanwhile, this broadcast may have overtaken the newer one, so repeat it.
             if current() == presence {
                 return Ok(());
             }

@@ -4,12 +4,12 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::privacy::covers;
 
 use super::broadcast::probe;
-use super::{Own, Presence, refuses, unavailable_of};
+use super::{AccountData, Presence, refuses, unavailable_of};
 use crate::sessions::SessionHandle;
 
 impl Presence {
-    /// The account has just blocked `jids`: each of them that saw its presence sees it as
-    /// unavailable from now on. To be called once the new list is in force.
+    /// Sends unavailable presence to each of the newly blocked `jids` that could see the account's presence. Call it once the new
+    /// block list is in force.
     ///
     /// # Errors
     /// If the database fails.
@@ -18,21 +18,20 @@ impl Presence {
         account: &BareJid,
         jids: &[Jid],
     ) -> Result<(), eider_storage::Error> {
-        let own = self.own(account).await?;
+        let own = self.load_account(account).await?;
         for session in self.sessions.of(account.as_str()) {
-            let gone = unavailable_of(&session.full);
+            let unavailable = unavailable_of(&session.full);
             for jid in jids {
-                for to in self.watching(&own, &session, jid) {
+                for to in self.viewers(&own, &session, jid) {
                     session.remove_directed(&to);
-                    self.deliver(&to, &gone).await;
+                    self.deliver(&to, &unavailable).await;
                 }
             }
         }
         Ok(())
     }
 
-    /// The account does not block `jids` any more: contacts among them see its presence again,
-    /// and it sees theirs.
+    /// Exchanges current presence between the account and those of the newly unblocked `jids` that are its contacts.
     ///
     /// # Errors
     /// If the database fails.
@@ -41,15 +40,21 @@ impl Presence {
         account: &BareJid,
         jids: &[Jid],
     ) -> Result<(), eider_storage::Error> {
-        let own = self.own(account).await?;
-        let named = |contact: &BareJid| jids.iter().any(|jid| covers(jid, &contact.to_jid()));
-        for contact in own.contacts.iter().filter(|contact| named(&contact.jid)) {
+        let own = self.load_account(account).await?;
+        let is_unblocked =
+            |contact: &BareJid| jids.iter().any(|jid| covers(jid, &contact.to_jid()));
+        for contact in own
+            .contacts
+            .iter()
+            .filter(|contact| is_unblocked(&contact.jid))
+        {
             if own.blocks(&contact.jid.to_jid()) {
                 continue;
             }
             if self.remote_domains.has(&contact.jid.to_jid()) {
                 if contact.state.from() {
-                    self.shown_to(account, &contact.jid, false, false).await;
+                    self.share_presence(account, &contact.jid, false, false)
+                        .await;
                 }
                 if contact.state.to()
                     && self
@@ -62,41 +67,43 @@ impl Presence {
                 }
                 continue;
             }
-            let theirs = self.own(&contact.jid).await?;
+            let theirs = self.load_account(&contact.jid).await?;
             if refuses(theirs.cache.as_deref(), &account.to_jid()) {
                 continue;
             }
             if contact.state.from() {
-                self.shown_to(account, &contact.jid, false, false).await;
+                self.share_presence(account, &contact.jid, false, false)
+                    .await;
             }
             if theirs.contacts.state(account.as_str()).from() {
-                self.shown_to(&contact.jid, account, false, false).await;
+                self.share_presence(&contact.jid, account, false, false)
+                    .await;
             }
         }
         Ok(())
     }
 
     /// The addresses that match `jid` and see the session's presence, as contacts or through directed presence.
-    fn watching(&self, own: &Own, session: &SessionHandle, jid: &Jid) -> Vec<Jid> {
-        let mut watching: Vec<Jid> = session.directed();
+    fn viewers(&self, own: &AccountData, session: &SessionHandle, jid: &Jid) -> Vec<Jid> {
+        let mut viewers: Vec<Jid> = session.directed();
         if session.priority().is_some() {
             let contacts = own.contacts.iter().filter(|contact| contact.state.from());
             let contacts = contacts.filter(|contact| session.shows_to(&contact.jid.to_jid()));
             for contact in contacts.filter(|contact| same_account(jid, &contact.jid)) {
                 // If the entry has a resource, only that resource is notified.
-                let whole = jid.resource().is_none();
-                watching.push(
+                let is_bare = jid.resource().is_none();
+                viewers.push(
                     match contact.jid.with_resource(jid.resource().unwrap_or("x")) {
-                        Ok(full) if !whole => full.into(),
+                        Ok(full) if !is_bare => full.into(),
                         _ => contact.jid.to_jid(),
                     },
                 );
             }
         }
-        watching.retain(|to| covers(jid, to));
-        watching.sort_unstable();
-        watching.dedup();
-        watching
+        viewers.retain(|to| covers(jid, to));
+        viewers.sort_unstable();
+        viewers.dedup();
+        viewers
     }
 }
 

@@ -10,7 +10,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::stanza::{Kind, Stanza};
 
-use super::{Own, Presence, push, refuses, show, unavailable_of};
+use super::{AccountData, Presence, push, refuses, show, unavailable_of};
 use crate::account::cache::CachedAccount;
 use crate::peers::{Answer, handled, messages};
 use crate::sessions::SessionHandle;
@@ -23,31 +23,37 @@ const CROSS_MEMBER_BYTES: usize = 256 * 1024;
 /// The number of contacts after which the task yields.
 const CONTACTS_AT_ONCE: usize = 128;
 
-/// How often a contact's roster is read before its presence is deferred. Arriving slots clear the cache, also during a read.
+/// The maximum number of attempts to load a contact's roster before its presence is deferred. One may not be enough, because the
+/// cache is cleared whenever slots move to this cluster member.
 const LOAD_ATTEMPTS: usize = 8;
 
 /// What a viewer is sent before a contact's presence.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Before {
+pub(super) enum Prelude {
     Nothing,
     /// Unavailable presence, if the contact is offline.
-    GoneIfNone,
+    UnavailableIfOffline,
     /// Unavailable presence in any case, which clears all of the contact's earlier presence.
     Gone,
     /// Nothing, and each available resource is shown as unavailable, because the viewer's privacy list now denies it.
     Withdrawn,
 }
 
-impl Before {
+impl Prelude {
     /// Decodes the number that another member has sent.
-    pub(super) fn numbered(number: u8) -> Before {
-        let mut all = [Before::GoneIfNone, Before::Gone, Before::Withdrawn].into_iter();
+    pub(super) fn from_number(number: u8) -> Prelude {
+        let mut all = [
+            Prelude::UnavailableIfOffline,
+            Prelude::Gone,
+            Prelude::Withdrawn,
+        ]
+        .into_iter();
         all.find(|one| *one as u8 == number)
-            .unwrap_or(Before::Nothing)
+            .unwrap_or(Prelude::Nothing)
     }
 }
 
-fn show_gone(from: &Jid, viewer: &SessionHandle) {
+fn show_unavailable(from: &Jid, viewer: &SessionHandle) {
     let gone = unavailable_of(from);
     show(viewer, gone.rewrite().to(viewer.full.clone()).build());
 }
@@ -60,8 +66,9 @@ pub(super) fn probe(viewer: &BareJid, contact: &BareJid) -> Stanza {
 }
 
 impl Presence {
-    /// Sends a presence to all available resources of the account (RFC 6121 §4.2.2). The sender's copy counts as an answer.
-    pub(super) fn to_own(&self, from: &SessionHandle, stanza: &Stanza) {
+    /// Sends a presence to all available resources of the account (RFC 6121 §4.2.2). The sender's copy is queued as an answer, so
+    /// it is never dropped.
+    pub(super) fn send_to_own_resources(&self, from: &SessionHandle, stanza: &Stanza) {
         self.sessions.with(from.bare.as_str(), |entry| {
             let sessions = entry.map(|entry| entry.sessions.as_slice());
             for handle in sessions.unwrap_or_default() {
@@ -82,13 +89,13 @@ impl Presence {
     /// presence, which must not be overtaken.
     pub(super) async fn broadcast(
         &self,
-        own: &Own,
+        own: &AccountData,
         privacy: &PrivacyCell,
         stanza: &Stanza,
         while_current: Option<&SessionHandle>,
     ) {
         let Some(from) = stanza.from() else { return };
-        let (mut unknown, mut told) = (Vec::new(), Vec::new());
+        let (mut uncached, mut answers) = (Vec::new(), Vec::new());
         let is_current = |session: &SessionHandle| session.presence().as_ref() == Some(stanza);
         let peers = &self.sessions.peers;
         let presence = |to: &BareJid| messages::Presence {
@@ -100,8 +107,8 @@ impl Presence {
             if number % CONTACTS_AT_ONCE == CONTACTS_AT_ONCE - 1 {
                 tokio::task::yield_now().await;
             }
-            if told.len() * stanza.as_bytes().len() > CROSS_MEMBER_BYTES {
-                handled(told.drain(..)).await;
+            if answers.len() * stanza.as_bytes().len() > CROSS_MEMBER_BYTES {
+                handled(answers.drain(..)).await;
             }
             let to = contact.jid.to_jid();
             if own.blocks(&to) || !privacy.shows(from, &to) || !while_current.is_none_or(is_current)
@@ -109,36 +116,38 @@ impl Presence {
                 continue;
             }
             match peers.enter(&to) {
-                Ok(_stay) if self.tell(&contact.jid, from, stanza, while_current) => {}
-                Ok(_) => unknown.push(&contact.jid),
-                Err(slot) => told.push(peers.ask(slot, &presence(&contact.jid))),
+                Ok(_stay) if self.send_to_contact(&contact.jid, from, stanza, while_current) => {}
+                Ok(_) => uncached.push(&contact.jid),
+                Err(slot) => answers.push(peers.ask(slot, &presence(&contact.jid))),
             }
         }
-        for contact in unknown {
-            // The contact may have moved by now, and must not move while the database is read.
+        for contact in uncached {
+            // The contact may have moved to another member by now, and must not move while the database is read.
             match peers.enter(&contact.to_jid()) {
                 Ok(_stay) => {
-                    self.load_and_tell(contact, from, stanza, while_current)
+                    self.load_and_send(contact, from, stanza, while_current)
                         .await
                 }
                 Err(slot) if while_current.is_none_or(is_current) => {
-                    told.push(peers.ask(slot, &presence(contact)));
+                    answers.push(peers.ask(slot, &presence(contact)));
                 }
                 Err(_) => {}
             }
         }
-        handled(told).await;
+        handled(answers).await;
     }
 
-    /// Reads the block list that [`Presence::tell`] needs. If that fails, the presence is delivered later.
-    pub(super) async fn load_and_tell(
+    /// Reads the block list that [`Presence::send_to_contact`] needs. If that fails, the presence is delivered later.
+    pub(super) async fn load_and_send(
         &self,
         to: &BareJid,
         from: &Jid,
         stanza: &Stanza,
         while_current: Option<&SessionHandle>,
     ) {
-        if self.cache.load(to).await.is_ok() && self.tell(to, from, stanza, while_current) {
+        if self.cache.load(to).await.is_ok()
+            && self.send_to_contact(to, from, stanza, while_current)
+        {
             return;
         }
         if while_current.is_none_or(|session| session.presence().as_ref() == Some(stanza)) {
@@ -149,7 +158,7 @@ impl Presence {
 
     /// Sends a presence to a remote contact, or to a local account's available resources unless it blocks the sender. Returns
     /// false if the account has sessions but is not cached.
-    pub(super) fn tell(
+    pub(super) fn send_to_contact(
         &self,
         to: &BareJid,
         from: &Jid,
@@ -157,7 +166,7 @@ impl Presence {
         while_current: Option<&SessionHandle>,
     ) -> bool {
         let is_current = |session: &SessionHandle| session.presence().as_ref() == Some(stanza);
-        let told = self.sessions.with(to.as_str(), |entry| {
+        let is_handled = self.sessions.with(to.as_str(), |entry| {
             let entry = entry?;
             let Some(known) = self.cache.cached(to.as_str()) else {
                 return Some(false);
@@ -175,7 +184,7 @@ impl Presence {
             }
             Some(true)
         });
-        told.unwrap_or_else(|| {
+        is_handled.unwrap_or_else(|| {
             let to = to.to_jid();
             if self.remote_domains.has(&to) && while_current.is_none_or(is_current) {
                 self.remote_domains.tell(stanza.rewrite().to(to).build());
@@ -186,47 +195,55 @@ impl Presence {
 
     /// RFC 6121 §4.3: a resource that has come online is shown the presence of the account's
     /// other resources and of the contacts the account is subscribed to.
-    pub(super) async fn introduce(&self, viewer: &Arc<SessionHandle>, own: &Own) {
-        self.show_others_of_own(viewer);
+    pub(super) async fn send_initial_presences(
+        &self,
+        viewer: &Arc<SessionHandle>,
+        own: &AccountData,
+    ) {
+        self.show_other_resources(viewer);
         if !viewer.probes() {
             return;
         }
-        let (mut unknown, mut asked) = (Vec::new(), Vec::new());
+        let (mut uncached, mut answers) = (Vec::new(), Vec::new());
         let seen = own.contacts.iter().filter(|contact| contact.state.to());
         for (number, contact) in seen.enumerate() {
             if number % CONTACTS_AT_ONCE == CONTACTS_AT_ONCE - 1 {
-                handled(asked.drain(..)).await;
+                handled(answers.drain(..)).await;
                 tokio::task::yield_now().await;
             }
             match self.sessions.peers.enter(&contact.jid.to_jid()) {
-                Ok(_stay) if self.show(&contact.jid, viewer, own, Before::Nothing) => {}
-                Ok(_) => unknown.push(&contact.jid),
-                Err(slot) => {
-                    asked.push(self.show_cross_member(slot, &contact.jid, viewer, Before::Nothing))
-                }
+                Ok(_stay) if self.show(&contact.jid, viewer, own, Prelude::Nothing) => {}
+                Ok(_) => uncached.push(&contact.jid),
+                Err(slot) => answers.push(self.show_cross_member(
+                    slot,
+                    &contact.jid,
+                    viewer,
+                    Prelude::Nothing,
+                )),
             }
             viewer.mailbox.taken().await;
         }
-        handled(asked).await;
-        for contact in unknown {
-            self.show_contact(contact, viewer, own, Before::Nothing)
+        handled(answers).await;
+        for contact in uncached {
+            self.show_contact(contact, viewer, own, Prelude::Nothing)
                 .await;
             viewer.mailbox.taken().await;
         }
     }
 
-    /// Shows a contact's presence, wherever its home is now. A contact that is here cannot move while the database is read.
+    /// Sends a contact's presence to `viewer`, or asks the member that serves the contact to do so. A local contact cannot move
+    /// to another member while the database is read.
     pub(super) async fn show_contact(
         &self,
         contact: &BareJid,
         viewer: &Arc<SessionHandle>,
-        own: &Own,
-        before: Before,
+        own: &AccountData,
+        prelude: Prelude,
     ) {
         match self.sessions.peers.enter(&contact.to_jid()) {
-            Ok(_stay) if self.show(contact, viewer, own, before) => {}
-            Ok(_stay) => self.load_and_show(contact, viewer, own, before).await,
-            Err(slot) => handled([self.show_cross_member(slot, contact, viewer, before)]).await,
+            Ok(_stay) if self.show(contact, viewer, own, prelude) => {}
+            Ok(_stay) => self.load_and_show(contact, viewer, own, prelude).await,
+            Err(slot) => handled([self.show_cross_member(slot, contact, viewer, prelude)]).await,
         }
     }
 
@@ -236,22 +253,22 @@ impl Presence {
         slot: Slot,
         contact: &BareJid,
         viewer: &Arc<SessionHandle>,
-        before: Before,
+        prelude: Prelude,
     ) -> Answer {
         let show = messages::Show {
             viewer: self.sessions.who(viewer),
             contact: contact.clone(),
-            before: before as u8,
+            before: prelude as u8,
         };
         self.sessions.peers.ask(slot, &show)
     }
 
-    /// The presence of the account's other resources.
-    fn show_others_of_own(&self, viewer: &SessionHandle) {
-        self.show_own(viewer, |other| other.key != viewer.key);
+    /// Sends `viewer` the presence of its account's other resources.
+    fn show_other_resources(&self, viewer: &SessionHandle) {
+        self.show_own_resources(viewer, |other| other.key != viewer.key);
     }
 
-    fn show_own(&self, viewer: &SessionHandle, which: impl Fn(&SessionHandle) -> bool) {
+    fn show_own_resources(&self, viewer: &SessionHandle, which: impl Fn(&SessionHandle) -> bool) {
         self.sessions.with(viewer.bare.as_str(), |entry| {
             let sessions = entry.map(|entry| entry.sessions.as_slice());
             for handle in sessions.unwrap_or_default() {
@@ -281,32 +298,31 @@ impl Presence {
     /// presence is preceded by unavailable presence from its bare JID.
     fn show_again(self: &Arc<Self>, viewer: &Arc<SessionHandle>) {
         let (this, to) = (self.clone(), viewer.clone());
-        viewer.shows_again.start(viewer.ended(), async move {
+        viewer.presence_resend.start(viewer.ended(), async move {
             to.mailbox.half_empty().await;
             let gone = to.mailbox.take_gone();
             for jid in &gone.from {
-                show_gone(jid, &to);
+                show_unavailable(jid, &to);
             }
-            let own = this.own_when_available(&to.bare).await;
+            let own = this.load_account_retrying(&to.bare).await;
             if to.priority().is_some() && gone.more > 0 {
-                show_gone(&to.bare.to_jid(), &to);
-                this.show_own(&to, |_| true);
+                show_unavailable(&to.bare.to_jid(), &to);
+                this.show_own_resources(&to, |_| true);
             } else if to.priority().is_some() {
-                this.show_others_of_own(&to);
+                this.show_other_resources(&to);
             }
-            let gone_before = match gone.more {
-                0 => Before::GoneIfNone,
-                _ => Before::Gone,
+            let prelude = match gone.more {
+                0 => Prelude::UnavailableIfOffline,
+                _ => Prelude::Gone,
             };
             for contact in own.contacts.iter().filter(|contact| contact.state.to()) {
                 to.mailbox.half_empty().await;
                 if to.priority().is_none() {
                     break;
                 }
-                this.show_contact(&contact.jid, &to, &own, gone_before)
-                    .await;
+                this.show_contact(&contact.jid, &to, &own, prelude).await;
             }
-            to.mailbox.gone_are_told(gone.more);
+            to.mailbox.clear_gone_count(gone.more);
         });
     }
 
@@ -315,18 +331,18 @@ impl Presence {
         &self,
         contact: &BareJid,
         viewer: &SessionHandle,
-        own: &Own,
-        mut before: Before,
+        own: &AccountData,
+        mut prelude: Prelude,
     ) {
         for _ in 0..LOAD_ATTEMPTS {
-            if self.own(contact).await.is_err() {
+            if self.load_account(contact).await.is_err() {
                 break;
             }
-            if self.show(contact, viewer, own, before) {
+            if self.show(contact, viewer, own, prelude) {
                 return;
             }
-            if before != Before::Withdrawn {
-                before = Before::Nothing;
+            if prelude != Prelude::Withdrawn {
+                prelude = Prelude::Nothing;
             }
         }
         self.defer_account(contact.as_str());
@@ -337,20 +353,21 @@ impl Presence {
         &self,
         contact: &BareJid,
         viewer: &SessionHandle,
-        own: &Own,
-        before: Before,
+        own: &AccountData,
+        prelude: Prelude,
     ) -> bool {
         let viewer_jid = viewer.full.clone();
         if self.remote_domains.has(&contact.to_jid()) {
-            self.show_remote(contact, viewer, own, before);
+            self.show_remote(contact, viewer, own, prelude);
             return true;
         }
         self.sessions.with(contact.as_str(), |entry| {
-            let is_none = entry
+            let is_offline = entry
                 .as_ref()
                 .is_none_or(|entry| !entry.is_available_to(&viewer_jid));
-            if before == Before::Gone || (is_none && before == Before::GoneIfNone) {
-                show_gone(&contact.to_jid(), viewer);
+            if prelude == Prelude::Gone || (is_offline && prelude == Prelude::UnavailableIfOffline)
+            {
+                show_unavailable(&contact.to_jid(), viewer);
             }
             let Some(entry) = entry else { return true };
             let Some(known) = self.cache.cached(contact.as_str()) else {
@@ -370,8 +387,8 @@ impl Presence {
                     && !own.blocks(&handle.full.clone())
                     && handle.shows_to(&viewer_jid)
                 {
-                    match before {
-                        Before::Withdrawn => show_gone(&handle.full, viewer),
+                    match prelude {
+                        Prelude::Withdrawn => show_unavailable(&handle.full, viewer),
                         _ => show(viewer, presence.rewrite().to(viewer.full.clone()).build()),
                     }
                 }
@@ -381,20 +398,26 @@ impl Presence {
     }
 
     /// Asks a remote contact's server for its presence.
-    fn show_remote(&self, contact: &BareJid, viewer: &SessionHandle, own: &Own, before: Before) {
+    fn show_remote(
+        &self,
+        contact: &BareJid,
+        viewer: &SessionHandle,
+        own: &AccountData,
+        prelude: Prelude,
+    ) {
         let address = contact.to_jid();
-        if before == Before::Withdrawn {
+        if prelude == Prelude::Withdrawn {
             let known = self.remote_domains.present(contact);
             for resource in &known {
-                show_gone(&resource.full, viewer);
+                show_unavailable(&resource.full, viewer);
             }
             if known.is_empty() {
-                show_gone(&address, viewer);
+                show_unavailable(&address, viewer);
             }
             return;
         }
-        if before == Before::Gone {
-            show_gone(&address, viewer);
+        if prelude == Prelude::Gone {
+            show_unavailable(&address, viewer);
         }
         // A probe tells that server that the account is online.
         let is_wanted = viewer.probes() && !viewer.denies(&address, Traffic::PresenceIn);
@@ -410,9 +433,9 @@ impl Presence {
         };
         match self.rosters.requests(cache.id).await {
             Ok(requests) => {
-                let kept = requests.into_iter().map(|request| request.stanza);
-                let kept = kept.filter_map(|bytes| Stanza::parse_stored(bytes).ok());
-                for stanza in kept {
+                let stanzas = requests.into_iter().map(|request| request.stanza);
+                let stanzas = stanzas.filter_map(|bytes| Stanza::parse_stored(bytes).ok());
+                for stanza in stanzas {
                     // The request may be older than the block or the contact policy.
                     if stanza.from().is_some_and(|from| cache.blocks(from)) {
                         continue;
@@ -429,7 +452,13 @@ impl Presence {
 
     /// Sends the presence of each available resource of `from` to the available resources of `to`, or unavailable presence if
     /// `gone` is set. `is_news` means that a subscription has changed.
-    pub(super) async fn shown_to(&self, from: &BareJid, to: &BareJid, gone: bool, is_news: bool) {
+    pub(super) async fn share_presence(
+        &self,
+        from: &BareJid,
+        to: &BareJid,
+        gone: bool,
+        is_news: bool,
+    ) {
         let shown = || messages::ShowAccount {
             from: from.clone(),
             to: to.clone(),
@@ -462,14 +491,14 @@ impl Presence {
     }
 
     fn show_account(&self, from: &BareJid, to: &BareJid, gone: bool) -> Vec<Answer> {
-        let (peers, mut told) = (&self.sessions.peers, Vec::new());
+        let (peers, mut answers) = (&self.sessions.peers, Vec::new());
         let remote_slot = peers.remote_slot(&to.to_jid());
-        // The viewers are taken first: two entries are never locked at once.
+        // Collect the viewers first, so that two accounts are never locked at once.
         let mut viewers: Vec<Arc<SessionHandle>> = self.sessions.of(to.as_str());
         viewers.retain(|_| remote_slot.is_none());
         let is_remote = viewers.is_empty() && self.remote_domains.has(&to.to_jid());
         if viewers.is_empty() && !is_remote && remote_slot.is_none() {
-            return told;
+            return answers;
         }
         self.sessions.with(from.as_str(), |entry| {
             let sessions = entry.map(|entry| entry.sessions.as_slice());
@@ -493,11 +522,11 @@ impl Presence {
                 }
                 if let Some(slot) = remote_slot {
                     let (to, stanza) = (to.clone(), presence);
-                    told.push(peers.ask(slot, &messages::Presence { to, stanza }));
+                    answers.push(peers.ask(slot, &messages::Presence { to, stanza }));
                 }
             }
         });
-        told
+        answers
     }
 }
 
@@ -507,15 +536,15 @@ mod tests {
 
     /// The number is sent to other members, which may run another version.
     #[test]
-    fn before_keeps_its_numbers() {
-        for (before, number) in [
-            (Before::Nothing, 0),
-            (Before::GoneIfNone, 1),
-            (Before::Gone, 2),
-            (Before::Withdrawn, 3),
+    fn prelude_keeps_its_numbers() {
+        for (prelude, number) in [
+            (Prelude::Nothing, 0),
+            (Prelude::UnavailableIfOffline, 1),
+            (Prelude::Gone, 2),
+            (Prelude::Withdrawn, 3),
         ] {
-            assert_eq!(before as u8, number);
-            assert!(Before::numbered(number) == before);
+            assert_eq!(prelude as u8, number);
+            assert!(Prelude::from_number(number) == prelude);
         }
     }
 }

@@ -1,13 +1,13 @@
-//! Presence between accounts with different homes. Each step runs at the home of the account that it concerns, and the member
-//! that started the exchange continues with the next step.
+//! Presence between accounts that are served by different cluster members (their homes). Each step runs at the home of the
+//! account that it concerns, and the member that started the exchange continues with the next step.
 
 use std::sync::Arc;
 
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::Stanza;
 
-use super::broadcast::Before;
-use super::{Own, Presence};
+use super::broadcast::Prelude;
+use super::{AccountData, Presence};
 use crate::peers::payload::Follows;
 use crate::peers::{Answer, PeerMessage};
 use crate::sessions::SessionHandle;
@@ -24,19 +24,19 @@ impl Presence {
     }
 
     /// Loads a remote session's account without its contacts, because only its block list matters here.
-    async fn of_remote_session(&self, session: &SessionHandle) -> Own {
-        Own {
+    async fn load_block_list(&self, session: &SessionHandle) -> AccountData {
+        AccountData {
             cache: self.cache.load(&session.bare).await.unwrap_or_default(),
-            ..Own::default()
+            ..AccountData::default()
         }
     }
 
     /// Delivers presence that another member broadcast to a contact whose home is this member.
     pub async fn tell_locally(&self, to: &BareJid, stanza: &Stanza) {
         if let Some(from) = stanza.from()
-            && !self.tell(to, from, stanza, None)
+            && !self.send_to_contact(to, from, stanza, None)
         {
-            self.load_and_tell(to, from, stanza, None).await;
+            self.load_and_send(to, from, stanza, None).await;
         }
     }
 
@@ -45,23 +45,23 @@ impl Presence {
         &self,
         viewer: &SessionHandle,
         contact: &BareJid,
-        before: u8,
+        prelude: u8,
     ) {
-        let before = Before::numbered(before);
+        let prelude = Prelude::from_number(prelude);
         let own = if self.sessions.of(contact.as_str()).is_empty() {
-            Own::default()
+            AccountData::default()
         } else {
-            self.of_remote_session(viewer).await
+            self.load_block_list(viewer).await
         };
-        if !self.show(contact, viewer, &own, before) {
-            self.load_and_show(contact, viewer, &own, before).await;
+        if !self.show(contact, viewer, &own, prelude) {
+            self.load_and_show(contact, viewer, &own, prelude).await;
         }
     }
 
     /// Answers a probe from a session on another member. Returns `None` on failure.
     pub async fn probed(self: &Arc<Self>, from: &Arc<SessionHandle>, probe: &Stanza) -> Option<()> {
         let config = self.config.borrow().clone();
-        let (Some(to), Ok(own)) = (probe.to(), self.own(&from.bare).await) else {
+        let (Some(to), Ok(own)) = (probe.to(), self.load_account(&from.bare).await) else {
             return None;
         };
         self.probe(&config, from, probe, to, &own).await.ok()

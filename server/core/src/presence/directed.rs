@@ -11,7 +11,7 @@ use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::stanza::{PresenceType, Stanza};
 use eider_xmpp::{datetime, ns};
 
-use super::{Own, Presence, refuses, show, with_caps};
+use super::{AccountData, Presence, refuses, show, with_caps};
 use crate::account::cache::CachedAccount;
 use crate::destination::Destination;
 use crate::peers::{handled, messages};
@@ -22,7 +22,7 @@ use crate::sessions::mailbox::{Delivery, Origin};
 use crate::sessions::{Entry, SessionHandle};
 
 impl Presence {
-    /// A presence with an address, other than those that manage subscriptions.
+    /// Handles a presence with a `to` address, other than those that manage subscriptions.
     pub(super) async fn directed(
         self: &Arc<Self>,
         config: &Arc<Config>,
@@ -32,11 +32,11 @@ impl Presence {
         to: &Jid,
         destination: Destination<'_>,
     ) -> Result<(), StanzaError> {
-        let own = match self.own(&from.bare).await {
+        let own = match self.load_account(&from.bare).await {
             Ok(own) => own,
             // A client can always withdraw its presence, for example to leave a room.
             Err(_) if kind == PresenceType::Unavailable && from.has_directed(to.bare_str()) => {
-                Own::default()
+                AccountData::default()
             }
             Err(error) => return Err(storage_error(&error)),
         };
@@ -61,11 +61,11 @@ impl Presence {
                 };
             }
             PresenceType::Available => {
-                let told_anyway = from.priority().is_some()
+                let gets_broadcast = from.priority().is_some()
                     && own.contacts.state(to.bare_str()).from()
                     && from.shows_to(to);
                 let max = config.limits.directed_presences as usize;
-                if !told_anyway && !from.add_directed(to.clone(), max) {
+                if !gets_broadcast && !from.add_directed(to.clone(), max) {
                     return Err(StanzaError::over("directed_presences")
                         .kind(ErrorType::Wait)
                         .text("this session has sent directed presence to too many addresses"));
@@ -75,7 +75,7 @@ impl Presence {
             _ => {}
         }
         let stamped = match kind {
-            // It can be the first presence that a subscriber gets from an invisible session.
+            // Add the capabilities, because this can be the first presence that a subscriber gets from an invisible session.
             PresenceType::Available if own.contacts.state(to.bare_str()).from() => {
                 with_caps(from, self.stamped(config, from, stanza).await)
             }
@@ -147,15 +147,18 @@ impl Presence {
         from: &Arc<SessionHandle>,
         probe: &Stanza,
         to: &Jid,
-        own: &Own,
+        own: &AccountData,
     ) -> Result<(), StanzaError> {
         let account = to.bare();
-        let theirs = self.own(&account).await.map_err(|e| storage_error(&e))?;
+        let target = self
+            .load_account(&account)
+            .await
+            .map_err(|e| storage_error(&e))?;
         let prober = from.full.clone();
-        if to.localpart().is_none() || theirs.blocks(&prober) {
+        if to.localpart().is_none() || target.blocks(&prober) {
             return Ok(());
         }
-        let state = match &theirs.cache {
+        let state = match &target.cache {
             Some(cache) => {
                 let entry = self.rosters.entry(cache.id, &from.bare).await;
                 Some(entry.map_err(|e| e.to_error())?.state)
@@ -163,15 +166,15 @@ impl Presence {
             None => None,
         };
         // A probe must not cause the denial of a pending subscription request.
-        let waits = state.is_some_and(State::pending_in);
-        let cache = theirs.cache.as_deref();
+        let is_pending = state.is_some_and(State::pending_in);
+        let cache = target.cache.as_deref();
         let is_denied =
             cache.is_some_and(|cached| cached.denies(None, &prober, Traffic::PresenceOut));
         match self.probe_answer(from, to, state) {
             ProbeAnswer::Unsubscribed | ProbeAnswer::Offline if is_denied => {}
-            ProbeAnswer::Unsubscribed if waits => {}
+            ProbeAnswer::Unsubscribed if is_pending => {}
             ProbeAnswer::Unsubscribed => self.unsubscribed(config, from, probe, to, own).await,
-            ProbeAnswer::Offline => self.answer_offline(from, probe, to, &theirs).await,
+            ProbeAnswer::Offline => self.answer_offline(from, probe, to, &target).await,
             ProbeAnswer::All => self.sessions.with(account.as_str(), |entry| {
                 let sessions = entry.map(|entry| entry.sessions.as_slice());
                 let presences = sessions
@@ -181,7 +184,7 @@ impl Presence {
                     .filter_map(|h| h.presence());
                 presences.for_each(|p| show(from, p.rewrite().to(prober.clone()).build()));
             }),
-            ProbeAnswer::Mere {
+            ProbeAnswer::AvailabilityOnly {
                 resource,
                 available,
             } => {
@@ -223,11 +226,11 @@ impl Presence {
         from: &Arc<SessionHandle>,
         probe: &Stanza,
         to: &Jid,
-        own: &Own,
+        own: &AccountData,
     ) {
         let id = probe.id();
         if own.contacts.state(to.bare_str()).to() {
-            let effects = self.told(&to.bare(), &from.bare, Request::Unsubscribed);
+            let effects = self.send_effects(&to.bare(), &from.bare, Request::Unsubscribed);
             self.carry_out(config, effects).await;
         } else {
             let kind = Some("unsubscribed");
@@ -235,14 +238,20 @@ impl Presence {
         }
     }
 
-    async fn answer_offline(&self, from: &SessionHandle, probe: &Stanza, to: &Jid, theirs: &Own) {
+    async fn answer_offline(
+        &self,
+        from: &SessionHandle,
+        probe: &Stanza,
+        to: &Jid,
+        target: &AccountData,
+    ) {
         let mut gone = reply_element(
             &to.bare().to_jid(),
             from,
             Some("unavailable"),
             probe.id().as_deref(),
         );
-        if let Some(cache) = &theirs.cache
+        if let Some(cache) = &target.cache
             && let Ok(Some(last)) = self.last_activity(cache.id).await
         {
             gone.push(
@@ -261,17 +270,17 @@ pub(super) fn enqueue(entry: &Entry, cache: Option<&CachedAccount>, delivery: &D
         return;
     };
     for handle in &entry.sessions {
-        let gets = match stanza.to().and_then(Jid::resource) {
+        let is_recipient = match stanza.to().and_then(Jid::resource) {
             Some(resource) => handle.full.resource() == Some(resource),
             None => kind != Ok(PresenceType::Error) && handle.priority().is_some(),
         };
-        // The session checks its list itself, but has it only from its first presence on.
+        // A session normally applies its privacy list itself, but loads it only with its first presence.
         let is_denied = || {
             !handle.privacy.is_loaded()
                 && cache
                     .is_some_and(|cached| cached.denies(Some(&**handle), from, Traffic::PresenceIn))
         };
-        if gets && !is_denied() {
+        if is_recipient && !is_denied() {
             if delivery.origin == Origin::Direct
                 && (kind == Ok(PresenceType::Unavailable) || is_nick_conflict(stanza))
             {

@@ -14,20 +14,21 @@ use crate::sessions::SessionHandle;
 /// Observes presence, for example to send notifications that match a client's capabilities (XEP-0163 §4.3). It is called by the
 /// session whose presence it is.
 pub trait PresenceWatcher: Send + Sync {
-    /// An available resource sent a presence; `initial` where it was not available before. Must not wait.
+    /// Called when a resource sends available presence. `initial` is true if it was unavailable before. Must not block.
     fn available(&self, session: &Arc<SessionHandle>, presence: &Stanza, initial: bool);
-    /// The resource is not available any more. Must not wait.
+    /// Called when the resource becomes unavailable. Must not block.
     fn unavailable(&self, session: &Arc<SessionHandle>);
-    /// The resource's mailbox has dropped notifications, and has room again. Must not wait.
+    /// Called when the resource's mailbox has room again after dropping notifications. Must not block.
     fn missed_events(&self, session: &Arc<SessionHandle>);
-    /// From now on, or no longer, `contact` sees the presence of `account`. May wait for storage, not for clients.
+    /// Called when `contact` gains or loses its subscription to the presence of `account`. May wait for storage, but not for
+    /// clients.
     fn subscription_changed<'a>(
         &'a self,
         account: &'a BareJid,
         contact: &'a BareJid,
         sees_presence: bool,
     ) -> BoxFuture<'a, ()>;
-    /// Through a shared group, `contact` now sees the presence of `account`. Must not wait.
+    /// Called when a shared group subscribes `contact` to the presence of `account`. Must not block.
     fn subscribed(&self, _account: &BareJid, _contact: &BareJid) {}
     /// An account's roster has changed; `query` is from the push. Called under the roster's lock, so it must not wait.
     fn roster_changed(&self, _account: &BareJid, _query: &Element) {}
@@ -35,7 +36,7 @@ pub trait PresenceWatcher: Send + Sync {
 
 /// Adds the avatar hash to a client's presence before others see it (XEP-0398 §4).
 pub trait PresenceStamp: Send + Sync {
-    /// The presence as others shall see it.
+    /// Returns the presence with the account's avatar hash.
     fn stamp<'a>(&'a self, account: AccountId, presence: &'a Stanza) -> BoxFuture<'a, Stanza>;
 }
 
@@ -74,7 +75,7 @@ impl From<Order> for RoomOrder {
     }
 }
 
-/// Fields of a room's form with their values, and JIDs with their affiliations.
+/// An administrator's changes to a room's configuration and affiliations.
 #[derive(Debug, Clone, Default)]
 pub struct RoomChange {
     /// Field names, without their common prefix, and values.
@@ -83,9 +84,9 @@ pub struct RoomChange {
     pub affiliations: Vec<(String, String)>,
 }
 
-/// Takes presence for rooms (XEP-0045).
+/// The interface through which presence handling calls the group chat service (XEP-0045).
 pub trait RoomPresence: Send + Sync {
-    /// A presence of a session for a room or one of its occupants. May wait for the room, not for clients.
+    /// Handles a session's presence to a room or one of its occupants. May wait for the room, but not for clients.
     fn presence<'a>(&'a self, from: &'a Arc<SessionHandle>, stanza: Stanza) -> BoxFuture<'a, ()>;
     /// A client is active again, and wants all traffic of a room, including what was held back.
     fn awake<'a>(&'a self, client: &'a Arc<SessionHandle>, room: &'a BareJid) -> BoxFuture<'a, ()>;

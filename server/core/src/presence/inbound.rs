@@ -7,12 +7,12 @@ use eider_xmpp::error::StanzaError;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::{Child, PresenceType, Stanza};
 
-use super::{Own, Presence, forged_delay};
+use super::{AccountData, Presence, forged_delay};
 use crate::roster::subscription::Request;
 use crate::sessions::SessionHandle;
 
 /// The most local accounts that are remembered as recipients of one remote client's presence.
-const SEEN_MAX: usize = 1_000;
+const RECIPIENTS_MAX: usize = 1_000;
 /// The size limit for the retained part of a remote client's presence: addresses and capabilities.
 const CAPS_BYTES: usize = 1_024;
 
@@ -38,7 +38,9 @@ impl Presence {
             PresenceType::Unsubscribe => Request::Unsubscribe,
             PresenceType::Unsubscribed => Request::Unsubscribed,
             PresenceType::Probe => {
-                let probed = self.probe(config, from, stanza, to, &Own::default()).await;
+                let probed = self
+                    .probe(config, from, stanza, to, &AccountData::default())
+                    .await;
                 if probed.is_err() {
                     self.defer_account(to.bare_str());
                 }
@@ -46,26 +48,32 @@ impl Presence {
             }
             PresenceType::Available | PresenceType::Unavailable | PresenceType::Error => {
                 match self.room_of(to) {
-                    // Only a client enters a room.
+                    // Only a full JID can join a room.
                     Some(rooms) if from.full.resource().is_some() => {
                         rooms.presence(from, stanza.clone()).await;
                     }
                     Some(_) => {}
                     None => {
                         self.deliver(to, stanza).await;
-                        self.note_visitor(from, stanza, kind).await;
+                        self.record_remote_client(from, stanza, kind).await;
                     }
                 }
                 return Ok(());
             }
         };
-        let ends = (&from.bare, &to.bare());
-        self.arrived_request(config, ends, request, stanza).await
+        let addresses = (&from.bare, &to.bare());
+        self.arrived_request(config, addresses, request, stanza)
+            .await
     }
 
     /// Records a remote client's capabilities, which show the notifications that it wants (XEP-0163 §4.3). Nothing else is kept,
     /// and only for contacts, because anybody can send presence.
-    async fn note_visitor(&self, from: &Arc<SessionHandle>, stanza: &Stanza, kind: PresenceType) {
+    async fn record_remote_client(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+        kind: PresenceType,
+    ) {
         let Some(to) = stanza.to().filter(|_| from.full.resource().is_some()) else {
             return;
         };
@@ -87,13 +95,13 @@ impl Presence {
         if contacts.find(from.bare.as_str()).is_none() || caps.as_bytes().len() > CAPS_BYTES {
             return;
         }
-        let is_news = self.remote_domains.note(from, true);
+        let became_available = self.remote_domains.note(from, true);
         // The client gets the PEP items of the accounts to which it has sent presence.
-        let is_new_here = !from.has_directed(account.as_str());
-        from.add_directed(account.to_jid(), SEEN_MAX);
+        let is_new_to_account = !from.has_directed(account.as_str());
+        from.add_directed(account.to_jid(), RECIPIENTS_MAX);
         from.set_presence(Some((caps.clone(), 0)));
         for watcher in self.watchers() {
-            watcher.available(from, &caps, is_news || is_new_here);
+            watcher.available(from, &caps, became_available || is_new_to_account);
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Makes an inviter and an invitee contacts, after a registration (XEP-0401 §5.5) or a subscription request with a token
 //! (XEP-0379).
 //!
-//! The two rosters can have different homes. The invitation therefore stays pending in the database until both have changed, and
-//! every step here can be repeated.
+//! The two rosters can be on different cluster members, so the invitation stays pending in the database until both have changed,
+//! and every step here can be repeated.
 
 use std::sync::Arc;
 
@@ -51,7 +51,8 @@ impl Presence {
         Ok(true)
     }
 
-    /// The caller may be in a lane, which must not wait for other members.
+    /// Finishes the invitation in the background. The caller may be handling a peer message, and must then not wait for other
+    /// members.
     fn finish_later(self: &Arc<Self>, pending: PendingContact) {
         let this = self.clone();
         tasks::spawn(async move { this.finish_invitation(&pending).await });
@@ -71,7 +72,7 @@ impl Presence {
         }
     }
 
-    /// Returns `None` if the database or a home has failed.
+    /// Makes the inviter and the invitee contacts. Returns `None` if the database or another member has failed.
     async fn connect(self: &Arc<Self>, pending: &PendingContact) -> Option<()> {
         let inviter = BareJid::parse(&pending.inviter).ok()?;
         let invitee = BareJid::parse(&pending.invitee).ok()?;
@@ -86,8 +87,8 @@ impl Presence {
             && self.add_contact(&inviter, &invitee, true).await?
             && self.add_contact(&invitee, &inviter, true).await?
         {
-            self.shown_to(&inviter, &invitee, false, true).await;
-            self.shown_to(&invitee, &inviter, false, true).await;
+            self.share_presence(&inviter, &invitee, false, true).await;
+            self.share_presence(&invitee, &inviter, false, true).await;
         }
         Some(())
     }
@@ -118,7 +119,7 @@ impl Presence {
         is_mutual: bool,
     ) -> Option<bool> {
         let config = self.config.borrow().clone();
-        let own = self.own(account).await.ok()?;
+        let own = self.load_account(account).await.ok()?;
         let is_allowed = self.has_rosters(account) && !own.blocks(&contact.to_jid());
         let Some(cache) = own.cache.as_ref().filter(|_| is_allowed) else {
             return Some(false);
@@ -185,12 +186,12 @@ impl Presence {
         (account, contact): (&BareJid, &BareJid),
         is_new: bool,
     ) -> Option<()> {
-        let approval = self.told(account, contact, Request::Subscribed);
-        let is_told = self.carry_out(config, approval).await;
+        let approval = self.send_effects(account, contact, Request::Subscribed);
+        let is_sent = self.carry_out(config, approval).await;
         if is_new {
-            self.shown_to(account, contact, false, true).await;
+            self.share_presence(account, contact, false, true).await;
         }
-        if !is_told {
+        if !is_sent {
             return None;
         }
         let request = subscription_stanza(account, contact, Request::Subscribe);

@@ -11,7 +11,7 @@ use futures_util::stream::{self, StreamExt as _};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// Accounts whose last activity waits to be written.
+/// The maximum number of accounts whose last activity waits to be written.
 const WAITING_MAX: usize = 20_000;
 /// The number of concurrent writes. The database engines batch writes that wait together.
 const WRITES_AT_ONCE: usize = 8;
@@ -28,11 +28,10 @@ pub struct LastActivities {
 #[derive(Default)]
 struct Shared {
     waiting: Mutex<HashMap<AccountId, LastActivity>>,
-    more: Notify,
+    added: Notify,
 }
 
 impl LastActivities {
-    /// Creates a writer for this database.
     pub fn new(storage: Arc<dyn Storage>) -> LastActivities {
         LastActivities {
             shared: Arc::default(),
@@ -52,7 +51,7 @@ impl LastActivities {
         }
         waiting.insert(account, LastActivity { at, status });
         drop(waiting);
-        self.shared.more.notify_one();
+        self.shared.added.notify_one();
         self.started.call_once(|| {
             let (shared, storage) = (Arc::downgrade(&self.shared), self.storage.clone());
             tasks::spawn(async move {
@@ -63,7 +62,6 @@ impl LastActivities {
         });
     }
 
-    /// Reports the size of the queue.
     pub fn measure(&self, metrics: &Metrics) {
         let waiting = self.shared.waiting.lock().len();
         metrics.limit("last_activity_queue", waiting, WAITING_MAX);
@@ -79,12 +77,12 @@ impl LastActivities {
 
 impl Drop for LastActivities {
     fn drop(&mut self) {
-        self.shared.more.notify_one();
+        self.shared.added.notify_one();
     }
 }
 
 async fn write_all(shared: &Shared, storage: &dyn Storage) {
-    shared.more.notified().await;
+    shared.added.notified().await;
     let waiting = shared.waiting.lock().clone();
     let writing = stream::iter(waiting).for_each_concurrent(WRITES_AT_ONCE, async |(id, last)| {
         let written = storage.account_set_last_activity(id, &last);

@@ -1,7 +1,7 @@
-//! Repeats the subscription requests that a failed member may have lost.
+//! Resends the subscription requests that a failed cluster member may have lost.
 //!
-//! The sender's roster records a request before the recipient's home gets it, and that home stores it before any client gets it.
-//! Both steps can therefore be repeated from the database. A home ignores a request that it has already (RFC 6121 §3.1.3).
+//! The sender's roster records a request before the recipient's member gets it, and that member stores it before any client gets
+//! it. Both steps can therefore be repeated from the database. A duplicate request is ignored (RFC 6121 §3.1.3).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -46,17 +46,18 @@ impl Presence {
         account: &BareJid,
         taken_at: Timestamp,
     ) -> Result<(), Error> {
-        let own = self.own_when_available(account).await;
+        let own = self.load_account_retrying(account).await;
         let config = self.config.borrow().clone();
         for contact in own.contacts.iter() {
             let to = &contact.jid;
-            // A request to a remote server is in the outbox. The roster is read again, in case the user has cancelled meanwhile.
+            // Requests to remote servers are skipped, because the outbox resends them. The roster is read again, in case the user
+            // has cancelled meanwhile.
             if contact.state.pending_out()
                 && config.host(to.domain()).is_some()
                 && !own.blocks(&to.to_jid())
                 && self.awaits_approval(account, to).await?
             {
-                self.carry_out(&config, self.told(account, to, Request::Subscribe))
+                self.carry_out(&config, self.send_effects(account, to, Request::Subscribe))
                     .await;
             }
         }

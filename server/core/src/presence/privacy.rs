@@ -13,8 +13,8 @@ use eider_xmpp::payload::blocking::blocked_error;
 use eider_xmpp::payload::privacy::{Subscription, Traffic, denied};
 use eider_xmpp::stanza::PresenceType;
 
-use super::broadcast::Before;
-use super::{Own, Presence, unavailable_of};
+use super::broadcast::Prelude;
+use super::{AccountData, Presence, unavailable_of};
 use crate::account::privacy::apply;
 use crate::roster::subscription::State;
 use crate::sessions::SessionHandle;
@@ -52,7 +52,7 @@ impl Presence {
         };
         // The lock keeps an older copy of the lists or the roster from replacing a newer one.
         let lock = self.rosters.lock(id).await;
-        let own = self.own(account).await?;
+        let own = self.load_account(account).await?;
         let lists = own.cache.as_ref().and_then(|all| all.privacy.as_deref());
         let mut changed: Vec<(Arc<SessionHandle>, Transition)> = Vec::new();
         for session in self.sessions.of(account.as_str()) {
@@ -65,7 +65,7 @@ impl Presence {
             changed.extend(transition.map(|transition| (session, transition)));
         }
         drop(lock);
-        // The previous list may have left messages in storage.
+        // Deliver the stored messages that the previous active list may have denied.
         self.sessions.with(account.as_str(), |entry| {
             if let Some(entry) = entry.filter(|_| {
                 changed
@@ -76,7 +76,7 @@ impl Presence {
             }
         });
         for (session, transition) in &changed {
-            self.correct(session, &own, transition).await;
+            self.correct_presence(session, &own, transition).await;
         }
         Ok(())
     }
@@ -116,22 +116,22 @@ impl Presence {
             let Some(transition) = transition else {
                 continue;
             };
-            let was = transition.0.roster.get(contact.as_str());
-            let was = was.map(|one| one.subscription).unwrap_or_default();
-            let to = matches!(was, Subscription::To | Subscription::Both);
-            let from = matches!(was, Subscription::From | Subscription::Both);
+            let old_state = transition.0.roster.get(contact.as_str());
+            let old_state = old_state.map(|one| one.subscription).unwrap_or_default();
+            let to = matches!(old_state, Subscription::To | Subscription::Both);
+            let from = matches!(old_state, Subscription::From | Subscription::Both);
             let (this, contact) = (self.clone(), contact.clone());
             tasks::spawn(async move {
-                let own = this.own_when_available(&session.bare).await;
+                let own = this.load_account_retrying(&session.bare).await;
                 this.note_privacy(&session, &transition);
-                let was = State::new(to, from, false, false);
-                this.correct_contact(&session, &own, &transition, &contact, was)
+                let old_state = State::new(to, from, false, false);
+                this.correct_contact(&session, &own, &transition, &contact, old_state)
                     .await;
             });
         }
     }
 
-    /// XEP-0186 §3.1.
+    /// Makes the session invisible (XEP-0186 §3.1). `probes` is whether it still requests its contacts' presence.
     ///
     /// # Errors
     /// The roster cannot be read. The session is unchanged then.
@@ -140,16 +140,17 @@ impl Presence {
         session: &Arc<SessionHandle>,
         probes: bool,
     ) -> Result<(), Error> {
-        let own = self.own(&session.bare).await?;
+        let own = self.load_account(&session.bare).await?;
         let transition = session
             .change_privacy(|state| (state.is_invisible, state.skips_probes) = (true, !probes));
         if let Some(transition) = transition {
-            self.correct(session, &own, &transition).await;
+            self.correct_presence(session, &own, &transition).await;
         }
         Ok(())
     }
 
-    /// XEP-0186 §3.2: the session is as it was before its initial presence, but keeps its directed presence.
+    /// Ends invisibility (XEP-0186 §3.2). The session returns to its state before initial presence, but keeps its directed
+    /// presence.
     pub fn become_visible(&self, session: &Arc<SessionHandle>) {
         if !session
             .privacy
@@ -168,7 +169,7 @@ impl Presence {
         if was_available {
             let gone = unavailable_of(&session.full);
             self.sessions.hooks.presence(&session.full, &gone);
-            self.to_own(session, &gone);
+            self.send_to_own_resources(session, &gone);
             for watcher in self.watchers() {
                 watcher.unavailable(session);
             }
@@ -183,7 +184,7 @@ impl Presence {
     pub(super) fn check_lists(
         &self,
         from: &SessionHandle,
-        own: &Own,
+        own: &AccountData,
         kind: PresenceType,
         to: &Jid,
     ) -> Result<(), StanzaError> {
@@ -204,14 +205,19 @@ impl Presence {
         Ok(())
     }
 
-    /// Whether directed presence to this address may be for a room. Items for presence do not apply to rooms.
-    fn may_be_room(&self, own: &Own, to: &Jid) -> bool {
+    /// Whether directed presence to this address may be for a room. Privacy list items for presence do not apply to rooms.
+    fn may_be_room(&self, own: &AccountData, to: &Jid) -> bool {
         let is_contact = || own.contacts.state(to.bare_str()).from();
         self.is_room(to) || (!to.is_bare() && self.remote_domains.has(to) && !is_contact())
     }
 
     /// Sends the presence that follows from a change of the session's list or invisibility.
-    async fn correct(&self, session: &Arc<SessionHandle>, own: &Own, transition: &Transition) {
+    async fn correct_presence(
+        &self,
+        session: &Arc<SessionHandle>,
+        own: &AccountData,
+        transition: &Transition,
+    ) {
         self.note_privacy(session, transition);
         let (before, after) = transition;
         let denies =
@@ -244,14 +250,15 @@ impl Presence {
         }
     }
 
-    /// Corrects presence in both directions. `was` is the subscription before the change; a new one sends presence by itself.
+    /// Corrects the presence between a session and one contact, in both directions. `old_state` is the subscription before the
+    /// change. A new subscription needs no correction, because its approval sends presence.
     async fn correct_contact(
         &self,
         session: &Arc<SessionHandle>,
-        own: &Own,
+        own: &AccountData,
         (before, after): &Transition,
         contact: &BareJid,
-        was: State,
+        old_state: State,
     ) {
         let (owner, to) = (&session.full, contact.to_jid());
         if session.presence().is_none() || own.blocks(&to) {
@@ -259,26 +266,26 @@ impl Presence {
         }
         let (saw, sees) = (before.shows(owner, &to), after.shows(owner, &to));
         let is_subscribed = own.contacts.state(contact.as_str()).from();
-        if was.from() && saw != sees && (saw || is_subscribed) {
+        if old_state.from() && saw != sees && (saw || is_subscribed) {
             let current =
                 || (session.presence()).filter(|_| is_subscribed && session.shows_to(&to));
             loop {
                 let presence = current();
                 let stanza = presence.clone().unwrap_or_else(|| unavailable_of(owner));
                 self.deliver(&to, &stanza).await;
-                // Otherwise it may have overtaken a newer presence.
+                // If the presence has changed meanwhile, this stanza may have overtaken the newer one, so send again.
                 if current() == presence {
                     break;
                 }
             }
         }
         let denies = |state: &Privacy| state.denies(owner, &to, Traffic::PresenceIn);
-        let how = match (denies(before), denies(after)) {
-            (false, true) if was.to() => Before::Withdrawn,
-            (true, false) if was.to() => Before::Nothing,
+        let prelude = match (denies(before), denies(after)) {
+            (false, true) if old_state.to() => Prelude::Withdrawn,
+            (true, false) if old_state.to() => Prelude::Nothing,
             _ => return,
         };
-        self.show_contact(contact, session, own, how).await;
+        self.show_contact(contact, session, own, prelude).await;
     }
 }
 

@@ -1,8 +1,8 @@
-//! Repeats recent presence after a failover.
+//! Resends recent presence after a failover.
 //!
-//! A home accepts a presence before the recipient's mirror has it. If the home fails in between, the recipient resumes its
-//! session without that presence. So each member remembers which of its sessions have recently changed their presence, and sends
-//! their current state again to the contacts of a failed home.
+//! The recipient's cluster member (its home) accepts a presence before copying it to the session's backup on another member (its
+//! mirror). If the home fails in between, the recipient resumes its session without that presence. So each member remembers which
+//! of its sessions have recently changed their presence, and sends their current state again to the contacts on a failed member.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::sessions::privacy::Privacy;
 const RETENTION: Duration = Duration::from_secs(30);
 /// After this time a presence has reached the mirrors of its recipients on this member.
 const MIRRORED_AFTER: Duration = Duration::from_secs(3);
-/// Sessions that are remembered; changes of further ones are not repeated.
+/// The maximum number of remembered sessions. Changes of any others are not resent.
 const SESSIONS_MAX: usize = 100_000;
 
 /// The sessions whose presence has recently changed, with the time of the last change.
@@ -33,7 +33,7 @@ pub(super) struct Recent(Mutex<Changes>);
 
 #[derive(Default)]
 struct Changes {
-    /// With the privacy state that decided who was sent the change.
+    /// For each session: its account, the time of the change, and the privacy state that decided who was sent it.
     by_session: HashMap<Jid, (AccountId, Instant, Option<Arc<Privacy>>)>,
     swept_at: Option<Instant>,
 }
@@ -58,7 +58,6 @@ impl Recent {
         changed.is_some_and(|at| at.elapsed() < MIRRORED_AFTER)
     }
 
-    /// Reports its size.
     pub(super) fn measure(&self, metrics: &Metrics) {
         let sessions = self.0.lock().by_session.len();
         metrics.cache("presence_changes", sessions as u64, SESSIONS_MAX as u64);
@@ -84,7 +83,7 @@ impl Presence {
         changes.retain(|_, (_, at, _)| at.elapsed() < RETENTION);
         let peers = &self.sessions.peers;
         for (jid, (account, _, privacy)) in changes {
-            let own = self.own_when_available(&jid.bare()).await;
+            let own = self.load_account_retrying(&jid.bare()).await;
             // The account may have been removed, and its name registered again.
             if own.cache.as_ref().is_none_or(|cached| cached.id != account) {
                 continue;

@@ -1,9 +1,9 @@
 //! Session records: the stored list of sessions that remote contacts and rooms see as available.
 //!
 //! Those contacts and rooms outlive a crash of this server, so after the restart they are sent unavailable presence for the
-//! clients that do not return. In a cluster, the same applies to contacts with another home. Only sessions that such a contact
-//! or room sees have a record. Records are written in the background, with the session's state at the time of writing. Only
-//! initial presence waits for its record.
+//! clients that do not return. In a cluster, the same applies to contacts with another *home*: the member that serves an account.
+//! Only sessions that such a contact or room sees have a record. Records are written in the background, with the session's state
+//! at the time of writing. Only initial presence waits for its record.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -16,34 +16,35 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::{Own, Presence, unavailable_of};
+use super::{AccountData, Presence, unavailable_of};
 use crate::peers::messages;
 use crate::sessions::privacy::Privacy;
 use crate::sessions::{Entry, SessionHandle};
 
 /// The pause between two commits.
 const PAUSE: Duration = Duration::from_millis(250);
-/// The same while a session waits for its record.
+/// The shorter pause while a session waits for its record.
 const PAUSE_AWAITED: Duration = Duration::from_millis(10);
 /// How long initial presence waits for a database that neither answers nor fails.
 const WAIT_MAX: Duration = Duration::from_secs(15);
-/// After this time a database that did not answer is asked again.
-const RETRY: Duration = Duration::from_secs(2);
-/// Slots that are given to this home within this time have their records read together.
+/// The delay before a failed query is retried.
+const RETRY_DELAY: Duration = Duration::from_secs(2);
+/// Slots that are handed over to this member within this time have their records read together.
 const READ_DELAY: Duration = Duration::from_secs(10);
 /// The shorter delay after a takeover, when the time for the failed member's clients to return may be about to expire.
 const READ_DELAY_AFTER_TAKEOVER: Duration = Duration::from_secs(1);
 /// Records that are read or written at once.
 const PAGE: usize = 1_000;
-/// Precedes the session's privacy state, which is stored among its directed presence. No address starts like this.
+/// Marks the entry that holds the session's privacy state in a record's list of directed presence. No address starts like this.
 const PRIVACY_PREFIX: &str = "@";
 
 /// Tracks the session records that need to be written or read.
 #[derive(Default)]
 pub(super) struct Records {
     changed: Mutex<HashMap<Jid, AccountId>>,
-    news: Notify,
-    /// Sessions that wait for the next commit, which drops their senders. Closed or `None` while no task writes records.
+    wake_writer: Notify,
+    /// Registers sessions that wait for the next commit, which wakes them by dropping their `oneshot` senders. Closed or `None`
+    /// while no task writes records.
     waiters: Mutex<Option<mpsc::UnboundedSender<oneshot::Sender<()>>>>,
     /// Slots that were given to this home, whose records are not read yet.
     unread: Mutex<Slots>,
@@ -63,7 +64,7 @@ impl Records {
     /// Schedules the record of a full JID to be written or removed.
     pub(super) fn change(&self, jid: Jid, account: AccountId) {
         self.changed.lock().insert(jid, account);
-        self.news.notify_one();
+        self.wake_writer.notify_one();
     }
 
     /// Waits until the changes scheduled so far are stored, or an attempt to store them has failed.
@@ -73,7 +74,7 @@ impl Records {
             Some(waiters) => drop(waiters.send(waiter)),
             None => return,
         }
-        self.news.notify_one();
+        self.wake_writer.notify_one();
         let _ = timeout(WAIT_MAX, stored).await;
     }
 }
@@ -87,7 +88,7 @@ impl Presence {
     /// Stores a session's record before its initial presence is shown, if a viewer may outlive this home. Otherwise a crash
     /// between the two would leave the session online for that viewer. Returns whether the record was needed; the caller must
     /// then clear [`SessionHandle::is_arriving`] once the presence is set.
-    pub(super) async fn record_arrival(&self, session: &SessionHandle, own: &Own) -> bool {
+    pub(super) async fn record_arrival(&self, session: &SessionHandle, own: &AccountData) -> bool {
         let mut subscribers = own.contacts.iter().filter(|contact| contact.state.from());
         let has_siblings = || self.sessions.of(session.bare.as_str()).len() > 1;
         let is_needed = subscribers.any(|contact| self.may_outlive(&contact.jid.to_jid()))
@@ -100,7 +101,7 @@ impl Presence {
         is_needed
     }
 
-    /// A session has come from another home.
+    /// Updates the privacy lists, record and remote presence of a session that has moved here from another member.
     pub fn taken_up(self: &Arc<Self>, session: &Arc<SessionHandle>) {
         // Its copy of the lists or the roster may be older than the stored ones.
         if session.privacy.get().is_some() {
@@ -118,21 +119,21 @@ impl Presence {
     pub fn look_for_left(
         self: &Arc<Self>,
         slots: &Slots,
-        is_given: bool,
+        is_handover: bool,
         takeover: Timestamp,
     ) -> impl Future<Output = ()> + use<> {
         let (this, mut slots) = (self.clone(), slots.clone());
-        if is_given {
+        if is_handover {
             self.records.unread.lock().append(&mut slots);
         } else {
             self.records.readers.send_modify(|readers| *readers += 1);
         }
         let micros = eider_base::clock::timestamp().0.saturating_sub(takeover.0);
         let elapsed = Duration::from_micros(micros.try_into().unwrap_or_default());
-        let due = Instant::now() + self.return_time().saturating_sub(elapsed);
+        let deadline = Instant::now() + self.return_time().saturating_sub(elapsed);
         let is_recent = elapsed < self.return_time() + READ_DELAY;
         async move {
-            if is_given {
+            if is_handover {
                 sleep(if is_recent {
                     READ_DELAY_AFTER_TAKEOVER
                 } else {
@@ -141,21 +142,21 @@ impl Presence {
                 .await;
                 slots = std::mem::take(&mut *this.records.unread.lock());
             }
-            let (mut left, taken, taken_at) =
+            let (mut leftover, taken, taken_at) =
                 (Vec::new(), slots.clone(), eider_base::clock::timestamp());
             while !slots.is_empty() {
                 let is_wanted = |name: &str| slots.contains(&this.sessions.peers.slot(name));
                 match this.left_records(is_wanted).await {
-                    Ok(read) => (left, slots) = (read, Slots::new()),
-                    Err(_) => sleep(RETRY).await,
+                    Ok(read) => (leftover, slots) = (read, Slots::new()),
+                    Err(_) => sleep(RETRY_DELAY).await,
                 }
             }
-            if !is_given {
+            if !is_handover {
                 this.records.readers.send_modify(|readers| *readers -= 1);
             }
-            let gone: Vec<String> = left.iter().map(|record| record.bare.clone()).collect();
-            this.tell_of_left(left, due).await;
-            if !is_given {
+            let gone: Vec<String> = leftover.iter().map(|record| record.bare.clone()).collect();
+            this.tell_of_left(leftover, deadline).await;
+            if !is_handover {
                 this.repeat_requests(&taken, &gone, taken_at).await;
             }
         }
@@ -192,28 +193,28 @@ impl Presence {
         }
     }
 
-    /// Writes records as they change.
     pub(super) async fn write_records(&self) {
         let (waiters, mut arriving) = mpsc::unbounded_channel();
         *self.records.waiters.lock() = Some(waiters);
         let mut waiting = Vec::new();
         loop {
-            self.records.news.notified().await;
+            self.records.wake_writer.notified().await;
             // Waiters are taken before the changes, so that this round includes the records of all of them.
             waiting.extend(std::iter::from_fn(|| arriving.try_recv().ok()));
             let changed: Vec<_> = self.records.changed.lock().drain().collect();
-            for some in changed.chunks(PAGE) {
+            for page in changed.chunks(PAGE) {
                 let mut readers = self.records.readers.subscribe();
                 let _ = readers.wait_for(|readers| *readers == 0).await;
-                let (mut kept, mut removed) = (Vec::new(), Vec::new());
+                let (mut updated, mut removed) = (Vec::new(), Vec::new());
                 let peers = &self.sessions.peers;
                 let slot = |jid: &Jid| peers.slot(jid.bare_str());
-                let slots = some.iter().map(|(jid, _)| slot(jid)).collect();
+                let slots = page.iter().map(|(jid, _)| slot(jid)).collect();
                 let unsent = peers.flush_slots(&slots, Duration::ZERO).await;
-                for (jid, account) in some.iter().filter(|(jid, _)| self.is_served(jid)) {
+                for (jid, account) in page.iter().filter(|(jid, _)| self.is_served(jid)) {
                     match self.record_of(jid, *account) {
-                        (record, true) => kept.push(record),
-                        // A record stays until the unavailable presence has arrived: if this run dies, the next home sends it.
+                        (record, true) => updated.push(record),
+                        // A record stays until the unavailable presence has arrived, so that the next home sends it if this
+                        // process dies.
                         _ if unsent.contains(&slot(jid))
                             || self.backlog.is_deferred(jid)
                             || self.recent.is_unmirrored(jid) =>
@@ -223,14 +224,14 @@ impl Presence {
                         (record, false) => removed.push(record),
                     }
                 }
-                if kept.is_empty() && removed.is_empty() {
+                if updated.is_empty() && removed.is_empty() {
                     continue;
                 }
-                while let Err(error) = self.storage.session_records_set(&kept, &removed).await {
+                while let Err(error) = self.storage.session_records_set(&updated, &removed).await {
                     tracing::warn!(%error, "cannot write session records; retrying");
                     waiting.clear();
                     let release = async { while arriving.recv().await.is_some() {} };
-                    let _ = timeout(RETRY, release).await;
+                    let _ = timeout(RETRY_DELAY, release).await;
                 }
             }
             waiting.clear();
@@ -246,7 +247,7 @@ impl Presence {
         peers.serves(peers.slot(session.bare_str()))
     }
 
-    /// The record of a full JID as it is now, and whether anybody may see it.
+    /// Builds the current record of a full JID, and returns whether anybody may see the session as available.
     fn record_of(&self, jid: &Jid, account: AccountId) -> (SessionRecord, bool) {
         let session = jid.to_full().and_then(|full| self.sessions.find(&full));
         let session = session.filter(|session| session.account == Some(account));
@@ -258,7 +259,7 @@ impl Presence {
             bare: jid.bare_str().to_owned(),
             directed: directed.map(|to| to.as_str().to_owned()).collect(),
         };
-        // In this order, because the flag is cleared after the presence is set.
+        // Check the flag first, because it is cleared after the presence is set.
         let is_available =
             (session.as_ref()).is_some_and(|one| one.is_arriving() || one.presence().is_some());
         let is_seen = is_available || !record.directed.is_empty();
@@ -276,10 +277,10 @@ impl Presence {
         Duration::from_secs(self.config.borrow().federation.return_seconds.into())
     }
 
-    /// At `due`, sends unavailable presence for those of these sessions that have not come back.
-    pub async fn tell_of_left(&self, left: Vec<SessionRecord>, due: Instant) {
-        sleep_until(due).await;
-        for record in left {
+    /// At `deadline`, sends unavailable presence for those of these sessions that have not come back.
+    pub async fn tell_of_left(&self, leftover: Vec<SessionRecord>, deadline: Instant) {
+        sleep_until(deadline).await;
+        for record in leftover {
             let Ok(jid) = Jid::parse(&format!("{}/{}", record.bare, record.resource)) else {
                 continue;
             };
@@ -287,17 +288,20 @@ impl Presence {
                 continue;
             }
             let own = loop {
-                match self.stored(&jid.bare()).await {
+                match self.load_stored_account(&jid.bare()).await {
                     Ok(own) => break own,
-                    Err(_) => sleep(RETRY).await,
+                    Err(_) => sleep(RETRY_DELAY).await,
                 }
             };
             // A new account with the same name has other contacts.
-            let is_its = own
+            let is_same_account = own
                 .cache
                 .as_ref()
                 .is_some_and(|cached| cached.id == record.account);
-            let contacts = own.contacts.iter().filter(|one| is_its && one.state.from());
+            let contacts = own
+                .contacts
+                .iter()
+                .filter(|one| is_same_account && one.state.from());
             let contacts = contacts.map(|one| (one.jid.to_jid(), true));
             let privacy = privacy_of(&record);
             let contacts = contacts.filter(|(to, _)| privacy.shows(&jid, to));
@@ -308,7 +312,7 @@ impl Presence {
                     if self.remote_domains.has(&to) || self.sessions.peers.is_busy() {
                         self.gaps.pace().await;
                     }
-                    self.tell_if_gone(&jid, to, is_contact);
+                    self.send_unavailable_if_gone(&jid, to, is_contact);
                 }
             }
             self.records.change(jid, record.account);
@@ -316,14 +320,14 @@ impl Presence {
     }
 
     /// Sends unavailable presence under the account's lock, so that it overtakes no presence of a new session with this JID.
-    fn tell_if_gone(&self, jid: &Jid, to: Jid, is_contact: bool) {
+    fn send_unavailable_if_gone(&self, jid: &Jid, to: Jid, is_contact: bool) {
         self.sessions.with(jid.bare_str(), |entry| {
             let session = entry.and_then(|entry| entry.find(jid.resource()?));
             let is_seen = session.is_some_and(|session| {
                 session.has_directed(to.bare_str())
                     || (is_contact && session.presence().is_some() && session.shows_to(&to))
             });
-            // Its slot may have left since the caller looked; then the session lives on at the next home.
+            // If the account has moved to another member since the caller checked, the session continues there.
             let is_seen = is_seen || !self.is_served(jid);
             let (peers, gone) = (&self.sessions.peers, unavailable_of(jid));
             if !is_seen && self.remote_domains.has(&to) {

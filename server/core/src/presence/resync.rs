@@ -30,11 +30,11 @@ const SCAN_INTERVAL: Duration = Duration::from_secs(2);
 /// The number of sessions after which a scan yields.
 const SESSIONS_AT_ONCE: usize = 256;
 /// The interval between stanzas, shared by all gaps, because a thousand servers may return at once.
-const PACE: Duration = Duration::from_millis(2);
+const STANZA_INTERVAL: Duration = Duration::from_millis(2);
 /// The most domains that wait to be resynchronised.
 const DOMAINS_MAX: usize = 10_000;
 /// How often an unresponsive room is pinged. If its server is down again, that starts a new gap.
-const ROOM_TRIES: usize = 3;
+const ROOM_PING_ATTEMPTS: usize = 3;
 
 /// A domain that waits to be resynchronised.
 #[derive(Default)]
@@ -56,7 +56,7 @@ struct State {
     gaps: HashMap<String, Gap>,
     /// The domains in `gaps` that have no task yet.
     new: Vec<String>,
-    /// When the next stanza may go.
+    /// The earliest time for the next stanza.
     next: Option<Instant>,
 }
 
@@ -64,7 +64,7 @@ struct State {
 #[derive(Default)]
 pub(super) struct Gaps {
     state: Mutex<State>,
-    news: Notify,
+    changed: Notify,
 }
 
 impl Gaps {
@@ -75,18 +75,18 @@ impl Gaps {
                 return;
             }
             state.new.push(domain.to_owned());
-            self.news.notify_one();
+            self.changed.notify_one();
         }
         let gap = state.gaps.entry(domain.to_owned()).or_default();
         gap.sessions.insert(session.key, Arc::downgrade(session));
     }
 
-    /// Waits for the turn of one more stanza.
+    /// Waits until the rate limit allows one more stanza.
     pub(super) async fn pace(&self) {
         let at = {
             let (now, mut state) = (Instant::now(), self.state.lock());
             let at = state.next.map_or(now, |next| next.max(now));
-            state.next = Some(at + PACE);
+            state.next = Some(at + STANZA_INTERVAL);
             at
         };
         sleep_until(at).await;
@@ -100,20 +100,21 @@ impl Presence {
         if state.lost.len() < DOMAINS_MAX {
             state.lost.insert(domain.to_owned());
         }
-        self.gaps.news.notify_one();
+        self.gaps.changed.notify_one();
     }
 
-    /// Records a gap for all domains in these slots, because the streams of an earlier run or home have ended.
+    /// Records a gap for all domains in these slots, because their streams ended with a restart or a move between cluster
+    /// members.
     pub fn gap_in(&self, slots: impl IntoIterator<Item = Slot>) {
         self.gaps.state.lock().lost_slots.extend(slots);
-        self.gaps.news.notify_one();
+        self.gaps.changed.notify_one();
     }
 
     /// Records a gap for a session that has moved here. Only its previous home knew which remote contacts are available.
     pub(super) fn gap_of(&self, session: &Arc<SessionHandle>) {
         if self.config.borrow().federation.enabled {
             self.gaps.state.lock().moved.push(Arc::downgrade(session));
-            self.gaps.news.notify_one();
+            self.gaps.changed.notify_one();
         }
     }
 
@@ -124,7 +125,7 @@ impl Presence {
         }
     }
 
-    /// A server has opened a stream.
+    /// Reports that a remote server has opened a stream, so that it is pinged without further delay.
     pub fn met(&self, domain: &str) {
         if let Some(gap) = self.gaps.state.lock().gaps.get(domain) {
             gap.met.notify_waiters();
@@ -140,11 +141,11 @@ impl Presence {
             if !(slots.is_empty() && lost.is_empty()) {
                 let slot = |domain: &str| self.sessions.peers.slot_of_domain(domain);
                 let is_lost = |domain: &str| lost.contains(domain) || slots.contains(&slot(domain));
-                self.find_concerned(self.sessions.all(), is_lost).await;
+                self.find_affected(self.sessions.all(), is_lost).await;
             }
             let moved = std::mem::take(&mut self.gaps.state.lock().moved);
             let moved = moved.iter().filter_map(Weak::upgrade).collect();
-            self.find_concerned(moved, |_| true).await;
+            self.find_affected(moved, |_| true).await;
             for domain in std::mem::take(&mut self.gaps.state.lock().new) {
                 waiting.spawn(self.clone().close_gap(domain));
             }
@@ -152,12 +153,12 @@ impl Presence {
             if !lost.is_empty() {
                 sleep(SCAN_INTERVAL).await;
             }
-            self.gaps.news.notified().await;
+            self.gaps.changed.notified().await;
         }
     }
 
     /// Adds each session to the gaps of the `is_lost` domains in which it has contacts or rooms.
-    async fn find_concerned(
+    async fn find_affected(
         &self,
         sessions: Vec<Arc<SessionHandle>>,
         is_lost: impl Fn(&str) -> bool,
@@ -168,7 +169,7 @@ impl Presence {
                 tokio::task::yield_now().await;
             }
             let own = match session.priority() {
-                Some(_) => self.own_when_available(&session.bare).await,
+                Some(_) => self.load_account_retrying(&session.bare).await,
                 None => Default::default(),
             };
             let contacts = own.contacts.iter();
@@ -185,7 +186,7 @@ impl Presence {
     }
 
     async fn close_gap(self: Arc<Self>, domain: String) {
-        let is_back = self.await_return(&domain).await;
+        let is_back = self.wait_until_reachable(&domain).await;
         let gap = self.gaps.state.lock().gaps.remove(&domain);
         let sessions = gap.filter(|_| is_back).unwrap_or_default().sessions;
         let (mut probed, mut asked) = (HashSet::new(), JoinSet::new());
@@ -194,11 +195,11 @@ impl Presence {
             let is_first = session.priority().is_some()
                 && session.probes()
                 && probed.insert(session.bare.clone());
-            self.tell_contacts_again(&session, &domain, is_first).await;
+            self.resend_to_contacts(&session, &domain, is_first).await;
             let directed = session.directed().into_iter();
             for room in directed.filter(|to| to.domain() == domain && to.resource().is_some()) {
                 self.gaps.pace().await;
-                asked.spawn(self.clone().ask_room(session.clone(), room));
+                asked.spawn(self.clone().ping_room(session.clone(), room));
             }
             while asked.try_join_next().is_some() {}
         }
@@ -206,7 +207,7 @@ impl Presence {
     }
 
     /// Waits until the domain's server answers. Returns false if it never will, or if no session depends on it any more.
-    async fn await_return(&self, domain: &str) -> bool {
+    async fn wait_until_reachable(&self, domain: &str) -> bool {
         for failures in 1.. {
             let pause = (self.config.borrow().federation).pause(failures, random::chance());
             let met = self
@@ -217,11 +218,11 @@ impl Presence {
                 .get(domain)
                 .map(|gap| gap.met.clone());
             let _ = tokio::time::timeout(pause, met.unwrap_or_default().notified()).await;
-            let asker = self.gaps.state.lock().gaps.get_mut(domain).and_then(|gap| {
+            let dependent = self.gaps.state.lock().gaps.get_mut(domain).and_then(|gap| {
                 gap.sessions.retain(|_, session| session.strong_count() > 0);
                 gap.sessions.values().find_map(Weak::upgrade)
             });
-            let Some(host) = asker.map(|asker| asker.bare.domain().to_owned()) else {
+            let Some(host) = dependent.map(|dependent| dependent.bare.domain().to_owned()) else {
                 break;
             };
             self.gaps.pace().await;
@@ -239,8 +240,8 @@ impl Presence {
     }
 
     /// Resends a session's presence to its contacts in a domain. With `probes`, also requests theirs.
-    async fn tell_contacts_again(&self, session: &SessionHandle, domain: &str, probes: bool) {
-        let own = self.own_when_available(&session.bare).await;
+    async fn resend_to_contacts(&self, session: &SessionHandle, domain: &str, probes: bool) {
+        let own = self.load_account_retrying(&session.bare).await;
         for contact in own.contacts.iter().filter(|one| one.jid.domain() == domain) {
             if own.blocks(&contact.jid.to_jid()) {
                 continue;
@@ -249,8 +250,8 @@ impl Presence {
             if probes && contact.state.to() {
                 self.remote_domains.tell(probe(&session.bare, &contact.jid));
             }
-            // Read anew: a subscription may have ended while this waited.
-            let contacts = self.own_when_available(&session.bare).await.contacts;
+            // Read the roster again, because a subscription may have ended during the wait.
+            let contacts = self.load_account_retrying(&session.bare).await.contacts;
             self.sessions.with(session.bare.as_str(), |_| {
                 let sees = contacts.state(contact.jid.as_str()).from()
                     && session.shows_to(&contact.jid.to_jid());
@@ -263,10 +264,10 @@ impl Presence {
     }
 
     /// XEP-0410 §3.2: pings a room on the client's behalf. The client gets status 333 if it is no longer an occupant.
-    async fn ask_room(self: Arc<Self>, session: Arc<SessionHandle>, occupant: Jid) {
+    async fn ping_room(self: Arc<Self>, session: Arc<SessionHandle>, occupant: Jid) {
         let (from, room) = (session.full.as_str(), occupant.bare_str());
         let mut answer = Err(StanzaCondition::RemoteServerTimeout);
-        for _ in 0..ROOM_TRIES {
+        for _ in 0..ROOM_PING_ATTEMPTS {
             let pinged = self
                 .remote_domains
                 .ask_now(|id| ping::request(id, from, occupant.as_str()));
@@ -276,7 +277,7 @@ impl Presence {
             }
         }
         let is_removed = match answer {
-            // The nick has just changed, or the room has gone with its server.
+            // Either the nickname has just changed, or the room no longer exists. A disco request shows which.
             Err(StanzaCondition::ItemNotFound) => {
                 let asked = self
                     .remote_domains

@@ -5,25 +5,24 @@ use crate::roster::subscription::State;
 /// What a presence probe gets (RFC 6121 §4.3.2 and §4.6.6).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProbeAnswer {
-    /// `unsubscribed` from the bare JID; a pre-approval stays.
+    /// `unsubscribed` from the bare JID. It does not cancel a pre-approval.
     Unsubscribed,
-    /// `unavailable` from the bare JID, with the time of the last one where it is known.
+    /// `unavailable` from the bare JID, with the time of the last activity if that is known.
     Offline,
-    /// The last broadcast presence of each available resource, whole.
+    /// The complete last broadcast presence of each available resource.
     All,
-    /// Presence of this resource without any content, `unavailable` where it has gone.
-    Mere {
+    /// An empty available or unavailable presence from one resource.
+    AvailabilityOnly {
         /// The resource asked about.
         resource: String,
-        /// Whether it is there.
         available: bool,
     },
 }
 
-/// What the prober and the account are to each other.
+/// The facts that decide the answer to a probe.
 #[derive(Debug, Clone, Copy)]
 pub struct Probe<'a> {
-    /// The account's state towards the prober; `None` where there is no such account.
+    /// The account's subscription state with the prober. `None` if the account does not exist.
     pub state: Option<State>,
     /// The prober is the account itself.
     pub own: bool,
@@ -36,22 +35,21 @@ pub struct Probe<'a> {
 }
 
 impl Probe<'_> {
-    /// The answer.
     pub fn answer(&self) -> ProbeAnswer {
         let Some(state) = self.state else {
             return ProbeAnswer::Unsubscribed;
         };
-        let there = |resource: &str| self.available.contains(&resource);
-        let mere = |resource: &str, available: bool| ProbeAnswer::Mere {
+        let is_available = |resource: &str| self.available.contains(&resource);
+        let availability = |resource: &str, available: bool| ProbeAnswer::AvailabilityOnly {
             resource: resource.to_owned(),
             available,
         };
         match (state.from() || self.own, self.resource) {
             (true, None) if self.available.is_empty() => ProbeAnswer::Offline,
             (true, None) => ProbeAnswer::All,
-            (true, Some(resource)) => mere(resource, there(resource)),
-            // A resource that shows itself to the prober need not be available to others.
-            (false, Some(resource)) if self.directed => mere(resource, true),
+            (true, Some(resource)) => availability(resource, is_available(resource)),
+            // A resource that has sent the prober directed presence counts as available, even if it has broadcast none.
+            (false, Some(resource)) if self.directed => availability(resource, true),
             (false, _) => ProbeAnswer::Unsubscribed,
         }
     }
@@ -70,7 +68,7 @@ mod tests {
     };
 
     #[test]
-    fn strangers_learn_nothing() {
+    fn non_subscribers_get_unsubscribed() {
         assert_eq!(
             Probe {
                 state: None,
@@ -99,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn subscribers_learn_what_they_ask() {
+    fn subscribers_get_the_presence_of_the_probed_address() {
         for state in [State::From, State::FromPendingOut, State::Both] {
             let probe = Probe {
                 state: Some(state),
@@ -121,12 +119,12 @@ mod tests {
                 }
                 .answer()
             };
-            let mere = |resource: &str, available| ProbeAnswer::Mere {
+            let availability = |resource: &str, available| ProbeAnswer::AvailabilityOnly {
                 resource: resource.to_owned(),
                 available,
             };
-            assert_eq!(one("a"), mere("a", true));
-            assert_eq!(one("c"), mere("c", false));
+            assert_eq!(one("a"), availability("a", true));
+            assert_eq!(one("c"), availability("c", false));
         }
         assert_eq!(Probe { own: true, ..PROBE }.answer(), ProbeAnswer::All);
     }
@@ -140,7 +138,7 @@ mod tests {
         };
         assert_eq!(
             full.answer(),
-            ProbeAnswer::Mere {
+            ProbeAnswer::AvailabilityOnly {
                 resource: "hidden".into(),
                 available: true
             }

@@ -1,7 +1,8 @@
-//! Applies shared groups to one account's roster at its home, and sends the pushes and the presence that follow.
+//! Applies shared groups to one account's roster, and sends the resulting roster pushes and presence. It runs on the account's
+//! home: the server in a cluster that serves it.
 //!
-//! Each member's roster is changed separately, and every step can be repeated. The two sides of a pair therefore change in either
-//! order, so each side both shows its presence and asks for that of the other.
+//! Each user's roster is changed separately, and every step can be repeated. The rosters of two users can therefore change in
+//! either order, so each user both sends its presence and requests that of the other.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,8 +11,8 @@ use eider_base::tasks;
 use eider_storage::{AccountId, Error, RosterItem, Subscription};
 use eider_xmpp::jid::BareJid;
 
-use super::broadcast::Before;
-use super::{Own, Presence, unavailable_of};
+use super::broadcast::Prelude;
+use super::{AccountData, Presence, unavailable_of};
 use crate::account::changes::AccountChanges;
 use crate::roster;
 use crate::roster::contacts::Contacts;
@@ -24,7 +25,7 @@ const BATCH: usize = 500;
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl AccountChanges {
-    /// Makes `wanted` the contacts that an account has through shared groups.
+    /// Changes a roster so that its contacts from shared groups are exactly those in `wanted`.
     ///
     /// # Errors
     /// If the database fails, or this member is not the account's home.
@@ -85,14 +86,15 @@ impl Presence {
                 self.cache.forget(account.as_str());
             }
         }
-        // While the account is not cached, each push invalidates it on all members, in case it has privacy lists.
+        // Load the account into the cache. Otherwise each push would invalidate it across the cluster, in case it has privacy
+        // lists.
         self.cache.load(account).await?;
         let written = self
             .storage
             .roster_write(id, stored.version, &plan.put, &plan.remove)
             .await;
         self.rosters.forget(id);
-        let put = plan.put.iter().map(roster::shown);
+        let put = plan.put.iter().map(roster::item_element);
         let items = put.chain(plan.remove.iter().map(|jid| roster::removed(jid)));
         for (item, version) in items.zip(written?..) {
             self.push_roster(account, &roster::push(version, item));
@@ -103,7 +105,7 @@ impl Presence {
     async fn show_shared(self: &Arc<Self>, account: &BareJid, plan: &Plan) {
         let (gained, lost) = (mutual(&plan.gained), mutual(&plan.lost));
         for session in self.sessions.of(account.as_str()) {
-            let Ok(mut own) = self.own(account).await else {
+            let Ok(mut own) = self.load_account(account).await else {
                 self.backlog.defer(&session);
                 continue;
             };
@@ -134,11 +136,11 @@ impl Presence {
     }
 
     /// Sends the presence of `own.contacts` as fast as the client reads it.
-    async fn show_new_contacts(self: Arc<Self>, viewer: Arc<SessionHandle>, own: Own) {
+    async fn show_new_contacts(self: Arc<Self>, viewer: Arc<SessionHandle>, own: AccountData) {
         let showing = async {
             for contact in own.contacts.iter() {
                 viewer.mailbox.taken().await;
-                self.show_contact(&contact.jid, &viewer, &own, Before::Nothing)
+                self.show_contact(&contact.jid, &viewer, &own, Prelude::Nothing)
                     .await;
             }
         };

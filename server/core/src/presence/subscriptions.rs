@@ -33,7 +33,7 @@ use crate::roster::{Limits, Removal};
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::Delivery;
 
-/// How long the sender waits for another home. After that the stanza stays queued, and the sender goes on.
+/// How long the sender waits for the recipient's cluster member. After that the stanza stays queued, and the sender continues.
 const HOME_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The remaining steps of a subscription change, in order.
@@ -48,7 +48,7 @@ enum Effect {
         request: Request,
         stanza: Stanza,
     },
-    /// `to` is shown the presence of `from`, or with `gone` that it is unavailable.
+    /// Sends `to` the current presence of `from`, or unavailable presence if `gone` is set.
     Shown {
         from: BareJid,
         to: BareJid,
@@ -74,14 +74,14 @@ impl Effects {
             self.show(to, from, shown);
         }
         if let Some(reply) = reply {
-            self.tell(to, from, reply);
+            self.add_stanza(to, from, reply);
         }
         if shown == Shown::Current {
             self.show(to, from, shown);
         }
     }
 
-    fn tell(&mut self, from: &BareJid, to: &BareJid, request: Request) {
+    fn add_stanza(&mut self, from: &BareJid, to: &BareJid, request: Request) {
         self.0.push_back(Effect::Send {
             from: from.clone(),
             to: to.clone(),
@@ -130,7 +130,10 @@ impl Presence {
         if to == from.bare {
             return Ok(());
         }
-        let own = self.own(&from.bare).await.map_err(|e| storage_error(&e))?;
+        let own = self
+            .load_account(&from.bare)
+            .await
+            .map_err(|e| storage_error(&e))?;
         if own.blocks(&to.to_jid()) {
             return Err(blocked_error());
         }
@@ -143,8 +146,8 @@ impl Presence {
         let forbidden = self.remote_domains.forbids(&from.full, &to.to_jid());
         let forbidden = forbidden.filter(|_| is_remote);
         // A subscription can always be cancelled locally, even if the contact cannot be notified.
-        let begins = matches!(request, Request::Subscribe | Request::Subscribed);
-        if begins && forbidden == Some(StanzaCondition::NotAllowed) {
+        let subscribes = matches!(request, Request::Subscribe | Request::Subscribed);
+        if subscribes && forbidden == Some(StanzaCondition::NotAllowed) {
             return Err(StanzaError::new(StanzaCondition::NotAllowed));
         }
         let (this, config) = (self.clone(), config.clone());
@@ -174,12 +177,13 @@ impl Presence {
         let lock = self.rosters.lock(account).await;
         let done = self.rosters.outbound(account, &to, request, limits).await;
         let (mut decision, pushed) = done.map_err(|e| e.to_error())?;
-        self.requests_changed(&from, decision.kept);
+        self.requests_changed(&from, decision.pending);
         if let Some(pushed) = pushed {
             self.push_roster(&from, &pushed);
         }
         drop(lock);
-        // A client resends its approval if the server failed between the two rosters.
+        // A client resends its approval if the server failed after updating only one of the two rosters. Route it again in that
+        // case.
         if request == Request::Subscribed
             && !decision.route
             && decision.next.state.from()
@@ -188,7 +192,7 @@ impl Presence {
             (decision.route, decision.presence) = (true, Shown::Current);
         }
         let mut effects = Effects::default();
-        // Unavailable while the contact is still subscribed, current once it is (RFC 6121 §3.2.2, §3.1.5).
+        // Unavailable presence goes before a cancellation (RFC 6121 §3.2.2), and current presence after an approval (§3.1.5).
         if decision.presence == Shown::Unavailable {
             effects.show(&from, &to, decision.presence);
         }
@@ -209,21 +213,21 @@ impl Presence {
         Ok(decision.route)
     }
 
-    /// A contact sees the account's presence from now on.
+    /// The effects that send the account's current presence to a newly subscribed contact.
     pub fn shown(&self, account: &BareJid, contact: &BareJid) -> Effects {
         let mut effects = Effects::default();
         effects.show(account, contact, Shown::Current);
         effects
     }
 
-    /// One stanza from account to account that the server sends by itself.
-    pub(super) fn told(&self, from: &BareJid, to: &BareJid, request: Request) -> Effects {
+    /// The effects that send one subscription stanza on behalf of `from`.
+    pub(super) fn send_effects(&self, from: &BareJid, to: &BareJid, request: Request) -> Effects {
         let mut effects = Effects::default();
-        effects.tell(from, to, request);
+        effects.add_stanza(from, to, request);
         effects
     }
 
-    /// A subscription stanza that came from another server.
+    /// Handles a subscription stanza from a remote server.
     ///
     /// # Errors
     /// It could not be stored.
@@ -249,19 +253,21 @@ impl Presence {
         let mut effects = Effects::default();
         self.requests_changed(account, PendingChange::Drop);
         effects.show(account, contact, removal.presence);
-        for request in &removal.told {
-            effects.tell(account, contact, *request);
+        for request in &removal.cancellations {
+            effects.add_stanza(account, contact, *request);
         }
         effects
     }
 
-    /// Carries out effects and what follows from them. Returns false if a stanza for a local account
-    /// failed: the two sides of a subscription can then differ, and meet again with the next request.
+    /// Runs the effects, and any that they cause. Returns false if a stanza for a local account failed. The two rosters can then
+    /// disagree until the next subscription request.
     pub async fn carry_out(self: &Arc<Self>, config: &Arc<Config>, mut effects: Effects) -> bool {
         let mut is_complete = true;
         while let Some(effect) = effects.0.pop_front() {
             match effect {
-                Effect::Shown { from, to, gone } => self.shown_to(&from, &to, gone, true).await,
+                Effect::Shown { from, to, gone } => {
+                    self.share_presence(&from, &to, gone, true).await
+                }
                 Effect::Send {
                     from,
                     to,
@@ -280,8 +286,8 @@ impl Presence {
                     request,
                     stanza,
                 } => {
-                    let told = self.tell_account(config, (&from, &to), request, &stanza);
-                    match told.await {
+                    let sending = self.send_to_account(config, (&from, &to), request, &stanza);
+                    match sending.await {
                         Ok(Some(follows)) => effects.follow(&from, &to, follows),
                         Ok(None) => {}
                         Err(error) => {
@@ -295,8 +301,8 @@ impl Presence {
         is_complete
     }
 
-    /// Gives a subscription stanza to an account of ours, wherever its home is. `None` if nothing follows from it now.
-    async fn tell_account(
+    /// Passes a subscription stanza to a local account, on whichever member serves it. `None` if it has no immediate effects.
+    async fn send_to_account(
         self: &Arc<Self>,
         config: &Arc<Config>,
         (from, to): (&BareJid, &BareJid),
@@ -322,7 +328,8 @@ impl Presence {
         answered.ok_or_else(|| "the recipient's home member failed before it answered".to_owned())
     }
 
-    /// Carries out what follows from a stanza of `from` once the home of `to` has taken it. The gates limit how many wait.
+    /// Waits in the background for a late reply from the recipient's member, and runs its effects. The size limit of the queues
+    /// between members also limits the number of these tasks.
     fn follow_later(
         self: &Arc<Self>,
         from: BareJid,
@@ -346,7 +353,7 @@ impl Presence {
         });
     }
 
-    /// RFC 6121 §A.3: a subscription stanza for an account of ours; `None` where it is ignored.
+    /// RFC 6121 §A.3: applies a subscription stanza to the roster of its local recipient. `None` if it is ignored.
     pub(super) async fn receive(
         self: &Arc<Self>,
         config: &Arc<Config>,
@@ -373,13 +380,13 @@ impl Presence {
             return Ok(None);
         }
         let limits = roster_limits(config);
-        let kept = kept_bytes(stanza, limits.pending_bytes);
+        let stored = stored_request(stanza, limits.pending_bytes);
         let now = clock::timestamp();
         let _lock = self.rosters.lock(cache.id).await;
         let waking = self.push.begin_request(&cache, stanza, now).await;
         let done = self
             .rosters
-            .inbound(cache.id, from, request, kept, now, limits);
+            .inbound(cache.id, from, request, stored, now, limits);
         let done = done.await;
         let is_new =
             matches!(&done, Ok((decision, _)) if matches!(decision.deliver, Deliver::Available));
@@ -393,16 +400,16 @@ impl Presence {
             }
             Err(error) => return Err(error),
         };
-        self.requests_changed(to, decision.kept);
+        self.requests_changed(to, decision.pending);
         self.sessions.with(to.as_str(), |entry| {
             let sessions = entry.map(|entry| entry.sessions.as_slice());
             for handle in sessions.unwrap_or_default() {
-                let gets = match decision.deliver {
+                let is_recipient = match decision.deliver {
                     Deliver::No => false,
                     Deliver::Available => handle.priority().is_some(),
                     Deliver::Interested => handle.interested(),
                 };
-                if gets {
+                if is_recipient {
                     push(handle, stanza.clone());
                 }
             }
@@ -422,30 +429,34 @@ impl Presence {
         let config = self.config.borrow().clone();
         let is_served = config.host(account.domain()).is_some();
         let own = if is_served {
-            self.own(account).await?
+            self.load_account(account).await?
         } else {
-            self.stored(account).await?
+            self.load_stored_account(account).await?
         };
         let Some(cache) = &own.cache else {
             return Ok(());
         };
         // A host that is being erased can no longer send to other servers.
-        let can_tell = |jid: &BareJid| is_served || config.host(jid.domain()).is_some();
+        let can_notify = |jid: &BareJid| is_served || config.host(jid.domain()).is_some();
         let mut effects = Effects::default();
-        for contact in own.contacts.iter().filter(|contact| can_tell(&contact.jid)) {
+        for contact in own
+            .contacts
+            .iter()
+            .filter(|contact| can_notify(&contact.jid))
+        {
             let entry = Entry {
                 state: contact.state,
                 ..Entry::default()
             };
-            let (told, presence) = removal(entry);
+            let (cancellations, presence) = removal(entry);
             effects.show(account, &contact.jid, presence);
-            for request in told {
-                effects.tell(account, &contact.jid, request);
+            for request in cancellations {
+                effects.add_stanza(account, &contact.jid, request);
             }
         }
         for request in self.rosters.requests(cache.id).await? {
-            if let Some(from) = BareJid::parse(&request.from).ok().filter(can_tell) {
-                effects.tell(account, &from, Request::Unsubscribed);
+            if let Some(from) = BareJid::parse(&request.from).ok().filter(can_notify) {
+                effects.add_stanza(account, &from, Request::Unsubscribed);
             }
         }
         self.carry_out(&config, effects).await;
@@ -453,8 +464,8 @@ impl Presence {
         Ok(())
     }
 
-    fn requests_changed(&self, account: &BareJid, kept: PendingChange) {
-        if kept != PendingChange::Unchanged {
+    fn requests_changed(&self, account: &BareJid, change: PendingChange) {
+        if change != PendingChange::Unchanged {
             self.cache.forget(account.as_str());
         }
     }
@@ -478,7 +489,7 @@ impl Presence {
     }
 }
 
-/// One push (RFC 6121 §2.1.6); the version makes its id unique.
+/// Builds a roster push (RFC 6121 §2.1.6). The roster version makes its id unique.
 pub fn roster_push(to: &SessionHandle, query: Element) -> Stanza {
     let id = format!("roster-{}", query.attr("ver").unwrap_or_default());
     let push = Element::new("iq", ns::CLIENT)
@@ -490,7 +501,7 @@ pub fn roster_push(to: &SessionHandle, query: Element) -> Stanza {
 }
 
 /// The stored form of a request: the whole stanza, or only its start tag if it is too large.
-fn kept_bytes(stanza: &Stanza, max_bytes: u32) -> Bytes {
+fn stored_request(stanza: &Stanza, max_bytes: u32) -> Bytes {
     if stanza.as_bytes().len() <= max_bytes as usize {
         return stanza.as_bytes().clone();
     }

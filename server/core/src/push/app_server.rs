@@ -42,7 +42,8 @@ impl Outcome {
         }
     }
 
-    /// Errors that this server generates itself, for DNS, timeouts or federation rules, must never count as refusals.
+    /// Classifies an error. Those that this server generates itself, for DNS, timeouts or federation rules, must never count as
+    /// refusals.
     fn of(error: StanzaError) -> Outcome {
         let is_about_device = matches!(
             error.condition,
@@ -70,7 +71,6 @@ pub struct Tested {
     pub app_server: String,
     /// When it was registered.
     pub enabled_at: Timestamp,
-    /// Whether its notifications are encrypted.
     pub is_encrypted: bool,
     /// The app server's answer.
     pub outcome: Outcome,

@@ -1,8 +1,8 @@
-//! Remembers the rooms that a user has left on purpose. Apps keep the membership when they leave, so it does not show whether the
-//! user still wants notifications.
+//! Remembers the rooms that a user has left on purpose, so that they cause no push notifications. A user usually keeps the room
+//! affiliation after leaving, so that does not show whether notifications are still wanted.
 //!
 //! The list is part of the account's private XML (XEP-0049). It therefore applies to devices that register later, and is backed
-//! up, exported and erased with the account. Only the account's home changes it.
+//! up, exported and erased with the account. In a cluster, only the server that serves the account changes it.
 
 use std::sync::Arc;
 
@@ -19,11 +19,11 @@ use crate::account::cache::Known;
 use crate::sessions::SessionHandle;
 
 /// The name of the list in private XML.
-const LEFT: &str = "left";
+const LIST_NAME: &str = "left";
 
 /// The rooms that an account has left, newest first.
 pub(super) async fn read(storage: &dyn Storage, id: AccountId) -> Result<Vec<String>, Error> {
-    let stored = storage.private_get(id, room_list::NS, LEFT).await?;
+    let stored = storage.private_get(id, room_list::NS, LIST_NAME).await?;
     let list = stored.and_then(|xml| Element::parse_stored(xml).ok());
     Ok(room_list::parse(list.as_ref()))
 }
@@ -94,7 +94,7 @@ impl Push {
         left: &[String],
         joined: &[String],
     ) {
-        let Some(id) = session.account.filter(|_| self.is_on(&session.bare)) else {
+        let Some(id) = session.account.filter(|_| self.is_enabled(&session.bare)) else {
             return;
         };
         if left.is_empty() && joined.is_empty() {
@@ -126,11 +126,11 @@ impl Push {
             return Ok(());
         }
         after.extend(before.into_iter().filter(|room| !rejoined.contains(room)));
-        let xml = room_list::build(LEFT, &after).to_xml();
+        let xml = room_list::build(LIST_NAME, &after).to_xml();
         let bytes_max = u64::from(self.config.borrow().limits.private_bytes);
         let stored = self
             .storage
-            .private_set(id, room_list::NS, LEFT, &xml, bytes_max)
+            .private_set(id, room_list::NS, LIST_NAME, &xml, bytes_max)
             .await;
         self.accounts.forget_bookmarks(session.bare.as_str());
         stored

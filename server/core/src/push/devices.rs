@@ -1,4 +1,4 @@
-//! The push data of one account, as the account cache holds it: its devices, and its notification settings for group chats.
+//! The cached push data of one account: its devices, and its notification settings for group chats.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -99,7 +99,7 @@ impl Devices {
         self.left.contains(room) && self.rooms.get(room).is_none_or(|one| !one.autojoin)
     }
 
-    /// Whether joining this room has to be recorded.
+    /// Whether notifications for this room are suspended until the user joins it, so that a join must be recorded.
     pub(super) fn awaits_join(&self, room: &str) -> bool {
         let mut absent = self.all.iter().flat_map(|one| &one.omitted.absent);
         self.left.contains(room) || absent.any(|one| one == room)

@@ -1,7 +1,8 @@
-//! Keeps the database's "push due" markers in step with the queue, and reads them after a restart or a change of home.
+//! Writes and deletes *markers*: the database rows that record which devices still need a push notification. They are read after
+//! a restart, or when an account moves to this cluster member.
 //!
-//! A stored message brings its markers along in its own commit. The markers of other events are written here, if the event is
-//! still waiting at the next round.
+//! A stored message's markers are written in the same commit as the message. The markers of other events are written here, if the
+//! event is still queued at the next periodic flush.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +18,7 @@ use super::Push;
 use super::select::Wake;
 use super::summary::Summary;
 
-/// The time between two rounds of writing, and between attempts to read.
+/// The time between two flushes, and between attempts to read.
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The most markers in one query.
 const PAGE: usize = 1_000;
@@ -40,25 +41,25 @@ impl Push {
 
     /// Writes the pending changes to markers. Those that fail stay pending.
     pub async fn flush(&self) {
-        let _turn = self.flushing.lock().await;
+        let _guard = self.flushing.lock().await;
         let (unmarked, finished) = {
             let mut queue = self.queue.lock();
             self.metrics.push_waiting.set(queue.count() as i64);
             (queue.take_unmarked(), queue.take_finished())
         };
-        let mut works = true;
+        let mut is_storage_up = true;
         for page in unmarked.chunks(PAGE) {
-            works = works && self.storage.push_due_set(page).await.is_ok();
-            if !works {
+            is_storage_up = is_storage_up && self.storage.push_due_set(page).await.is_ok();
+            if !is_storage_up {
                 let mut queue = self.queue.lock();
-                for due in page {
-                    queue.mark_later((due.account, due.device));
+                for marker in page {
+                    queue.mark_later((marker.account, marker.device));
                 }
             }
         }
         for page in finished.chunks(PAGE) {
-            works = works && self.storage.push_due_clear(page).await.is_ok();
-            if !works {
+            is_storage_up = is_storage_up && self.storage.push_due_clear(page).await.is_ok();
+            if !is_storage_up {
                 let mut queue = self.queue.lock();
                 for (account, device, at) in page {
                     queue.clear_later((*account, *device), *at);
@@ -67,8 +68,9 @@ impl Push {
         }
     }
 
-    /// Takes over the notifications that were due for the accounts of these slots, in the background. It also checks the slots
-    /// that this member had before, because a room's home may have failed before it told the account's home.
+    /// Queues the pending notifications of the accounts in these newly acquired slots, in the background. It also checks the
+    /// slots that this member already had, because a room's member may have stored a marker and failed before sending the event
+    /// here.
     pub fn recover(self: &Arc<Self>, slots: Slots) {
         let this = self.clone();
         let reading = async move {
@@ -98,28 +100,30 @@ impl Push {
         after: &mut Option<PushDue>,
     ) -> Result<(), eider_storage::Error> {
         loop {
-            // A marker that is being removed must not be taken for a new one.
-            let _turn = self.flushing.lock().await;
+            // Lock out flushes, so that a marker that is being deleted is not mistaken for a new one.
+            let _guard = self.flushing.lock().await;
             let page = self.storage.push_due_list(after.as_ref(), PAGE as u32);
             let page = page.await?;
             let is_last = page.len() < PAGE;
-            for (due, account) in page {
+            for (marker, account) in page {
                 let account = account.and_then(|account| BareJid::parse(&account).ok());
-                let is_known = self.queue.lock().knows(&due);
-                match account.zip(serde_json::from_str::<Summary>(&due.summary).ok()) {
+                let is_known = self.queue.lock().knows(&marker);
+                match account.zip(serde_json::from_str::<Summary>(&marker.summary).ok()) {
                     Some((account, _)) if is_known || !self.is_home(&account, slots) => {}
                     Some((account, summary)) => {
                         let wake = Wake {
                             account,
-                            id: due.account,
-                            devices: vec![due.device],
+                            id: marker.account,
+                            devices: vec![marker.device],
                             summary: Arc::new(summary),
                         };
                         self.enqueue(&wake, true);
                     }
-                    None => (self.queue.lock()).clear_later((due.account, due.device), due.at),
+                    None => {
+                        (self.queue.lock()).clear_later((marker.account, marker.device), marker.at)
+                    }
                 }
-                *after = Some(due);
+                *after = Some(marker);
             }
             if is_last {
                 return Ok(());

@@ -75,7 +75,7 @@ fn payload(summary: &Summary, rings: bool) -> Payload<'_> {
         payload.message = Some(CONTACT_REQUEST);
     } else if let Some(proposal) = summary.proposal.as_ref().filter(|_| rings) {
         (payload.kind, payload.message) = ("call", None);
-        // The phone answers the resource that calls.
+        // Use the full JID, because the phone must answer the calling resource.
         payload.sender = summary.sender.as_str();
         payload.sid = Some(proposal.id.as_str());
         payload.media = Some(proposal.media.as_slice());
@@ -115,7 +115,7 @@ mod tests {
 
     const KEY: [u8; 16] = [7; 16];
 
-    /// The size of the encrypted text, and what the device reads.
+    /// Builds a notification, and returns its encrypted size and its decrypted payload.
     fn read(summary: &Summary, now: Timestamp) -> (usize, Value) {
         let request = format!(
             "<enable xmlns='urn:xmpp:push:0' jid='push.example'><jingle xmlns='tigase:push:jingle:0'/>\

@@ -20,12 +20,14 @@ const ABSENT: &str = "absent";
 pub(super) struct Omitted {
     /// The device was in these rooms when it omitted them.
     muted: Vec<String>,
-    /// It was not in these, perhaps because it had been removed from them or reinstalled. They notify again after a join.
+    /// The device was not in these rooms, perhaps because it had been removed from them or reinstalled. They notify again after a
+    /// join.
     pub absent: Vec<String>,
 }
 
 impl Omitted {
-    /// The rooms that a new request omits, of those that the device has joined or that its previous registration knew.
+    /// Finds the rooms that a new `<enable/>` request omits although the device knows them: it has joined them, or its previous
+    /// registration had them.
     pub fn find(
         request: &Element,
         settings: &Enable,

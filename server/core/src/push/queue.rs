@@ -1,7 +1,8 @@
-//! The notifications that are due, and the changes to their markers that have not been written yet. It does no I/O.
+//! The queue of pending push notifications. It also tracks which *markers* (the database rows for pending notifications) must be
+//! written or deleted. It does no I/O.
 //!
-//! A device has its newest call, the newest event of a few chats, and one silent event. Memory therefore depends on the number of
-//! devices, and not on how long an app server is down.
+//! For each device it keeps the newest call, the newest event of a few chats, and one silent event. Memory therefore depends on
+//! the number of devices, and not on how long an app server is down.
 
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
@@ -25,7 +26,7 @@ pub(super) type Key = (AccountId, i64);
 
 /// An event that a device has not been notified of.
 #[derive(Clone)]
-pub(super) struct Due {
+pub(super) struct PendingEvent {
     pub summary: Arc<Summary>,
     /// When this member learned of it.
     pub since: Instant,
@@ -34,50 +35,50 @@ pub(super) struct Due {
 /// The events that wait for one device.
 #[derive(Default)]
 pub(super) struct Events {
-    call: Option<Due>,
+    call: Option<PendingEvent>,
     /// Oldest first.
-    chats: Vec<Due>,
-    silent: Option<Due>,
+    chats: Vec<PendingEvent>,
+    silent: Option<PendingEvent>,
 }
 
 impl Events {
     /// The event to handle first.
-    pub fn first(&self) -> Option<&Due> {
+    pub fn first(&self) -> Option<&PendingEvent> {
         self.call.as_ref().or(self.others().next())
     }
 
     /// The events that are not calls.
-    pub fn others(&self) -> impl Iterator<Item = &Due> {
+    pub fn others(&self) -> impl Iterator<Item = &PendingEvent> {
         self.chats.iter().chain(&self.silent)
     }
 
-    fn add(&mut self, due: Due) {
-        if due.summary.clears() {
-            // It must not postpone a waiting event, which serves the same purpose.
-            self.silent.get_or_insert(due);
-        } else if due.summary.silent.is_some() {
-            self.silent = Some(due);
-        } else if due.summary.kind == Visible::Call {
-            self.call = Some(due);
+    fn add(&mut self, event: PendingEvent) {
+        if event.summary.clears() {
+            // Keep a silent event that is already queued. It serves the same purpose, and replacing it would restart its delay.
+            self.silent.get_or_insert(event);
+        } else if event.summary.silent.is_some() {
+            self.silent = Some(event);
+        } else if event.summary.kind == Visible::Call {
+            self.call = Some(event);
         } else {
-            let chat = due.summary.sender.bare_str();
+            let chat = event.summary.sender.bare_str();
             self.chats
                 .retain(|old| old.summary.sender.bare_str() != chat);
             if self.chats.len() == CHATS_MAX {
                 self.chats.remove(0);
             }
-            self.chats.push(due);
+            self.chats.push(event);
         }
     }
 
     /// Whether a call other than this event is waiting.
-    pub fn has_call_besides(&self, due: &Due) -> bool {
-        self.call.as_ref().is_some_and(|call| !call.is(due))
+    pub fn has_call_besides(&self, event: &PendingEvent) -> bool {
+        self.call.as_ref().is_some_and(|call| !call.is(event))
     }
 }
 
-impl Due {
-    fn is(&self, other: &Due) -> bool {
+impl PendingEvent {
+    fn is(&self, other: &PendingEvent) -> bool {
         Arc::ptr_eq(&self.summary, &other.summary)
     }
 }
@@ -92,7 +93,7 @@ struct Waiting {
 pub(super) enum Added {
     /// The device was not waiting, so the caller must start a task for it.
     First(watch::Receiver<Events>),
-    /// The device's task has been told.
+    /// The event was passed to the device's running task.
     Merged,
     /// Too many devices are waiting.
     Full,
@@ -115,7 +116,7 @@ impl Queue {
     }
 
     /// Adds an event. `is_marked` is whether its marker is in the database.
-    pub fn add(&mut self, key: Key, due: Due, is_marked: bool) -> Added {
+    pub fn add(&mut self, key: Key, event: PendingEvent, is_marked: bool) -> Added {
         let is_full = self.waiting.len() >= DEVICES_MAX;
         let (waiting, is_first) = match self.waiting.entry(key) {
             Entry::Occupied(known) => (known.into_mut(), false),
@@ -125,12 +126,12 @@ impl Queue {
                 (new.insert(Waiting { events, marked }), true)
             }
         };
-        // Even an event that is not known to be marked may have a marker from the account's last home.
-        waiting.marked = waiting.marked.max(Timestamp(due.summary.at));
+        // Even without `is_marked`, the member that served the account before may have written a marker.
+        waiting.marked = waiting.marked.max(Timestamp(event.summary.at));
         if !is_marked {
             self.unmarked.insert(key);
         }
-        waiting.events.send_modify(|events| events.add(due));
+        waiting.events.send_modify(|events| events.add(event));
         if is_first {
             Added::First(waiting.events.subscribe())
         } else {
@@ -139,12 +140,12 @@ impl Queue {
     }
 
     /// Removes an event that needs no more work, unless a newer one has replaced it.
-    pub fn settle(&mut self, key: Key, due: &Due) {
+    pub fn settle(&mut self, key: Key, event: &PendingEvent) {
         if let Some(waiting) = self.waiting.get(&key) {
             waiting.events.send_modify(|events| {
-                events.call.take_if(|call| call.is(due));
-                events.chats.retain(|chat| !chat.is(due));
-                events.silent.take_if(|silent| silent.is(due));
+                events.call.take_if(|call| call.is(event));
+                events.chats.retain(|chat| !chat.is(event));
+                events.silent.take_if(|silent| silent.is(event));
             });
         }
     }
@@ -173,7 +174,8 @@ impl Queue {
         waiting.max(self.finished.get(&key)) >= Some(&marker.at)
     }
 
-    /// Gives up the marker of an event that has not happened. A waiting device keeps it until it is finished.
+    /// Schedules the removal of a marker whose event was cancelled. If the device has other events queued, it is removed after
+    /// them.
     pub fn withdraw(&mut self, key: Key, at: Timestamp) {
         match self.waiting.get_mut(&key) {
             Some(waiting) => waiting.marked = waiting.marked.max(at),
@@ -201,7 +203,7 @@ impl Queue {
             let events = self.waiting.get(&key)?.events.borrow();
             let all = events.call.iter().chain(events.others());
             let newest = all
-                .map(|due| &due.summary)
+                .map(|event| &event.summary)
                 .max_by_key(|one| (one.silent.is_none(), one.at))?;
             Some(PushDue {
                 account: key.0,
@@ -219,7 +221,6 @@ impl Queue {
         finished.map(|(key, at)| (key.0, key.1, at)).collect()
     }
 
-    /// Reports its size.
     pub fn measure(&self, metrics: &Metrics) {
         metrics.limit("push_queue_devices", self.count(), DEVICES_MAX);
     }
@@ -233,7 +234,7 @@ mod tests {
 
     const KEY: Key = (AccountId(1), 7);
 
-    fn due(kind: Visible, at: i64) -> Due {
+    fn event(kind: Visible, at: i64) -> PendingEvent {
         let summary = Summary {
             at,
             kind,
@@ -243,7 +244,7 @@ mod tests {
             proposal: None,
             silent: None,
         };
-        Due {
+        PendingEvent {
             summary: Arc::new(summary),
             since: Instant::now(),
         }
@@ -252,11 +253,11 @@ mod tests {
     #[test]
     fn a_device_keeps_its_call_and_its_newest_message() {
         let mut queue = Queue::default();
-        let Added::First(events) = queue.add(KEY, due(Visible::Call, 1), true) else {
+        let Added::First(events) = queue.add(KEY, event(Visible::Call, 1), true) else {
             panic!("no task was asked for");
         };
         for at in 2..=1_000 {
-            let added = queue.add(KEY, due(Visible::Message, at), false);
+            let added = queue.add(KEY, event(Visible::Message, at), false);
             assert!(matches!(added, Added::Merged));
         }
         let markers = queue.take_unmarked();
@@ -274,11 +275,11 @@ mod tests {
 
     #[test]
     fn a_withdrawn_marker_stays_while_its_device_waits() {
-        let (mut queue, due) = (Queue::default(), due(Visible::Message, 1));
-        queue.add(KEY, due.clone(), true);
+        let (mut queue, event) = (Queue::default(), event(Visible::Message, 1));
+        queue.add(KEY, event.clone(), true);
         queue.withdraw(KEY, Timestamp(2));
         assert!(queue.take_finished().is_empty());
-        queue.settle(KEY, &due);
+        queue.settle(KEY, &event);
         assert!(queue.finish(KEY, false));
         assert_eq!(queue.take_finished(), [(KEY.0, KEY.1, Timestamp(2))]);
         queue.withdraw(KEY, Timestamp(3));
@@ -287,12 +288,12 @@ mod tests {
 
     #[test]
     fn the_number_of_waiting_devices_is_limited() {
-        let (mut queue, due) = (Queue::default(), due(Visible::Message, 1));
+        let (mut queue, event) = (Queue::default(), event(Visible::Message, 1));
         for device in 0..DEVICES_MAX as i64 {
-            queue.add((KEY.0, device), due.clone(), true);
+            queue.add((KEY.0, device), event.clone(), true);
         }
-        let refused = queue.add((KEY.0, -1), due.clone(), true);
+        let refused = queue.add((KEY.0, -1), event.clone(), true);
         assert!(matches!(refused, Added::Full));
-        assert!(matches!(queue.add(KEY, due, true), Added::Merged));
+        assert!(matches!(queue.add(KEY, event, true), Added::Merged));
     }
 }

@@ -1,4 +1,4 @@
-//! The accounts that may have push registrations, so that rooms need not load their other members.
+//! The set of accounts that may have push registrations. Rooms use it to avoid loading users who have none.
 //!
 //! The set is read from the database in the background. After that, every account that is invalidated in the account cache is
 //! added, because the change may have been a registration. The set can therefore contain too many accounts, but never too few.
@@ -22,29 +22,29 @@ struct State {
     version: u64,
     is_complete: bool,
     /// Whether a change may have been missed since the last read began.
-    has_gap: bool,
+    may_be_stale: bool,
     accounts_max: usize,
 }
 
 impl State {
     fn invalidate(&mut self) {
-        (self.is_complete, self.has_gap) = (false, true);
+        (self.is_complete, self.may_be_stale) = (false, true);
         self.version += 1;
     }
 
     fn begin_read(&mut self) {
         self.accounts = HashSet::new();
-        self.has_gap = false;
+        self.may_be_stale = false;
     }
 
     fn end_read(&mut self) {
-        self.is_complete = !self.has_gap;
+        self.is_complete = !self.may_be_stale;
         self.accounts_max = self.accounts.len() * 2 + GROWTH_MAX;
         self.version += 1;
     }
 }
 
-/// The accounts of all members of the cluster that may have push registrations.
+/// The accounts, across the whole cluster, that may have push registrations.
 #[derive(Default)]
 pub struct Registered(watch::Sender<State>);
 
@@ -77,7 +77,7 @@ impl Registered {
         });
     }
 
-    /// Has the set read again, because changes may have been missed.
+    /// Schedules a reload of the set, because changes may have been missed.
     pub fn invalidate(&self) {
         self.0.send_modify(State::invalidate);
     }

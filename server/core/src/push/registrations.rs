@@ -52,7 +52,7 @@ impl Push {
         let joined: Vec<String> = occupants.map(|to| to.bare_str().to_owned()).collect();
         let (devices, device) = (self.devices(&session.bare).await?, device_id(settings));
         if devices.is_empty() {
-            // Joins are not examined while an account has no device with push.
+            // Joins are not tracked while an account has no device with push, so record the current rooms now.
             self.note_rooms(session, &[], &joined).await;
         }
         let previous = devices.iter().find(|one| one.id == device).map(Arc::as_ref);
@@ -117,11 +117,11 @@ impl Push {
         service: &Jid,
         node: Option<&str>,
     ) -> Result<usize, Error> {
-        let is_meant = |device: &Device| {
+        let is_match = |device: &Device| {
             let settings = &device.settings;
             settings.service == *service && (node.is_none() || settings.node.as_deref() == node)
         };
-        self.remove(account, is_meant).await
+        self.remove(account, is_match).await
     }
 
     /// Removes the registrations of one resource, and returns their number. Call it at the account's home, from a task that
@@ -140,10 +140,10 @@ impl Push {
         let Ok(account) = BareJid::parse(account) else {
             return;
         };
-        let kept = by
+        let own_resource = by
             .filter(|by| by.bare == account)
             .and_then(|by| by.full.resource());
-        let is_other = |device: &Device| kept != Some(device.resource.as_str());
+        let is_other = |device: &Device| own_resource != Some(device.resource.as_str());
         if let Err(error) = self.remove(&account, is_other).await {
             tracing::warn!(%account, %error, "cannot remove push registrations after a password change");
         }
@@ -152,20 +152,20 @@ impl Push {
     pub(super) async fn remove(
         &self,
         account: &BareJid,
-        is_meant: impl Fn(&Device) -> bool,
+        is_match: impl Fn(&Device) -> bool,
     ) -> Result<usize, Error> {
         let Some(known) = self.accounts.load(account).await? else {
             return Ok(0);
         };
         let all = known.push.iter().flat_map(|devices| &devices.all);
-        let meant: Vec<i64> = all.filter(|one| is_meant(one)).map(|one| one.id).collect();
-        if !meant.is_empty() {
-            let removed = self.storage.push_unregister(known.id, &meant).await;
+        let matching: Vec<i64> = all.filter(|one| is_match(one)).map(|one| one.id).collect();
+        if !matching.is_empty() {
+            let removed = self.storage.push_unregister(known.id, &matching).await;
             self.accounts.forget(account.as_str());
             removed?;
             self.update_sessions(account).await?;
         }
-        Ok(meant.len())
+        Ok(matching.len())
     }
 
     async fn update_sessions(&self, account: &BareJid) -> Result<(), Error> {
@@ -184,7 +184,7 @@ impl Push {
         }
     }
 
-    /// The same without waiting. It takes effect at once if the account is cached.
+    /// Like [`Push::extend_resumption`], but does not wait. It takes effect at once if the account is cached.
     pub fn extend_resumption_soon(self: &Arc<Self>, session: &Arc<SessionHandle>) {
         match self.accounts.cached(session.bare.as_str()) {
             Some(known) => self.extend_by(&known, session),
@@ -198,7 +198,7 @@ impl Push {
 
     fn extend_by(&self, known: &Known, session: &SessionHandle) {
         let seconds = self.resume_seconds(known, session);
-        // Zero could undo an `<enable/>` that was handled during the query.
+        // Never reset it to zero here, which could undo an `<enable/>` that was handled while the account was loading.
         if seconds > 0 {
             set_resume_seconds(session, seconds);
         }
@@ -207,7 +207,7 @@ impl Push {
     fn resume_seconds(&self, known: &Known, session: &SessionHandle) -> u32 {
         let mut devices = known.iter().flat_map(|known| &known.push);
         let is_registered = devices.any(|devices| devices.has(session));
-        if is_registered && self.is_on(&session.bare) {
+        if is_registered && self.is_enabled(&session.bare) {
             self.config.borrow().push.resume_seconds
         } else {
             0

@@ -78,17 +78,18 @@ impl Mentions {
 
     /// Whether the message refers to the account or one of its nicknames, or has such a nickname in its text.
     fn include(&self, account: &BareJid, room: &str, nicks: &[&str]) -> bool {
-        let is_meant = |jid: &Jid| match jid.resource() {
+        let is_match = |jid: &Jid| match jid.resource() {
             Some(nick) if jid.bare_str() == room => nicks.contains(&nick),
             _ => jid.bare_str() == account.as_str(),
         };
         let mut words = nicks.iter().map(|nick| nick.to_lowercase());
-        self.references.iter().any(is_meant) || words.any(|nick| has_word(&self.text, &nick))
+        self.references.iter().any(is_match) || words.any(|nick| has_word(&self.text, &nick))
     }
 }
 
 impl Wake {
-    /// The markers that make the notifications survive a crash. A retraction has none, because it concerns few of its devices.
+    /// The database rows that let the notifications survive a crash. A retraction has none, because few of the devices show a
+    /// notification that it would clear.
     pub fn markers(&self) -> impl Iterator<Item = PushDue> {
         let summary = self.summary.encode_for_marker();
         let marked = self.devices.iter().filter(|_| !self.summary.clears());
@@ -100,7 +101,8 @@ impl Wake {
         })
     }
 
-    /// For a message that is delivered to an account. If it is not stored, it waits only for devices that have a session.
+    /// Selects the devices for a message to an account. If the message is not stored, only devices that have a session can
+    /// receive it.
     pub fn for_message(
         account: &CachedAccount,
         sessions: &Sessions,
@@ -112,7 +114,7 @@ impl Wake {
         let bound = sessions.of(to.bare_str());
         // A chat message reaches the other devices through carbons or the archive.
         let is_for_all = to.is_bare() || stanza.message_type() == MessageType::Chat;
-        let gets_it = |device: &Device| {
+        let is_recipient = |device: &Device| {
             let resource = Some(device.resource.as_str());
             let session = bound.iter().find(|one| one.full.resource() == resource);
             (is_for_all || to.resource() == resource)
@@ -124,7 +126,7 @@ impl Wake {
             }
             let mut room = InRoom::remote(&message);
             room.is_mentioned = true;
-            return select(account, &message, Some(&room), now, gets_it);
+            return select(account, &message, Some(&room), now, is_recipient);
         }
         let (from, is_group) = (
             stanza.from()?,
@@ -139,7 +141,7 @@ impl Wake {
             return None;
         }
         if !is_group {
-            return select(account, stanza, None, now, gets_it);
+            return select(account, stanza, None, now, is_recipient);
         }
         let session = bound.iter().find(|one| one.full == *to)?;
         let joined = session.directed();
@@ -147,17 +149,17 @@ impl Wake {
         let mut room = InRoom::remote(stanza);
         room.is_private = !session.push.is_in_public(from.bare_str());
         room.nick = own.and_then(Jid::resource).map(str::to_owned);
-        select(account, stanza, Some(&room), now, gets_it)
+        select(account, stanza, Some(&room), now, is_recipient)
     }
 
     /// Whether the account has bookmarked this room, or one of its devices has named it in its Tigase filter.
     pub fn is_room_named(account: &CachedAccount, room: &Jid) -> bool {
         let devices = account.push.as_deref();
-        devices.is_some_and(|devices| devices.all.iter().any(|one| knows(devices, one, room)))
+        devices.is_some_and(|devices| devices.all.iter().any(|one| knows_room(devices, one, room)))
     }
 
-    /// For a group chat message that a remote room sends to the bare JID of an absent member, as Tigase and Snikket do. It
-    /// concerns only the devices that know this room.
+    /// Selects the devices for a group chat message that a remote room sends to an offline user's bare JID, as Tigase and Snikket
+    /// do. Only devices that know this room are selected.
     pub fn for_absent_member(
         account: &CachedAccount,
         sessions: &Sessions,
@@ -168,11 +170,11 @@ impl Wake {
             return None;
         }
         let (room, now) = (InRoom::remote(stanza), eider_base::clock::timestamp());
-        let gets_it = |device: &Device| knows(devices, device, from);
-        select(account, stanza, Some(&room), now, gets_it)
+        let is_recipient = |device: &Device| knows_room(devices, device, from);
+        select(account, stanza, Some(&room), now, is_recipient)
     }
 
-    /// For a message that a local room broadcasts after the time `at`.
+    /// Selects the devices for a message that a local room broadcasts after the time `at`.
     pub fn for_room(
         account: &CachedAccount,
         stanza: &Stanza,
@@ -182,13 +184,13 @@ impl Wake {
         select(account, stanza, Some(room), at, |_| true)
     }
 
-    /// For a subscription request.
+    /// Selects the devices for a subscription request.
     pub fn for_request(account: &CachedAccount, stanza: &Stanza, at: Timestamp) -> Option<Wake> {
         select(account, stanza, None, at, |_| true)
     }
 }
 
-fn knows(devices: &Devices, device: &Device, room: &Jid) -> bool {
+fn knows_room(devices: &Devices, device: &Device, room: &Jid) -> bool {
     let room = room.bare_str();
     device.settings.rooms.contains_key(room) || devices.rooms.contains_key(room)
 }
@@ -214,11 +216,12 @@ fn is_own_occupant(
     settings.any(|setting| setting.nick.as_deref() == Some(nick))
 }
 
-/// Whether the user has asked a room for this nickname and no other. Of several, a local room may have refused one.
+/// Whether this is the only nickname that the user's sessions have requested in the room. If they requested several, the room may
+/// have refused this one, so it could be somebody else's.
 fn is_only_nick(sessions: &[Arc<SessionHandle>], occupant: &Jid) -> bool {
-    let mut asked: Vec<Jid> = sessions.iter().flat_map(|one| one.directed()).collect();
-    asked.retain(|to| !to.is_bare() && to.bare_str() == occupant.bare_str());
-    !asked.is_empty() && asked.iter().all(|to| to == occupant)
+    let mut requested: Vec<Jid> = sessions.iter().flat_map(|one| one.directed()).collect();
+    requested.retain(|to| !to.is_bare() && to.bare_str() == occupant.bare_str());
+    !requested.is_empty() && requested.iter().all(|to| to == occupant)
 }
 
 /// The room's message inside a mention notification (XEP-0452 §3.2).
@@ -237,7 +240,7 @@ fn select(
     stanza: &Stanza,
     room: Option<&InRoom>,
     at: Timestamp,
-    gets_it: impl Fn(&Device) -> bool,
+    is_recipient: impl Fn(&Device) -> bool,
 ) -> Option<Wake> {
     let devices = account.push.as_deref().filter(|_| !account.disabled)?;
     let (sender, clears) = (stanza.from()?, is_retraction(stanza));
@@ -254,12 +257,14 @@ fn select(
     }
     let wants = |device: &&Arc<Device>| {
         if clears {
-            return gets_it(device) && !device.always_alerts();
+            return is_recipient(device) && !device.always_alerts();
         }
-        gets_it(device)
+        is_recipient(device)
             && !(is_own && sender.resource() == Some(device.resource.as_str()))
             && !device.settings.muted.contains(sender.bare_str())
-            && room.is_none_or(|room| follows(account.bare(), devices, device, stanza, room))
+            && room.is_none_or(|room| {
+                wants_room_message(account.bare(), devices, device, stanza, room)
+            })
     };
     let wanting: Vec<_> = devices.all.iter().filter(wants).collect();
     let traffic = match stanza.kind() {
@@ -290,7 +295,7 @@ fn select(
 }
 
 /// Whether a device wants this group chat message. Its own rule for the room comes first, then the account's bookmark.
-fn follows(
+fn wants_room_message(
     account: &BareJid,
     devices: &Devices,
     device: &Device,

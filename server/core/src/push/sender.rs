@@ -1,4 +1,5 @@
-//! The task of one waiting device. It decides whether the device has to be woken, sends the notification, and retries.
+//! The task that handles one device's pending events. It decides whether the device needs a push notification, sends it, and
+//! retries.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use tokio::time::timeout;
 use super::Push;
 use super::app_server::Outcome;
 use super::devices::Device;
-use super::queue::{Due, Events, Key};
+use super::queue::{Events, Key, PendingEvent};
 use super::visible::Visible;
 use crate::sessions::SessionHandle;
 
@@ -35,7 +36,7 @@ enum Step {
     /// The device needs no notification for this event.
     Settled,
     /// It is connected, and may still acknowledge the stanza, or the notification is not due yet.
-    Watch,
+    Wait,
     Send(Arc<Device>),
     /// The account could not be read.
     Failed,
@@ -55,8 +56,8 @@ impl Sender {
     pub async fn run(mut self) {
         let (mut pause, mut has_moved) = (RETRY_MIN, false);
         loop {
-            let due = self.events.borrow_and_update().first().cloned();
-            let Some(due) = due else {
+            let pending = self.events.borrow_and_update().first().cloned();
+            let Some(pending) = pending else {
                 if self.push.queue.lock().finish(self.key, has_moved) {
                     return;
                 }
@@ -64,20 +65,20 @@ impl Sender {
             };
             has_moved = self
                 .push
-                .forward(&self.account, &[self.key.1], &due.summary, false);
+                .forward(&self.account, &[self.key.1], &pending.summary, false);
             let step = if has_moved {
                 Step::Settled
             } else {
-                self.next_step(&due).await
+                self.next_step(&pending).await
             };
             let wait = match step {
                 Step::Settled => {
-                    self.push.queue.lock().settle(self.key, &due);
+                    self.push.queue.lock().settle(self.key, &pending);
                     continue;
                 }
-                Step::Watch => POLL_INTERVAL,
+                Step::Wait => POLL_INTERVAL,
                 // Boxed, so that a task that only waits stays small.
-                Step::Send(device) if Box::pin(self.send(&device, &due)).await => {
+                Step::Send(device) if Box::pin(self.send(&device, &pending)).await => {
                     pause = RETRY_MIN;
                     continue;
                 }
@@ -87,34 +88,34 @@ impl Sender {
                 }
             };
             // A new event ends the pause, but a flood of them must not cause a flood of attempts.
-            let _ = timeout(wait.min(SPACING), call_besides(self.events.clone(), &due)).await;
+            let _ = timeout(wait.min(SPACING), other_call(self.events.clone(), &pending)).await;
             let _ = timeout(wait.saturating_sub(SPACING), self.events.changed()).await;
         }
     }
 
-    async fn next_step(&mut self, due: &Due) -> Step {
+    async fn next_step(&mut self, pending: &PendingEvent) -> Step {
         let now = clock::timestamp();
-        if due.summary.at < now.minus_seconds(GIVE_UP_SECONDS).0 {
+        if pending.summary.at < now.minus_seconds(GIVE_UP_SECONDS).0 {
             self.push.metrics.push("expired");
             return Step::Settled;
         }
-        if due.summary.clears() && due.since.elapsed() < CLEAR_DELAY {
-            return Step::Watch;
+        if pending.summary.clears() && pending.since.elapsed() < CLEAR_DELAY {
+            return Step::Wait;
         }
         let Ok(account) = self.push.accounts.load(&self.account).await else {
             return Step::Failed;
         };
         let account = account.filter(|one| one.id == self.key.0 && !one.disabled);
         let device = account.and_then(|one| one.push.as_ref()?.find(self.key.1).cloned());
-        let Some(device) = device.filter(|_| self.push.is_on(&self.account)) else {
+        let Some(device) = device.filter(|_| self.push.is_enabled(&self.account)) else {
             return Step::Settled;
         };
-        if due.summary.is_ringing(now) {
+        if pending.summary.is_ringing(now) {
             return Step::Send(device);
         }
         let current = self.push.session(&self.account, &device.resource);
         let mut known = self.session.iter().chain(&current);
-        if known.any(|session| has_acknowledged(session, due)) {
+        if known.any(|session| has_acknowledged(session, pending)) {
             return Step::Settled;
         }
         self.session = current.filter(|session| session.has_stream());
@@ -125,19 +126,20 @@ impl Sender {
         let delivery_timeout = TAKEN_WITHIN.max(Duration::from_secs(seconds.into()));
         match session.push.unacknowledged_since() {
             Some(since) if since <= now.minus_seconds(seconds.into()) => Step::Send(device),
-            // The stanza is not for this session. That is not assumed earlier, because a busy room delivers late.
-            None if due.since.elapsed() >= delivery_timeout => Step::Settled,
-            _ => Step::Watch,
+            // Nothing is unacknowledged, so the stanza was not for this session. Wait before assuming that, because a busy room
+            // delivers late.
+            None if pending.since.elapsed() >= delivery_timeout => Step::Settled,
+            _ => Step::Wait,
         }
     }
 
     /// Sends the notification. Returns false if it must be retried after a pause.
-    async fn send(&mut self, device: &Device, due: &Due) -> bool {
-        let mut covered = vec![due.clone()];
+    async fn send(&mut self, device: &Device, pending: &PendingEvent) -> bool {
+        let mut covered = vec![pending.clone()];
         // A notification that names no sender stands for all waiting events.
         if device.settings.encryption.is_none()
-            && due.summary.silent.is_none()
-            && due.summary.kind != Visible::Call
+            && pending.summary.silent.is_none()
+            && pending.summary.kind != Visible::Call
         {
             covered.extend(self.events.borrow().others().cloned());
         }
@@ -147,9 +149,9 @@ impl Sender {
             }
         }
         let outcome = tokio::select! {
-            outcome = self.push.publish(&self.account, device, &due.summary) => outcome,
-            // A call does not wait for the answer. This event is sent again after it.
-            () = call_besides(self.events.clone(), due) => return true,
+            outcome = self.push.publish(&self.account, device, &pending.summary) => outcome,
+            // An incoming call interrupts the wait for the app server's answer. This event is sent again after the call.
+            () = other_call(self.events.clone(), pending) => return true,
         };
         if matches!(outcome, Outcome::Failed(_)) {
             return false;
@@ -161,25 +163,26 @@ impl Sender {
         if let Err(error) = push.count_refusals(account, device, &outcome).await {
             tracing::warn!(account = %self.account, %error, "cannot update a push registration");
         }
-        let _ = timeout(SPACING, call_besides(self.events.clone(), due)).await;
+        let _ = timeout(SPACING, other_call(self.events.clone(), pending)).await;
         true
     }
 }
 
 /// Completes when a call other than this event is waiting.
-async fn call_besides(mut events: watch::Receiver<Events>, due: &Due) {
-    let _ = events.wait_for(|all| all.has_call_besides(due)).await;
+async fn other_call(mut events: watch::Receiver<Events>, pending: &PendingEvent) {
+    let _ = events.wait_for(|all| all.has_call_besides(pending)).await;
 }
 
 /// Whether the event's stanza may be among those that the client has not acknowledged.
-fn may_be_queued(session: &SessionHandle, due: &Due) -> bool {
+fn may_be_queued(session: &SessionHandle, pending: &PendingEvent) -> bool {
     // The event's own time is too early, because its commit may have been slow.
-    let delivered = clock::now() - due.since.elapsed();
+    let delivered = clock::now() - pending.since.elapsed();
     let latest = Timestamp::from_system(delivered + TAKEN_WITHIN);
     let since = session.push.unacknowledged_since();
     since.is_some_and(|since| since <= latest)
 }
 
-fn has_acknowledged(session: &SessionHandle, due: &Due) -> bool {
-    session.push.acknowledged_to() >= Timestamp(due.summary.at) && !may_be_queued(session, due)
+fn has_acknowledged(session: &SessionHandle, pending: &PendingEvent) -> bool {
+    session.push.acknowledged_to() >= Timestamp(pending.summary.at)
+        && !may_be_queued(session, pending)
 }

@@ -21,11 +21,11 @@ use crate::sessions::SessionHandle;
 const SHOWN_MAX: usize = 200_000;
 
 /// The chats for which devices have been sent a visible notification that they may still show.
-pub(super) struct Shown(Cache<u64, ()>);
+pub(super) struct ShownChats(Cache<u64, ()>);
 
-impl Shown {
-    pub fn new() -> Shown {
-        Shown(Cache::new(SHOWN_MAX))
+impl ShownChats {
+    pub fn new() -> ShownChats {
+        ShownChats(Cache::new(SHOWN_MAX))
     }
 
     fn entry(device: Key, chat: &Jid) -> u64 {
@@ -34,25 +34,25 @@ impl Shown {
 
     /// Records a notification.
     pub fn add(&self, device: Key, chat: &Jid) {
-        self.0.insert(Shown::entry(device, chat), ());
+        self.0.insert(ShownChats::entry(device, chat), ());
     }
 
     /// Forgets a notification, and returns whether there was one.
     pub fn take(&self, device: Key, chat: &Jid) -> bool {
-        self.0.remove(&Shown::entry(device, chat)).is_some()
+        self.0.remove(&ShownChats::entry(device, chat)).is_some()
     }
 }
 
 impl Wake {
-    /// For those devices of an account that accept silent notifications and whose resource `is_meant`.
+    /// Selects the devices of an account that accept silent notifications and whose resource satisfies `is_match`.
     pub(super) fn silent(
         account: &CachedAccount,
         summary: Summary,
-        is_meant: impl Fn(&str) -> bool,
+        is_match: impl Fn(&str) -> bool,
     ) -> Option<Wake> {
         let all = account.push.as_ref()?.all.iter();
-        let meant = all.filter(|device| is_meant(&device.resource) && !device.always_alerts());
-        let devices: Vec<i64> = meant.map(|device| device.id).collect();
+        let matching = all.filter(|device| is_match(&device.resource) && !device.always_alerts());
+        let devices: Vec<i64> = matching.map(|device| device.id).collect();
         (!devices.is_empty()).then(|| Wake {
             account: account.bare().clone(),
             id: account.id,

@@ -77,7 +77,7 @@ impl Summary {
         serde_json::to_string(self).expect("texts and numbers")
     }
 
-    /// The same for the database. It has no text, because the user may have chosen not to store messages.
+    /// The summary as JSON for the database. It omits the text, because the user may have chosen not to store messages.
     pub(super) fn encode_for_marker(&self) -> String {
         let text = None;
         Summary {

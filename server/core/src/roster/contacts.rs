@@ -11,7 +11,6 @@ use super::subscription::State;
 /// One contact with a bare JID.
 #[derive(Debug, Clone)]
 pub struct Contact {
-    /// The contact's address.
     pub jid: BareJid,
     /// The subscription state, without the contact's pending request, which is stored separately.
     pub state: State,
@@ -34,7 +33,6 @@ impl Contacts {
         Contacts(contacts.into())
     }
 
-    /// The contact of that bare JID.
     pub fn find(&self, jid: &str) -> Option<&Contact> {
         let found = self.0.binary_search_by(|c| c.jid.as_str().cmp(jid)).ok()?;
         self.0.get(found)
@@ -45,17 +43,14 @@ impl Contacts {
         self.find(jid).map_or(State::None, |contact| contact.state)
     }
 
-    /// Iterates over the contacts.
     pub fn iter(&self) -> impl Iterator<Item = &Contact> {
         self.0.iter()
     }
 
-    /// The number of contacts.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

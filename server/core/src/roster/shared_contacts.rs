@@ -1,4 +1,5 @@
-//! Decides how shared groups change a roster. Each item remembers what it was before, so that leaving undoes only that.
+//! Decides how shared groups change a roster. Each item records its earlier state, so that leaving a group undoes only what the
+//! group added.
 
 use std::collections::BTreeMap;
 
@@ -14,9 +15,7 @@ pub type Wanted = BTreeMap<String, Vec<String>>;
 /// The changes to one roster.
 #[derive(Debug, Default, PartialEq)]
 pub struct Plan {
-    /// Items to write.
     pub put: Vec<RosterItem>,
-    /// Items to remove.
     pub remove: Vec<String>,
     /// Contacts that now see the account's presence, or the reverse.
     pub gained: Vec<String>,
@@ -48,9 +47,9 @@ impl Plan {
             }
         }
         let missing = Vec::from_iter(wanted.iter().filter(|(jid, _)| !items.contains_key(*jid)));
-        let room = items_max.saturating_sub(items.len() - plan.remove.len());
-        plan.left_out = missing.len().saturating_sub(room);
-        for (jid, groups) in missing.into_iter().take(room.min(changes_max - plan.len())) {
+        let free = items_max.saturating_sub(items.len() - plan.remove.len());
+        plan.left_out = missing.len().saturating_sub(free);
+        for (jid, groups) in missing.into_iter().take(free.min(changes_max - plan.len())) {
             let absent = RosterItem {
                 jid: jid.clone(),
                 hidden: true,
@@ -125,7 +124,7 @@ fn is_added(shared: &SharedContact, name: &String) -> bool {
 
 /// The subscriptions to and from a contact that the users made themselves. `None` if only groups list the contact.
 ///
-/// One that has ended since is not restored. Otherwise the next owner of a removed account's name would get it.
+/// A subscription that has since been cancelled is left out. Otherwise the next owner of a removed account's name would get it.
 fn own_subscriptions(item: &RosterItem) -> Option<(bool, bool)> {
     let state = state_of(item, false);
     let (to, from) = match &item.shared {

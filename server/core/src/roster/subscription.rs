@@ -33,7 +33,7 @@ pub enum State {
 }
 
 impl State {
-    /// The state made of its four aspects. A request that is already granted is not pending.
+    /// Combines subscriptions and pending requests into a state. A request that is already granted is not pending.
     pub fn new(to: bool, from: bool, pending_out: bool, pending_in: bool) -> Self {
         match (to, from, pending_out, pending_in) {
             (true, true, _, _) => State::Both,
@@ -108,21 +108,21 @@ struct Aspects {
     pending_in: bool,
 }
 
-/// What the account knows of one contact, as far as subscriptions go.
+/// The subscription data that an account has for one contact.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Entry {
     /// Subscriptions and requests in both directions.
     pub state: State,
-    /// The contact has an item in the roster. Without one only a request of the
-    /// contact can be known (RFC 6121 §A.1, state 3).
+    /// The contact has an item in the roster. Without one, the entry can hold only a pending request from the contact
+    /// (RFC 6121 §A.1, state 3).
     pub listed: bool,
     /// Requests of the contact are approved beforehand (RFC 6121 §3.4).
     pub approved: bool,
 }
 
 impl Entry {
-    /// Equal in all that a roster item shows: no roster push where this holds.
-    fn looks_like(&self, other: &Entry) -> bool {
+    /// Whether both entries give the same roster item, so that no roster push is needed.
+    fn has_same_item(&self, other: &Entry) -> bool {
         let visible = |e: &Entry| {
             (
                 e.listed,
@@ -140,27 +140,27 @@ impl Entry {
 pub enum Deliver {
     /// None of them.
     No,
-    /// Those that have sent presence: requests (RFC 6121 §3.1.3).
+    /// Those that have sent presence. Used for `subscribe` (RFC 6121 §3.1.3).
     Available,
-    /// Those that have asked for the roster: the other three types (RFC 6121 §3.1.6).
+    /// Those that have requested the roster. Used for the other three types (RFC 6121 §3.1.6).
     Interested,
 }
 
-/// What becomes of the kept request of the contact.
+/// The change to the contact's stored, unanswered subscription request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PendingChange {
     /// It stays as it is.
     Unchanged,
-    /// The stanza is kept whole, in place of an earlier one.
+    /// The whole stanza is stored, replacing an earlier one.
     Store,
-    /// It is answered or withdrawn: dropped.
+    /// The request is deleted, because it was answered or withdrawn.
     Drop,
 }
 
-/// What follows from a stanza that the account sent.
+/// The effects of a subscription stanza that the account sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Outbound {
-    /// The entry afterwards, to be written where it differs.
+    /// The new entry, which must be stored if it has changed.
     pub next: Entry,
     /// The stanza goes on to the contact, `from` the account's bare JID.
     pub route: bool,
@@ -168,16 +168,16 @@ pub struct Outbound {
     pub push: bool,
     /// What the contact sees of the account's presence.
     pub presence: Presence,
-    /// What becomes of the contact's kept request.
-    pub kept: PendingChange,
+    /// The change to the contact's stored request.
+    pub pending: PendingChange,
 }
 
-/// What follows from a stanza that the contact sent.
+/// The effects of a subscription stanza that the contact sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Inbound {
-    /// The entry afterwards, to be written where it differs.
+    /// The new entry, which must be stored if it has changed.
     pub next: Entry,
-    /// Who gets the stanza; before the roster push.
+    /// The sessions that get the stanza, before the roster push.
     pub deliver: Deliver,
     /// The item is pushed to interested sessions.
     pub push: bool,
@@ -185,8 +185,8 @@ pub struct Inbound {
     pub reply: Option<Request>,
     /// What the contact sees of the account's presence.
     pub presence: Presence,
-    /// What becomes of the contact's kept request.
-    pub kept: PendingChange,
+    /// The change to the contact's stored request.
+    pub pending: PendingChange,
 }
 
 /// RFC 6121 §A.2: a subscription stanza from the account to a contact.
@@ -213,9 +213,9 @@ fn routed(before: Entry, next: Entry) -> Outbound {
     Outbound {
         next,
         route: true,
-        push: !next.looks_like(&before),
+        push: !next.has_same_item(&before),
         presence: Presence::Nothing,
-        kept: if before.state.pending_in() && !next.state.pending_in() {
+        pending: if before.state.pending_in() && !next.state.pending_in() {
             PendingChange::Drop
         } else {
             PendingChange::Unchanged
@@ -282,7 +282,7 @@ fn outbound_unsubscribed(before: Entry) -> Outbound {
     }
 }
 
-/// The stanza changes nothing and nobody hears of it.
+/// The result for a stanza that changes nothing and is not delivered.
 fn ignored(before: Entry) -> Inbound {
     Inbound {
         next: before,
@@ -290,7 +290,7 @@ fn ignored(before: Entry) -> Inbound {
         push: false,
         reply: None,
         presence: Presence::Nothing,
-        kept: PendingChange::Unchanged,
+        pending: PendingChange::Unchanged,
     }
 }
 
@@ -312,7 +312,7 @@ fn inbound_subscribe(before: Entry) -> Inbound {
             push: true,
             reply: Some(Request::Subscribed),
             presence: Presence::Current,
-            kept: if before.state.pending_in() {
+            pending: if before.state.pending_in() {
                 PendingChange::Drop
             } else {
                 PendingChange::Unchanged
@@ -328,7 +328,7 @@ fn inbound_subscribe(before: Entry) -> Inbound {
     Inbound {
         next,
         deliver: Deliver::Available,
-        kept: PendingChange::Store,
+        pending: PendingChange::Store,
         ..ignored(before)
     }
 }
@@ -345,14 +345,14 @@ fn inbound_unsubscribe(before: Entry) -> Inbound {
     Inbound {
         next,
         deliver: Deliver::Interested,
-        push: !next.looks_like(&before),
+        push: !next.has_same_item(&before),
         reply: Some(Request::Unsubscribed),
         presence: if before.state.from() {
             Presence::Unavailable
         } else {
             Presence::Nothing
         },
-        kept: if before.state.pending_in() {
+        pending: if before.state.pending_in() {
             PendingChange::Drop
         } else {
             PendingChange::Unchanged
@@ -374,7 +374,7 @@ fn inbound_unsubscribed(before: Entry) -> Inbound {
     inbound_answer(before, false)
 }
 
-/// The contact has said whether its presence may be seen.
+/// Applies the contact's approval if `to` is true, and otherwise its denial or cancellation.
 fn inbound_answer(before: Entry, to: bool) -> Inbound {
     let mut next = before;
     next.state = before.state.with(|s| {
@@ -389,8 +389,8 @@ fn inbound_answer(before: Entry, to: bool) -> Inbound {
     }
 }
 
-/// RFC 6121 §2.5.2: what the contact is told when its roster item is removed, in order.
-/// Requests in either direction end too: a removed contact must not be left waiting.
+/// RFC 6121 §2.5.2: the stanzas, in order, and the presence that a contact gets when its roster item is removed. Pending requests
+/// in both directions are cancelled too, so that the contact is not left waiting.
 pub fn removal(before: Entry) -> (Vec<Request>, Presence) {
     let mut requests = Vec::new();
     if before.state.to() || before.state.pending_out() {

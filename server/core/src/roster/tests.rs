@@ -34,8 +34,8 @@ async fn world() -> World {
     std::fs::create_dir_all(&directory).expect("a directory for the test");
     let config = eider_storage::Config::Sqlite(SqliteConfig::new(directory.join("test.db")));
     let storage = eider_storage::open(&config).await.expect("a new database");
-    let nobody = Credentials::default();
-    let created = storage.account_create("capulet.lit", "juliet", &nobody, Timestamp(0), &[]);
+    let no_keys = Credentials::default();
+    let created = storage.account_create("capulet.lit", "juliet", &no_keys, Timestamp(0), &[]);
     let account = created.await.expect("a new account");
     World {
         rosters: Rosters::new(storage, 100, Default::default()),
@@ -66,11 +66,16 @@ impl World {
     }
 
     async fn receive(&self, contact: &str, request: Request) -> Option<(Inbound, Option<Element>)> {
-        let kept = Bytes::from_static(b"<presence type='subscribe'/>");
+        let stanza = Bytes::from_static(b"<presence type='subscribe'/>");
         let contact = bare(contact);
-        let inbound =
-            self.rosters
-                .inbound(self.account, &contact, request, kept, Timestamp(1), LIMITS);
+        let inbound = self.rosters.inbound(
+            self.account,
+            &contact,
+            request,
+            stanza,
+            Timestamp(1),
+            LIMITS,
+        );
         match inbound.await {
             Ok(done) => Some(done),
             Err(Error::TooManyRequests) => None,
@@ -99,7 +104,7 @@ fn xml(element: Option<Element>) -> String {
 }
 
 #[tokio::test]
-async fn versions_tell_what_changed() {
+async fn a_known_version_gets_only_the_changes() {
     let world = world().await;
     let Got::Whole(empty) = world.get(None).await else {
         panic!("no version was given")
@@ -204,7 +209,7 @@ async fn requests_and_items_are_bounded() {
 }
 
 #[tokio::test]
-async fn removal_ends_what_was_between_the_two() {
+async fn removal_cancels_both_subscriptions() {
     let world = world().await;
     world.send("a@x", Request::Subscribe).await;
     world
@@ -221,7 +226,10 @@ async fn removal_ends_what_was_between_the_two() {
         .remove(world.account, &jid("a@x"))
         .await
         .expect("removed");
-    assert_eq!(removal.told, [Request::Unsubscribe, Request::Unsubscribed]);
+    assert_eq!(
+        removal.cancellations,
+        [Request::Unsubscribe, Request::Unsubscribed]
+    );
     assert_eq!(removal.presence, Presence::Unavailable);
     let entry = world
         .rosters

@@ -11,23 +11,23 @@ use tokio::sync::oneshot;
 pub enum Control {
     /// Another stream bound the same resource (RFC 6120 §7.7.2.2): end with `conflict`.
     Replaced,
-    /// The account has no place left for a new session: end, unless the client is back.
+    /// The account has reached its session limit: end to make room, unless the client has reconnected.
     GiveWay,
     /// An administrator or the account's removal ends the session.
     Kick(Kick),
-    /// The mailbox is over its limit: end, so that the undelivered messages stay owed.
+    /// The mailbox is over its limit: end. Stored messages that were not delivered remain for the next session.
     Overflow,
     /// A new stream takes the session over (XEP-0198 §5).
     Resume(Box<(Wire, Resume)>),
-    /// The server stops: end resumable, or with `system-shutdown`.
+    /// The server is shutting down: save the session for resumption, or end it with `system-shutdown`.
     Drain,
-    /// Its slot is about to move: stop reading.
+    /// The account's slot is about to move to another cluster member: stop reading from the client.
     Part(Box<Parting>),
     /// The move of its slot was cancelled.
     Stay,
-    /// The configuration was replaced, or its slot has a new successor.
+    /// The configuration was reloaded, or a different member would now take over the session after a failure.
     Reconfigured,
-    /// Read the owed messages again.
+    /// Read the account's unacknowledged messages from storage again.
     CatchUp,
 }
 
@@ -44,7 +44,7 @@ pub enum Resume {
         /// Takes the stream back if the session is not resumed, so that it can bind a resource.
         failed: oneshot::Sender<Wire>,
     },
-    /// The stream has moved with the session from its previous home, unnoticed by the client.
+    /// The stream has moved here with its session from another member, unnoticed by the client.
     Carried(GoesOn),
 }
 
@@ -52,13 +52,12 @@ pub enum Resume {
 pub struct Parting {
     /// Receives whether the session can move, once all of its input is handled.
     pub done: Option<oneshot::Sender<bool>>,
-    /// Carries its stream to the next home.
+    /// Forwards its stream to the member that takes over.
     pub onward: Arc<dyn Onward>,
 }
 
-/// Brings streams to the next homes of their sessions.
+/// Forwards client streams to the cluster members to which their sessions have moved.
 pub trait Onward: Send + Sync {
-    /// Whether this stream can be carried.
     fn can_carry(&self, wire: &Wire) -> bool;
 
     /// Carries the stream once it is ready.

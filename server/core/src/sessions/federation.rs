@@ -62,7 +62,7 @@ pub trait InboundRoute: Send + Sync {
     /// queued. The stanzas of one sender must be passed in one at a time.
     fn arrive(&self, stanza: Stanza) -> BoxFuture<'_, ()>;
 
-    /// A stanza that still waited for its turn after its stream had ended. Its sender is told to try again.
+    /// Refuses a stanza that was still queued after its stream had ended. Its sender gets a temporary error.
     fn abandon(&self, stanza: &Stanza);
 
     /// Bounces an outbound stanza. Returns false if the error could not be stored, so the stanza must stay in the outbox.
@@ -71,7 +71,7 @@ pub trait InboundRoute: Send + Sync {
     /// Reports a change of a stream from the remote domain `theirs` to the local domain `ours`.
     fn stream(&self, theirs: &str, ours: &str, news: StreamNews);
 
-    /// Presence may have been lost on the way to a domain or from it, or with its server.
+    /// Reports that presence to or from the remote domain `theirs` may have been lost, in transit or because its server failed.
     fn gap(&self, theirs: &str);
 }
 
@@ -80,7 +80,7 @@ const BACKPRESSURE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Forwards the mailbox of a visitor, or of a handle that acts for an account, to an [`OutboundRoute`].
 pub(super) struct ToServer {
-    pub way: Arc<dyn OutboundRoute>,
+    pub route: Arc<dyn OutboundRoute>,
     pub to: Jid,
 }
 
@@ -91,12 +91,12 @@ impl Outlet for ToServer {
             // A stanza that is shared by many recipients has no `to`.
             None => delivery.stanza.rewrite().to(self.to.clone()).build(),
         };
-        self.way.send(Outbound::fleeting(stanza))
+        self.route.send(Outbound::fleeting(stanza))
     }
 
     /// The wait has a timeout, because a server that accepts nothing for hours must not delay other recipients.
     fn half_empty(&self) -> BoxFuture<'_, ()> {
-        let empty = self.way.half_empty(self.to.domain());
+        let empty = self.route.half_empty(self.to.domain());
         Box::pin(async move { drop(tokio::time::timeout(BACKPRESSURE_TIMEOUT, empty).await) })
     }
 }

@@ -43,7 +43,6 @@ pub struct About {
     pub waits_until: AtomicU64,
     /// When the session was disconnected, in Unix seconds.
     pub waits_since: AtomicU64,
-    /// Whether stream management is on.
     pub stream_management: AtomicBool,
     /// Whether its client may resume it.
     pub resumable: AtomicBool,
@@ -97,7 +96,7 @@ pub struct SessionHandle {
     pub resends: Mutex<Watch>,
     interests: Mutex<Option<Arc<Interests>>>,
     /// Resends presence that was dropped because the mailbox was full.
-    pub shows_again: BackgroundTask,
+    pub presence_resend: BackgroundTask,
     /// Sends the last items of the pubsub nodes that the client is interested in.
     pub last_items: BackgroundTask,
 }
@@ -157,30 +156,30 @@ impl SessionHandle {
             version: AtomicU32::new(0),
             interests: Mutex::new(None),
             resends: Mutex::default(),
-            shows_again: BackgroundTask::default(),
+            presence_resend: BackgroundTask::default(),
             last_items: BackgroundTask::default(),
         }
     }
 
-    /// Creates a handle for a federated user. Stanzas for it are sent through `way`.
-    pub fn visitor(jid: Jid, way: Arc<dyn OutboundRoute>) -> SessionHandle {
+    /// Creates a handle for a federated user. Stanzas for it are sent through `route`.
+    pub fn visitor(jid: Jid, route: Arc<dyn OutboundRoute>) -> SessionHandle {
         let mailbox = Mailbox::leading(Arc::new(ToServer {
-            way,
+            route,
             to: jid.clone(),
         }));
         SessionHandle::with(jid, None, None, eider_base::clock::now(), mailbox)
     }
 
     /// Creates a handle without a resource for something that acts on behalf of an account or a host, but is not its client.
-    /// Stanzas for it are sent through `way`.
+    /// Stanzas for it are sent through `route`.
     pub fn acting(
         who: &BareJid,
         account: Option<AccountId>,
-        way: Arc<dyn OutboundRoute>,
+        route: Arc<dyn OutboundRoute>,
     ) -> SessionHandle {
         let jid = who.to_jid();
         let mailbox = Mailbox::leading(Arc::new(ToServer {
-            way,
+            route,
             to: jid.clone(),
         }));
         SessionHandle::with(jid, account, None, eider_base::clock::now(), mailbox)
@@ -201,7 +200,7 @@ impl SessionHandle {
         Some(self.about.device_password.load(Ordering::SeqCst)).filter(|id| *id != 0)
     }
 
-    /// Records it for a new or resumed session.
+    /// Records which device password a new or resumed session has logged in with.
     pub fn set_device_password(&self, id: Option<i64>) {
         let (stored, id) = (&self.about.device_password, id.unwrap_or_default());
         if stored.swap(id, Ordering::SeqCst) != id {
@@ -233,7 +232,7 @@ impl SessionHandle {
         }
     }
 
-    /// ` to="…"` with its full JID.
+    /// The serialised attribute ` to="…"` with the session's full JID.
     pub fn to(&self) -> &str {
         self.to
             .get_or_init(|| stanza::attribute("to", self.full.as_str()).into())
@@ -343,12 +342,11 @@ impl SessionHandle {
         self.hides_avatar.store(hides, Ordering::Release);
     }
 
-    /// Whether the client used Bind 2, and is therefore expected to fetch owed messages from the archive (XEP-0386 §3.2).
+    /// Whether the client used Bind 2, and is therefore expected to fetch its offline messages from the archive (XEP-0386 §3.2).
     pub fn fetches_owed(&self) -> bool {
         self.fetches_owed.load(Ordering::Acquire)
     }
 
-    /// Sets [`SessionHandle::fetches_owed`].
     pub fn set_fetches_owed(&self) {
         self.fetches_owed.store(true, Ordering::Release);
     }
@@ -400,7 +398,6 @@ impl SessionHandle {
         self.is_arriving.load(Ordering::Acquire)
     }
 
-    /// Sets [`SessionHandle::is_arriving`].
     pub fn set_arriving(&self, is_arriving: bool) {
         self.is_arriving.store(is_arriving, Ordering::Release);
     }
@@ -413,7 +410,7 @@ impl SessionHandle {
     /// Records a recipient of directed presence. Returns false if there are already `max` others.
     pub fn add_directed(&self, to: Jid, max: usize) -> bool {
         let mut directed = self.directed.lock();
-        let Err(place) = directed.binary_search(&to) else {
+        let Err(index) = directed.binary_search(&to) else {
             return true;
         };
         if directed.len() >= max {
@@ -422,7 +419,7 @@ impl SessionHandle {
         if directed.is_empty() {
             directed.reserve_exact(1);
         }
-        directed.insert(place, to);
+        directed.insert(index, to);
         self.changed();
         true
     }
@@ -430,8 +427,8 @@ impl SessionHandle {
     /// Removes a recipient of directed presence, and leaves the room if it is one.
     pub fn remove_directed(&self, to: &Jid) {
         let mut directed = self.directed.lock();
-        if let Ok(place) = directed.binary_search(to) {
-            directed.remove(place);
+        if let Ok(index) = directed.binary_search(to) {
+            directed.remove(index);
         }
         let mut seats = self.seats.lock();
         seats.leave(to);

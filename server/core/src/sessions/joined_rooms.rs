@@ -1,5 +1,5 @@
 //! The rooms that a session has joined in a cluster, and the last message that it received from each. If the room or the session
-//! moves to another home, the room continues from that position.
+//! moves to another server of the cluster, the room continues from that position.
 
 use eider_xmpp::jid::Jid;
 use serde::{Deserialize, Serialize};
@@ -11,9 +11,9 @@ pub struct Seat {
     pub address: Jid,
     /// The end of the room's archive at the join. Earlier messages may still be in the session's mailbox.
     pub since: i64,
-    /// The last message that is on its way to the client.
+    /// The archive position of the last message that is on its way to the client.
     pub heard: i64,
-    /// Whether the session's mirror has that position.
+    /// Whether the session's backup copy on another server (its mirror) has that position.
     #[serde(skip)]
     pub is_mirrored: bool,
 }
@@ -62,7 +62,7 @@ impl Seats {
         self.0.retain(|seat| !is_left(seat));
     }
 
-    /// Records a room's message. Returns false for a duplicate, which two successive homes of the room have sent.
+    /// Records a room's message. Returns false for a duplicate, which can arrive when the room has moved between servers.
     pub fn hear(&mut self, room: &str, position: i64) -> bool {
         let Some(seat) = self.of(room) else {
             return true;

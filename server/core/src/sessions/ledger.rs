@@ -1,7 +1,8 @@
-//! Tracks the delivery debts of one account while it has sessions.
+//! Tracks which stored messages an account's clients have not acknowledged yet, while the account has sessions.
 //!
-//! A debt is an archive row above the account's acknowledged watermark. The ledger records which sessions currently hold each
-//! debt, and how far the watermark can advance.
+//! Such a message is a delivery *debt*, identified by its archive position. A session *holds* a debt once it has been sent the
+//! message, and the client's acknowledgement *pays* it. A session with a full mailbox *leaves* the debt in storage, and reads it
+//! later in a *catch-up*. The *watermark* is the position up to which all debts are paid.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,15 +11,15 @@ use smallvec::SmallVec;
 /// The maximum number of debts in memory per account. Beyond it, the ledger drops the debts that no session holds, and the next
 /// catch-up reads the archive again.
 const OUTSTANDING_MAX: usize = 16_384;
-/// How many of those can be debts that sessions have left in storage. Any more count as paid once another session has them. Room
-/// must remain for other debts, because these stay until a client returns, which can take long.
+/// The maximum number of debts that sessions can leave in storage. Any more are paid as soon as another session acknowledges
+/// them. This leaves room for other debts, because these stay until a client returns, which can take long.
 const LEFT_MAX: usize = OUTSTANDING_MAX / 2;
 
 /// The keys of the sessions that hold a debt.
 pub type Holders = SmallVec<[u64; 1]>;
 
 /// A holder that stands for a client that has acknowledged the debt. No session has this key.
-const TAKEN: u64 = 0;
+const ACKED_HOLDER: u64 = 0;
 
 /// The acknowledged positions: all up to `up_to`, and the listed ranges above it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -99,7 +100,7 @@ impl Ledger {
             .or_default()
             .extend(holders);
         if self.outstanding.len() > OUTSTANDING_MAX {
-            self.be_incomplete();
+            self.mark_incomplete();
             self.drops += 1;
             self.outstanding.retain(|_, holders| !holders.is_empty());
         }
@@ -108,29 +109,29 @@ impl Ledger {
     /// Records that a session had no room for a debt, which stays unpaid until that session has read it too. Returns false if the
     /// debt is paid, or if too many are left in storage.
     pub fn leave(&mut self, position: i64, session: u64) -> bool {
-        let stays = self.left.len() < LEFT_MAX && self.outstanding.contains_key(&position);
-        if stays {
+        let can_leave = self.left.len() < LEFT_MAX && self.outstanding.contains_key(&position);
+        if can_leave {
             self.left.entry(position).or_default().push(session);
         }
-        stays
+        can_leave
     }
 
     /// The debts that a session has left in storage, for saving it. The flag is true if another client has acknowledged one.
     pub fn left_by(&self, session: u64) -> Vec<(i64, bool)> {
         let left = self.left.iter();
-        let left = left.filter(|(_, leavers)| leavers.contains(&session));
-        let is_taken = |position| {
+        let left = left.filter(|(_, readers)| readers.contains(&session));
+        let is_acked = |position| {
             let holders = self.outstanding.get(position);
-            holders.is_some_and(|holders| holders.contains(&TAKEN))
+            holders.is_some_and(|holders| holders.contains(&ACKED_HOLDER))
         };
-        left.map(|(position, _)| (*position, is_taken(position)))
+        left.map(|(position, _)| (*position, is_acked(position)))
             .collect()
     }
 
     /// Restores the debts that a saved session had left in storage.
     pub fn leave_again(&mut self, left: &[(i64, bool)], session: u64) {
-        for (position, is_taken) in left {
-            let holders = is_taken.then_some(TAKEN);
+        for (position, is_acked) in left {
+            let holders = is_acked.then_some(ACKED_HOLDER);
             self.add(*position, holders.into_iter().collect());
             self.leave(*position, session);
         }
@@ -138,13 +139,13 @@ impl Ledger {
 
     /// Clears the record that a session left this debt in storage, and returns whether there was one.
     fn take_left(&mut self, position: i64, session: u64) -> bool {
-        let Some(leavers) = self.left.get_mut(&position) else {
+        let Some(readers) = self.left.get_mut(&position) else {
             return false;
         };
-        let before = leavers.len();
-        leavers.retain(|leaver| *leaver != session);
-        let was_left = leavers.len() < before;
-        if leavers.is_empty() {
+        let before = readers.len();
+        readers.retain(|reader| *reader != session);
+        let was_left = readers.len() < before;
+        if readers.is_empty() {
             self.left.remove(&position);
         }
         was_left
@@ -166,7 +167,7 @@ impl Ledger {
     }
 
     /// Marks the ledger as incomplete. Until now every unknown position was paid, so that is first recorded in `base`.
-    fn be_incomplete(&mut self) {
+    fn mark_incomplete(&mut self) {
         if self.complete {
             self.base = self.acknowledged();
         }
@@ -175,15 +176,21 @@ impl Ledger {
 
     /// Reuses the ledger for the account's next session. It lacks the debts that arose in the meantime.
     pub fn reopened(mut self) -> Ledger {
-        self.be_incomplete();
+        self.mark_incomplete();
         self
     }
 
-    /// Claims a debt for a session. Returns false if it is paid, or held by this session or by one that `reaches` its client.
-    pub fn claim(&mut self, position: i64, session: u64, reaches: impl Fn(u64) -> bool) -> bool {
-        let has_it = |holder: &u64| *holder == session || *holder == TAKEN || reaches(*holder);
+    /// Makes a session a holder of a debt. Returns false if it is paid, or already held by this session or by a connected one.
+    pub fn claim(
+        &mut self,
+        position: i64,
+        session: u64,
+        is_connected: impl Fn(u64) -> bool,
+    ) -> bool {
+        let has_message =
+            |holder: &u64| *holder == session || *holder == ACKED_HOLDER || is_connected(*holder);
         let held = self.outstanding.get(&position);
-        let is_served = held.is_some_and(|holders| holders.iter().any(has_it));
+        let is_served = held.is_some_and(|holders| holders.iter().any(has_message));
         if !self.take_left(position, session) && (is_served || self.is_paid(position)) {
             return false;
         }
@@ -192,13 +199,13 @@ impl Ledger {
         true
     }
 
-    /// The debt is paid: a client acknowledged it, or it was written to one without stream management. An incomplete ledger
+    /// Marks a debt as paid: a client acknowledged it, or it was written to one without stream management. An incomplete ledger
     /// may not know the debt yet, if the client fetched it from the archive.
     pub fn pay(&mut self, position: i64) {
         if self.left.contains_key(&position)
             && let Some(holders) = self.outstanding.get_mut(&position)
         {
-            *holders = SmallVec::from([TAKEN]);
+            *holders = SmallVec::from([ACKED_HOLDER]);
             return;
         }
         let was_owed = self.outstanding.remove(&position).is_some()
@@ -211,23 +218,23 @@ impl Ledger {
 
     /// Releases the debts of a session that has ended. They are owed again, unless another client has them.
     pub fn release(&mut self, session: u64) {
-        self.left.retain(|_, leavers| {
-            leavers.retain(|leaver| *leaver != session);
-            !leavers.is_empty()
+        self.left.retain(|_, readers| {
+            readers.retain(|reader| *reader != session);
+            !readers.is_empty()
         });
-        let mut taken = Vec::new();
+        let mut acked = Vec::new();
         for (position, holders) in &mut self.outstanding {
             holders.retain(|holder| *holder != session);
-            if holders.as_slice() == [TAKEN] && !self.left.contains_key(position) {
-                taken.push(*position);
+            if holders.as_slice() == [ACKED_HOLDER] && !self.left.contains_key(position) {
+                acked.push(*position);
             }
         }
-        taken.into_iter().for_each(|position| self.pay(position));
+        acked.into_iter().for_each(|position| self.pay(position));
     }
 
-    /// Whether there may be debts without a holder that `reaches` its client.
-    pub fn has_unserved(&self, reaches: impl Fn(u64) -> bool) -> bool {
-        let is_served = |holder: &u64| *holder == TAKEN || reaches(*holder);
+    /// Whether there may be debts that no connected session holds.
+    pub fn has_unserved(&self, is_connected: impl Fn(u64) -> bool) -> bool {
+        let is_served = |holder: &u64| *holder == ACKED_HOLDER || is_connected(*holder);
         let mut debts = self.outstanding.values();
         !self.complete || debts.any(|holders| !holders.iter().any(is_served))
     }
@@ -255,7 +262,6 @@ impl Ledger {
         self.left.values().any(|all| all.contains(&session))
     }
 
-    /// Whether this debt was paid.
     pub fn is_paid(&self, position: i64) -> bool {
         position <= self.base.up_to
             || self.paid_early.contains(&position)
@@ -269,7 +275,8 @@ impl Ledger {
                 && !self.outstanding.contains_key(&position))
     }
 
-    /// Returns the state to store at once when a backlog is fully paid, because no new archive row may record it soon.
+    /// Returns the state to store once all offline messages are acknowledged. The watermark is normally stored with the next
+    /// archive row, but there may be none soon.
     pub fn take_paid_backlog(&mut self) -> Option<Acknowledged> {
         let is_paid = self.had_backlog && self.is_settled();
         self.had_backlog &= !is_paid;

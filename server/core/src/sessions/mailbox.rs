@@ -1,7 +1,8 @@
 //! The bounded queue through which other tasks send stanzas and commands to a session.
 //!
 //! It is a deque behind a lock instead of a channel, so that the session can take everything at once and send many stanzas in one
-//! write.
+//! write. An *owed* message is one that stays stored until a client acknowledges it. If it does not fit, it is left in storage,
+//! and the session reads it from there later.
 
 mod delivery;
 mod gap;
@@ -30,7 +31,7 @@ use crate::sessions::outlet::Outlet;
 pub const STANZA_OVERHEAD_BYTES: usize = 192;
 
 /// With fewer bytes than this queued, the session is keeping up.
-const TAKEN_BYTES: usize = 32 * 1024;
+const KEEPING_UP_BYTES: usize = 32 * 1024;
 
 /// The maximum number of resources whose dropped unavailable presence is remembered.
 pub(crate) const GONE_MAX: usize = 256;
@@ -114,14 +115,13 @@ struct Inner {
     mail: Mail,
     /// The bytes of queued stanzas, excluding answers.
     queued_bytes: usize,
-    /// The bytes of queued answers.
     answer_bytes: usize,
     /// The unacknowledged bytes that the session holds, excluding answers. The session reports them on each take.
     held_bytes: usize,
     limit_bytes: usize,
     closed: bool,
     /// Set by [`Mailbox::close_for_restart`].
-    keeps_late: bool,
+    queues_after_close: bool,
     /// Set by [`Mailbox::set_asleep`].
     is_asleep: bool,
     gap: Option<Gap>,
@@ -148,7 +148,8 @@ impl Inner {
             Origin::Direct | Origin::Copy | Origin::Room | Origin::Answer => self.limit_bytes,
         };
         let fits = delivery.origin == Origin::Answer
-            || (self.has_room(cost, limit) && (delivery.position == 0 || self.takes_archived()));
+            || (self.has_room(cost, limit)
+                && (delivery.position == 0 || self.has_room_for_archived()));
         if !fits {
             self.note_dropped(&delivery);
         }
@@ -177,7 +178,7 @@ impl Inner {
                 Err(self.refuse())
             }
             (_, Origin::Copy) => {
-                self.miss(&delivery.stanza);
+                self.record_missed(&delivery.stanza);
                 Err(self.refuse())
             }
             (_, Origin::Direct | Origin::Room | Origin::Answer) => Err(self.refuse()),
@@ -189,13 +190,14 @@ impl Inner {
         used == 0 || used + cost <= limit
     }
 
-    /// A room can send archived messages later, so they leave a quarter of the queue to stanzas that would be lost.
-    fn takes_archived(&self) -> bool {
+    /// Whether a room's archived message fits. The room can send it later, so a quarter of the queue is reserved for stanzas that
+    /// would be lost.
+    fn has_room_for_archived(&self) -> bool {
         self.has_room(0, self.limit_bytes / 4 * 3)
     }
 
     /// Records what is needed to make up for a dropped copy later.
-    fn miss(&mut self, stanza: &Stanza) {
+    fn record_missed(&mut self, stanza: &Stanza) {
         match stanza.kind() {
             Kind::Presence => {
                 self.missed.presence = true;
@@ -264,7 +266,7 @@ impl Mailbox {
             held_bytes: 0,
             limit_bytes,
             closed: false,
-            keeps_late: false,
+            queues_after_close: false,
             is_asleep: false,
             gap: None,
             overflowed: false,
@@ -298,7 +300,6 @@ impl Mailbox {
         (inner.queued_bytes + inner.answer_bytes, inner.held_bytes)
     }
 
-    /// Changes the limit.
     pub fn set_limit(&self, limit_bytes: usize) {
         self.inner.lock().limit_bytes = limit_bytes;
     }
@@ -318,9 +319,9 @@ impl Mailbox {
         if (inner.gap, inner.missed) != before {
             self.announce_gap();
         }
-        let news = inner.mail.stanzas.len() + inner.mail.controls.len() > waiting;
+        let has_grown = inner.mail.stanzas.len() + inner.mail.controls.len() > waiting;
         drop(inner);
-        if news {
+        if has_grown {
             self.waker.wake();
         }
         result
@@ -344,7 +345,7 @@ impl Mailbox {
         let pushed = inner.push(delivery);
         inner.limit_bytes = limit;
         let is_full = inner.queued_bytes + inner.held_bytes.max(inner.answer_bytes) >= limit
-            || (is_archived && !inner.takes_archived());
+            || (is_archived && !inner.has_room_for_archived());
         drop(inner);
         self.waker.wake();
         pushed.and(if is_full { Err(Refused::Full) } else { Ok(()) })
@@ -360,7 +361,7 @@ impl Mailbox {
         self.outlet.as_ref()?.lost_since()
     }
 
-    /// The run that has the session, if it is on another member.
+    /// The process (run) of the cluster member that has the session, if it is not local.
     pub fn home(&self) -> Option<Run> {
         self.outlet.as_ref()?.home()
     }
@@ -454,7 +455,7 @@ impl Mailbox {
         if let Some(outlet) = &self.outlet {
             return outlet.half_empty().await;
         }
-        self.wait(|inner| inner.answer_bytes + inner.queued_bytes < TAKEN_BYTES)
+        self.wait(|inner| inner.answer_bytes + inner.queued_bytes < KEEPING_UP_BYTES)
             .await;
     }
 
@@ -489,7 +490,7 @@ impl Mailbox {
     }
 
     /// Takes the resources whose unavailable presence was dropped. The count of additional ones stays until
-    /// [`Mailbox::gone_are_told`] clears it.
+    /// [`Mailbox::clear_gone_count`] clears it.
     pub(crate) fn take_gone(&self) -> Gone {
         let mut inner = self.inner.lock();
         let Some(mut gone) = inner.gone.take() else {
@@ -504,7 +505,7 @@ impl Mailbox {
     }
 
     /// Records that the client's presence is up to date again, for the `more` resources that [`Mailbox::take_gone`] reported.
-    pub(crate) fn gone_are_told(&self, more: u32) {
+    pub(crate) fn clear_gone_count(&self, more: u32) {
         let mut inner = self.inner.lock();
         if let Some(gone) = &mut inner.gone {
             gone.more -= gone.more.min(more);
@@ -536,9 +537,9 @@ impl Mailbox {
         self.shut(true)
     }
 
-    fn shut(&self, keeps_late: bool) -> Mail {
+    fn shut(&self, queues_after_close: bool) -> Mail {
         let mut inner = self.inner.lock();
-        (inner.closed, inner.keeps_late) = (true, keeps_late);
+        (inner.closed, inner.queues_after_close) = (true, queues_after_close);
         let mail = std::mem::take(&mut inner.mail);
         drop(inner);
         self.room.notify_waiters();

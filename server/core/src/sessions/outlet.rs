@@ -12,7 +12,7 @@ pub trait Outlet: Send + Sync {
     /// Forwards a stanza, with the same results as [`Mailbox::push`].
     fn push(&self, delivery: Delivery) -> Result<(), Refused>;
 
-    /// The same, but it may wait for [`Outlet::flush`] of any outlet to the same home.
+    /// Like [`Outlet::push`], but the stanza may be buffered until [`Outlet::flush`] is called on any outlet to the same member.
     fn put(&self, delivery: Delivery) -> Result<(), Refused> {
         self.push(delivery)
     }
@@ -28,7 +28,7 @@ pub trait Outlet: Send + Sync {
         None
     }
 
-    /// The run that has the session, where that is a member of this cluster.
+    /// The process (run) of the cluster member that has the session. `None` for a user of a remote server.
     fn home(&self) -> Option<Run> {
         None
     }

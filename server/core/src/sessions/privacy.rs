@@ -20,9 +20,7 @@ use super::mailbox::{Delivery, Origin};
 /// The parts of a roster item that a list can refer to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Relation {
-    /// The subscription state.
     pub subscription: Subscription,
-    /// The roster groups.
     pub groups: Vec<String>,
 }
 
@@ -42,7 +40,7 @@ pub fn denies(items: &[Item], roster: &Relations, owner: &Jid, other: &Jid, kind
     }
     let relation = roster.get(other.bare_str());
     let subscription = relation.map(|one| one.subscription).unwrap_or_default();
-    let is_meant = |item: &Item| match &item.subject {
+    let matches_other = |item: &Item| match &item.subject {
         Subject::Everyone => true,
         Subject::Jid(entry) => covers(entry, other),
         Subject::Group(group) => relation.is_some_and(|one| one.groups.contains(group)),
@@ -50,11 +48,11 @@ pub fn denies(items: &[Item], roster: &Relations, owner: &Jid, other: &Jid, kind
     };
     let first = items
         .iter()
-        .find(|item| item.applies_to(kind) && is_meant(item));
+        .find(|item| item.applies_to(kind) && matches_other(item));
     first.is_some_and(|item| !item.allows)
 }
 
-/// The state at one moment. It is saved with the session.
+/// A snapshot of a session's privacy state. It is saved with the session.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Privacy {
@@ -120,7 +118,6 @@ impl PrivacyCell {
         self.is_loaded.load(Ordering::Acquire)
     }
 
-    /// Sets [`PrivacyCell::is_loaded`].
     pub fn set_loaded(&self) {
         self.is_loaded.store(true, Ordering::Release);
     }
@@ -151,7 +148,6 @@ impl SessionHandle {
         Some((before, after))
     }
 
-    /// The name of the session's active list.
     pub fn active_list(&self) -> Option<String> {
         self.privacy.get()?.active.clone()
     }
@@ -196,7 +192,7 @@ impl SessionHandle {
     }
 
     /// Whether the session's list denies a stanza from its mailbox. This is the only check for presence and for the stanzas of
-    /// rooms and pubsub. Owed messages were checked when the session was given their debt.
+    /// rooms and pubsub. Stored messages (with a `debt`) were checked before they were queued.
     pub fn drops(&self, delivery: &Delivery) -> bool {
         let (Some(state), stanza) = (self.privacy.get(), &delivery.stanza) else {
             return false;
@@ -210,7 +206,7 @@ impl SessionHandle {
             (Kind::Message, _) => Traffic::Message,
             (Kind::Iq, _) if is_request(stanza) => Traffic::Iq,
             (Kind::Iq, _) => return false,
-            // This is also how the server withdraws the presence of a contact that the list has begun to deny.
+            // Let it pass, because the server uses it to withdraw the presence of a contact that the list has begun to deny.
             (_, Ok(PresenceType::Unavailable)) if is_answer => return false,
             // The occupants of a joined room are not contacts.
             _ if stanza.has("x", ns::MUC_USER) && self.has_directed(from.bare_str()) => {

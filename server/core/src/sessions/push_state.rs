@@ -21,7 +21,7 @@ impl PushState {
         self.resume_seconds.load(Ordering::Relaxed)
     }
 
-    /// Sets that time, and returns the previous one.
+    /// Sets the resumption time, and returns the previous one.
     pub fn set_resume_seconds(&self, seconds: u32) -> u32 {
         self.resume_seconds.swap(seconds, Ordering::Relaxed)
     }
@@ -31,12 +31,11 @@ impl PushState {
         self.public_rooms.lock().clone()
     }
 
-    /// Whether a room is one of them.
+    /// Whether the session has joined this remote room, and it is known to be public.
     pub fn is_in_public(&self, room: &str) -> bool {
         self.public_rooms.lock().iter().any(|one| one == room)
     }
 
-    /// Replaces those rooms.
     pub fn set_public_rooms(&self, rooms: Vec<String>) {
         *self.public_rooms.lock() = rooms;
     }
@@ -52,7 +51,7 @@ impl PushState {
         Timestamp(self.acknowledged_to.load(Ordering::Acquire))
     }
 
-    /// Records both times.
+    /// Records the times of the newest acknowledged and the oldest unacknowledged stanza.
     pub fn set_progress(&self, acknowledged_to: Timestamp, oldest: Option<Timestamp>) {
         let since = oldest.map_or(0, |since| since.0);
         self.unacknowledged_since.store(since, Ordering::Relaxed);

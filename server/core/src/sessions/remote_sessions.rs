@@ -1,4 +1,5 @@
-//! Represents sessions on other members that send to a room, an account or a service on this member.
+//! Represents sessions on other cluster members that send to a room, an account or a service on this member. A *run* is one
+//! process of a member, and a session's *home* is the run that has it.
 //!
 //! A remote session is a [`SessionHandle`] with the real session's key, whose mailbox forwards to the real session. Code that
 //! answers a local session can therefore answer a remote one too. The real session accepts everything that is forwarded, and
@@ -27,7 +28,7 @@ use crate::peers::messages::Who;
 use crate::peers::{Mailboxes, Push, messages};
 
 /// The size of a map at which ended sessions are first removed.
-const KNOWN_MIN: usize = 1_024;
+const PRUNE_MIN: usize = 1_024;
 /// How long a sender waits for room in a remote session's mailbox.
 const BACKPRESSURE_TIMEOUT: Duration = Duration::from_secs(60);
 /// An origin is sent to other members as its index in this array.
@@ -66,12 +67,12 @@ impl ToHome {
             lost: OnceLock::new(),
         };
         if outlet.mailboxes.is_none() {
-            outlet.lose();
+            outlet.mark_lost();
         }
         outlet
     }
 
-    fn lose(&self) {
+    fn mark_lost(&self) {
         let _ = self.lost.set(Instant::now());
         self.is_full.send_replace(false);
     }
@@ -93,9 +94,10 @@ impl Outlet for ToHome {
         let mailboxes = self.mailboxes.as_ref();
         let mailboxes = mailboxes.filter(|_| self.lost.get().is_none());
         let mailboxes = mailboxes.ok_or(Refused::Closed)?;
-        // Copies are forwarded anyway, because the session must learn of a dropped one to make up for it.
-        let may_wait = matches!(delivery.origin, Origin::Room | Origin::Direct);
-        if may_wait && *self.is_full.borrow() {
+        // Copies are forwarded even to a full mailbox, which must record what it drops so that the current state can be sent
+        // later.
+        let may_refuse = matches!(delivery.origin, Origin::Room | Origin::Direct);
+        if may_refuse && *self.is_full.borrow() {
             return Err(Refused::Full);
         }
         let origin = ORIGINS.iter().position(|one| *one == delivery.origin);
@@ -132,25 +134,25 @@ impl Outlet for ToHome {
 type RemoteSession = (Weak<SessionHandle>, Weak<ToHome>);
 
 /// A map that removes ended sessions whenever its size has doubled.
-struct Known<K, V> {
+struct PrunedMap<K, V> {
     all: HashMap<K, V, RandomState>,
-    full_at: usize,
+    prune_at: usize,
 }
 
-impl<K, V> Default for Known<K, V> {
+impl<K, V> Default for PrunedMap<K, V> {
     fn default() -> Self {
-        Known {
+        PrunedMap {
             all: HashMap::default(),
-            full_at: KNOWN_MIN,
+            prune_at: PRUNE_MIN,
         }
     }
 }
 
-impl<K, V> Known<K, V> {
-    fn tidy(&mut self, is_there: impl Fn(&V) -> bool) {
-        if self.all.len() >= self.full_at {
-            self.all.retain(|_, one| is_there(one));
-            self.full_at = (self.all.len() * 2).max(KNOWN_MIN);
+impl<K, V> PrunedMap<K, V> {
+    fn prune(&mut self, is_alive: impl Fn(&V) -> bool) {
+        if self.all.len() >= self.prune_at {
+            self.all.retain(|_, one| is_alive(one));
+            self.prune_at = (self.all.len() * 2).max(PRUNE_MIN);
         }
     }
 }
@@ -159,17 +161,17 @@ impl<K, V> Known<K, V> {
 #[derive(Default)]
 pub struct RemoteSessions {
     /// The sessions of other members, for as long as they are referenced here.
-    here: Mutex<Known<BareJid, SmallVec<[RemoteSession; 1]>>>,
+    imported: Mutex<PrunedMap<BareJid, SmallVec<[RemoteSession; 1]>>>,
     /// Local sessions that other members have handles for, by key. The account is needed to report their end.
-    abroad: Mutex<Known<u64, (Weak<SessionHandle>, BareJid)>>,
+    exported: Mutex<PrunedMap<u64, (Weak<SessionHandle>, BareJid)>>,
     /// The local sessions whose mailbox has been reported to a run as full.
     full: Arc<Mutex<HashSet<(Run, u64), RandomState>>>,
 }
 
 impl RemoteSessions {
     fn each_of(&self, account: &BareJid, mut with: impl FnMut(&Arc<SessionHandle>, &ToHome)) {
-        let here = self.here.lock();
-        for (handle, outlet) in here.all.get(account).into_iter().flatten() {
+        let imported = self.imported.lock();
+        for (handle, outlet) in imported.all.get(account).into_iter().flatten() {
             if let Some((handle, outlet)) = handle.upgrade().zip(outlet.upgrade()) {
                 with(&handle, &outlet);
             }
@@ -189,7 +191,7 @@ impl RemoteSessions {
     pub fn is_gone(&self, account: &BareJid, key: u64) {
         self.each_of(account, |handle, outlet| {
             if handle.key == key {
-                outlet.lose();
+                outlet.mark_lost();
             }
         });
     }
@@ -201,17 +203,17 @@ impl RemoteSessions {
 
     /// Marks the sessions of these dead runs as gone.
     pub fn are_dead(&self, runs: &[Run]) {
-        let here = self.here.lock();
-        let all = here.all.values().flatten();
+        let imported = self.imported.lock();
+        let all = imported.all.values().flatten();
         let outlets = all.filter_map(|(_, outlet)| outlet.upgrade());
         for outlet in outlets.filter(|outlet| runs.contains(&outlet.run)) {
-            outlet.lose();
+            outlet.mark_lost();
         }
     }
 
     /// The local session with this key, if it was described to another member.
     pub fn abroad(&self, key: u64) -> Option<Arc<SessionHandle>> {
-        self.abroad.lock().all.get(&key)?.0.upgrade()
+        self.exported.lock().all.get(&key)?.0.upgrade()
     }
 }
 
@@ -224,10 +226,10 @@ pub fn absent(full: Jid) -> SessionHandle {
 impl Sessions {
     /// Describes a session for another member, and registers it so that the member's stanzas reach it.
     pub fn who(&self, session: &Arc<SessionHandle>) -> Who {
-        let mut abroad = self.remote_sessions.abroad.lock();
-        abroad.tidy(|(one, _)| one.strong_count() > 0);
+        let mut exported = self.remote_sessions.exported.lock();
+        exported.prune(|(one, _)| one.strong_count() > 0);
         let known = || (Arc::downgrade(session), session.bare.clone());
-        abroad.all.entry(session.key).or_insert_with(known);
+        exported.all.entry(session.key).or_insert_with(known);
         Who {
             key: session.key,
             epoch: self.epoch(session),
@@ -254,9 +256,9 @@ impl Sessions {
         {
             return own.unwrap_or_else(|| Arc::new(absent(who.full).with_key(who.key)));
         }
-        let mut here = self.remote_sessions.here.lock();
-        here.tidy(|all| all.iter().any(|(handle, _)| handle.strong_count() > 0));
-        let known = here.all.entry(who.full.bare()).or_default();
+        let mut imported = self.remote_sessions.imported.lock();
+        imported.prune(|all| all.iter().any(|(handle, _)| handle.strong_count() > 0));
+        let known = imported.all.entry(who.full.bare()).or_default();
         known.retain(|(handle, _)| handle.strong_count() > 0);
         let mut handles = known.iter().filter_map(|(handle, _)| handle.upgrade());
         let guest = handles.find(|handle| handle.key == who.key);
@@ -297,7 +299,14 @@ impl Sessions {
     /// Delivers a stanza that `run` has forwarded to a local session. Returns the session if it still exists.
     pub fn take_push(&self, run: Run, key: u64, push: &Push) -> Option<Arc<SessionHandle>> {
         let Some(session) = self.remote_sessions.abroad(key) else {
-            let account = self.remote_sessions.abroad.lock().all.get(&key)?.1.clone();
+            let account = self
+                .remote_sessions
+                .exported
+                .lock()
+                .all
+                .get(&key)?
+                .1
+                .clone();
             self.peers.tell_run(run, &messages::Gone { account, key });
             return None;
         };
@@ -315,28 +324,28 @@ impl Sessions {
                 };
                 self.peers.tell_run(run, &gone);
             }
-            Err(Refused::Full | Refused::Owed) => self.tell_full(run, &session),
+            Err(Refused::Full | Refused::Owed) => self.report_full(run, &session),
         }
         Some(session)
     }
 
-    fn tell_full(&self, run: Run, session: &Arc<SessionHandle>) {
+    fn report_full(&self, run: Run, session: &Arc<SessionHandle>) {
         let (full, peers) = (self.remote_sessions.full.clone(), self.peers.clone());
         if !full.lock().insert((run, session.key)) {
             return;
         }
         let session = session.clone();
-        let mut news = messages::Full {
+        let mut report = messages::Full {
             account: session.bare.clone(),
             key: session.key,
             is_full: true,
         };
-        peers.tell_run(run, &news);
+        peers.tell_run(run, &report);
         tasks::spawn(async move {
             session.mailbox.taken().await;
             session.mailbox.half_empty().await;
-            news.is_full = false;
-            peers.tell_run(run, &news);
+            report.is_full = false;
+            peers.tell_run(run, &report);
             full.lock().remove(&(run, session.key));
         });
     }

@@ -35,9 +35,9 @@ const REMEMBERED_MESSAGES: usize = 50_000;
 const PAGE_MESSAGES: u32 = 5_000;
 const PAGE_BYTES: u64 = 1024 * 1024;
 /// Older messages are not compared. This is twice the longest resumption time of a session without push notifications.
-const REMEMBERED: Duration = Duration::from_secs(7_200);
-/// For this long after its session's start an account's messages are compared.
-const WATCHED: Duration = Duration::from_secs(300);
+const RESEND_MAX_AGE: Duration = Duration::from_secs(7_200);
+/// How long after a session's start its messages are checked for duplicates.
+const CHECK_PERIOD: Duration = Duration::from_secs(300);
 /// Longer than one attempt to read from the database.
 const ATTEMPT_TIME: Duration = Duration::from_secs(30);
 /// If a session is older than this, the messages of its predecessors are not compared.
@@ -85,11 +85,11 @@ impl Watch {
             Watch::Suspect(suspicion) => suspicion,
             Watch::Window(window) => &mut window.suspicion,
         };
-        let holds = suspicion.concerns(stanza);
-        if holds {
+        let may_be_duplicate = suspicion.concerns(stanza);
+        if may_be_duplicate {
             suspicion.prolong(now);
         }
-        holds
+        may_be_duplicate
     }
 
     /// If a message to a room may be a duplicate, the sessions that the stream failed to resume. The room does the comparison.
@@ -157,7 +157,7 @@ pub struct Window {
 /// session does not remove them.
 #[derive(Debug)]
 struct Suspects {
-    /// Until this time all accounts may resend, because the state of the previous run is lost.
+    /// Until this time all accounts may resend, because the state from before the restart is lost.
     everyone_until: Instant,
     /// For sessions that began before this time, it is unknown how they ended.
     known_since: Timestamp,
@@ -175,7 +175,7 @@ struct Suspect {
 impl Suspects {
     fn new(now: Instant, time: Timestamp) -> Suspects {
         Suspects {
-            everyone_until: now + REMEMBERED,
+            everyone_until: now + RESEND_MAX_AGE,
             known_since: time,
             closed: HashSet::new(),
             accounts: HashMap::new(),
@@ -199,7 +199,7 @@ impl Suspects {
             until: now,
             lost: SmallVec::new(),
         });
-        suspect.until = now + REMEMBERED;
+        suspect.until = now + RESEND_MAX_AGE;
         if suspect.lost.len() == LOST_SESSIONS_MAX {
             suspect.lost.remove(0);
         }
@@ -236,7 +236,7 @@ impl Suspects {
             }
             Some(_) => {}
         }
-        let (until, last) = (now + WATCHED, None);
+        let (until, last) = (now + CHECK_PERIOD, None);
         Watch::Suspect(Box::new(Suspicion {
             failed,
             until,
@@ -271,7 +271,8 @@ impl Resends {
         }
     }
 
-    /// Expects duplicates from all accounts, because slots with an unknown history have moved here.
+    /// Expects duplicates from all accounts, because accounts with an unknown history have moved here from another cluster
+    /// member. `is_new` selects those accounts.
     pub fn suspect_all(&self, is_new: impl Fn(&str) -> bool) {
         *self.suspects.lock() = Suspects::new(Instant::now(), eider_base::clock::timestamp());
         self.federation.forget_read(is_new);
@@ -298,7 +299,7 @@ impl Resends {
         time: Timestamp,
     ) -> Watch {
         match lineage.split_first() {
-            Some((own, failed)) if own.since >= time.minus_seconds(WATCHED.as_secs()) => {
+            Some((own, failed)) if own.since >= time.minus_seconds(CHECK_PERIOD.as_secs()) => {
                 self.watch(account, failed.into(), now, time)
             }
             _ => Watch::No,
@@ -348,18 +349,18 @@ impl Resends {
         let Some((_, last)) = self.storage.archive_metadata(account).await?.last else {
             return Ok(sent);
         };
-        let since = last.minus_seconds(REMEMBERED.as_secs());
+        let since = last.minus_seconds(RESEND_MAX_AGE.as_secs());
         let (failed, mut wanted) = (&suspicion.failed, suspicion.last.unwrap_or(usize::MAX));
         let messages = wanted.min(PAGE_MESSAGES as usize) as u32;
-        let (mut before, mut looked_at) = (Position(i64::MAX), 0);
-        while looked_at < REMEMBERED_MESSAGES && wanted > 0 {
+        let (mut before, mut scanned) = (Position(i64::MAX), 0);
+        while scanned < REMEMBERED_MESSAGES && wanted > 0 {
             let page = self
                 .storage
                 .archive_recent_sent(account, before, messages, PAGE_BYTES, since)
                 .await?;
             let Some(oldest) = page.last() else { break };
             before = oldest.pos;
-            looked_at += page.len();
+            scanned += page.len();
             sent.extend(page.into_iter().filter_map(|row| {
                 let stanza = Stanza::parse_stored(row.bytes).ok()?;
                 let jid = jid_digest(stanza.from()?.as_str());
@@ -391,7 +392,7 @@ impl Window {
     /// Whether the account has sent this message before. `stanza` must have `from` and `to`.
     pub fn recognises(&mut self, stanza: &Stanza) -> bool {
         let candidate = Fingerprint::new(stanza, &self.suspicion.failed);
-        // Most are new.
+        // Most messages are new, so check the key set before searching the list.
         if !candidate.keys().any(|key| self.keys.contains(&key)) {
             return false;
         }
@@ -406,7 +407,7 @@ mod tests {
 
     use super::*;
 
-    const NAMED: &str = "<message from='a@h/1' to='b@h' id='1'><body>x</body><origin-id xmlns='urn:xmpp:sid:0' id='o'/></message>";
+    const SENT: &str = "<message from='a@h/1' to='b@h' id='1'><body>x</body><origin-id xmlns='urn:xmpp:sid:0' id='o'/></message>";
 
     fn stanza(xml: &str) -> Stanza {
         Stanza::parse_stored(Bytes::copy_from_slice(xml.as_bytes())).expect("well-formed")
@@ -421,35 +422,35 @@ mod tests {
     }
 
     #[test]
-    fn each_message_is_recognised_once_whichever_name_it_is_known_by() {
+    fn a_message_with_an_id_and_an_origin_id_matches_only_one_duplicate() {
         let failed = [session()];
-        let sent = Sent::stanza(&stanza(NAMED), Timestamp(11), &failed);
+        let sent = Sent::stanza(&stanza(SENT), Timestamp(11), &failed);
         let suspicion = Suspicion {
             failed: failed[..].into(),
-            until: Instant::now() + WATCHED,
+            until: Instant::now() + CHECK_PERIOD,
             last: None,
         };
         let mut window = Window::new(sent.into_iter().collect(), suspicion);
-        assert!(!window.recognises(&stanza(&NAMED.replace("'b@h'", "'c@h'"))));
-        assert!(window.recognises(&stanza(NAMED)));
-        assert!(!window.recognises(&stanza(NAMED)));
+        assert!(!window.recognises(&stanza(&SENT.replace("'b@h'", "'c@h'"))));
+        assert!(window.recognises(&stanza(SENT)));
+        assert!(!window.recognises(&stanza(SENT)));
     }
 
     #[test]
-    fn who_waits_for_storage_stays_under_suspicion() {
+    fn checking_continues_during_a_database_outage() {
         let now = Instant::now();
         let suspects = Suspects::new(now, Timestamp(0));
         let mut watch = suspects.watch(AccountId(1), Lineage::new(), now, Timestamp(1));
         let plain = stanza("<message from='a@h/1' to='b@h' id='1'/>");
         assert!(!watch.holds(&plain, now), "it has no name that counts");
-        let mut late = now + WATCHED;
+        let mut late = now + CHECK_PERIOD;
         for _ in 0..10 {
-            assert!(watch.holds(&stanza(NAMED), late));
+            assert!(watch.holds(&stanza(SENT), late));
             late += ATTEMPT_TIME;
             watch.forget_if_over(late);
         }
         watch.forget_if_over(late + ATTEMPT_TIME);
-        assert!(!watch.holds(&stanza(NAMED), late));
+        assert!(!watch.holds(&stanza(SENT), late));
     }
 
     #[test]
@@ -457,25 +458,25 @@ mod tests {
         let (start, one, two) = (Instant::now(), AccountId(1), AccountId(2));
         let mut suspects = Suspects::new(start, Timestamp(5));
         assert!(suspects.is_suspect(one, start));
-        let later = start + REMEMBERED;
+        let later = start + RESEND_MAX_AGE;
         assert!(!suspects.is_suspect(one, later));
         assert!(!suspects.has_lost(one, &session()));
         suspects.lost(one, Some(session()), later, Timestamp(20));
         assert!(suspects.is_suspect(one, later) && !suspects.is_suspect(two, later));
         assert!(suspects.has_lost(one, &session()) && !suspects.has_lost(two, &session()));
-        assert!(!suspects.is_suspect(one, later + REMEMBERED));
-        let of_an_earlier_run = Resumable {
+        assert!(!suspects.is_suspect(one, later + RESEND_MAX_AGE));
+        let before_restart = Resumable {
             since: Timestamp(4),
             ..session()
         };
-        assert!(suspects.has_lost(two, &of_an_earlier_run));
-        suspects.closed(two, of_an_earlier_run);
-        assert!(!suspects.has_lost(two, &of_an_earlier_run));
-        assert!(suspects.has_lost(one, &of_an_earlier_run));
+        assert!(suspects.has_lost(two, &before_restart));
+        suspects.closed(two, before_restart);
+        assert!(!suspects.has_lost(two, &before_restart));
+        assert!(suspects.has_lost(one, &before_restart));
     }
 
     #[test]
-    fn who_has_had_time_to_read_is_not_compared_with_what_earlier_sessions_sent() {
+    fn the_predecessors_of_an_old_session_are_not_compared() {
         let (now, one) = (Instant::now(), AccountId(1));
         let minutes = |minutes: i64| Timestamp(Timestamp(0).0 + minutes * 60_000_000);
         let mut suspects = Suspects::new(now, minutes(0));
@@ -493,15 +494,15 @@ mod tests {
     }
 
     #[test]
-    fn messages_are_compared_from_the_sessions_start_on_for_so_long() {
+    fn the_check_period_counts_from_the_start_of_the_session() {
         let now = Instant::now();
         let suspects = Suspects::new(now, Timestamp(0));
         let watch = suspects.watch(AccountId(1), Lineage::new(), now, Timestamp(1));
         let Watch::Suspect(suspicion) = watch else {
             panic!("everyone is suspect after a start");
         };
-        assert!(!suspicion.is_over(now + WATCHED));
-        let later = now + WATCHED + Duration::from_secs(1);
+        assert!(!suspicion.is_over(now + CHECK_PERIOD));
+        let later = now + CHECK_PERIOD + Duration::from_secs(1);
         assert!(suspicion.is_over(later));
         let mut watch = Watch::Suspect(suspicion);
         watch.forget_if_over(now);
@@ -513,7 +514,7 @@ mod tests {
     #[test]
     fn suspects_are_bounded() {
         let now = Instant::now();
-        let mut suspects = Suspects::new(now - REMEMBERED, Timestamp(0));
+        let mut suspects = Suspects::new(now - RESEND_MAX_AGE, Timestamp(0));
         for account in 0..=SUSPECTS_MAX as i64 {
             suspects.lost(AccountId(account), None, now, Timestamp(9));
         }

@@ -61,7 +61,10 @@ impl Resumables {
             jid: jid_digest(handle.full.as_str()),
             since: now,
         };
-        let before: String = forebears(failed).iter().map(|one| self.seal(one)).collect();
+        let before: String = predecessors(failed)
+            .iter()
+            .map(|one| self.seal(one))
+            .collect();
         let mut sessions = self.sessions.lock();
         loop {
             let id = self.seal(&own) + &before;
@@ -104,7 +107,6 @@ impl Resumables {
             .cloned()
     }
 
-    /// All sessions, by id.
     pub fn all(&self) -> HashMap<String, Arc<SessionHandle>> {
         self.sessions.lock().clone()
     }
@@ -125,7 +127,7 @@ impl Resumables {
 }
 
 /// The predecessors to encode in a new session's id. Of several with the same JID, only the earliest is kept.
-fn forebears(failed: &[Resumable]) -> Lineage {
+fn predecessors(failed: &[Resumable]) -> Lineage {
     let mut before = Lineage::new();
     for session in failed {
         match before.iter_mut().find(|known| known.jid == session.jid) {
@@ -162,15 +164,15 @@ mod tests {
     }
 
     #[test]
-    fn an_id_tells_its_session_and_those_that_it_came_after() {
+    fn an_id_encodes_its_session_and_its_predecessors() {
         let resumables = Resumables::new(SealedIds::new(&[7; KEY_LEN_BYTES]));
         let mut lineage = Lineage::new();
         for (since, full) in [(10, "a@h/1"), (20, "a@h/1"), (30, "a@h/1"), (40, "a@h/2")] {
             let id = resumables.register(&handle(full), Timestamp(since), &lineage);
             lineage = resumables.read(&id);
         }
-        let told = [session("a@h/2", 40), session("a@h/1", 10)];
-        assert_eq!(lineage.as_slice(), told);
+        let expected = [session("a@h/2", 40), session("a@h/1", 10)];
+        assert_eq!(lineage.as_slice(), expected);
     }
 
     #[test]
@@ -195,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn an_id_of_others_tells_nothing_of_ours() {
+    fn a_malformed_id_decodes_to_a_bounded_lineage() {
         let resumables = Resumables::new(SealedIds::new(&[7; KEY_LEN_BYTES]));
         for id in ["", "x", "ä", &"ä".repeat(50), &"A".repeat(4_000)] {
             assert!(resumables.read(id).len() <= LINEAGE_MAX, "{id}");

@@ -1,4 +1,4 @@
-//! Tests of the session registry: which session is added, which is closed to make room, and which reads owed messages.
+//! Tests of the session registry: which session is added, which is closed to make room, and which reads unacknowledged messages.
 
 use std::time::SystemTime;
 
@@ -15,9 +15,9 @@ fn session(account: i64) -> Arc<SessionHandle> {
 }
 
 #[test]
-fn who_has_a_stream_reads_what_became_owed() {
+fn a_connected_session_is_preferred_for_unacknowledged_messages() {
     let sessions = Sessions::default();
-    let taker = |full: &str, priority| {
+    let add_available = |full: &str, priority| {
         let full = full.parse().unwrap();
         let since = SystemTime::UNIX_EPOCH;
         let handle = SessionHandle::new(full, Some(AccountId(1)), None, since, 1024);
@@ -29,7 +29,10 @@ fn who_has_a_stream_reads_what_became_owed() {
         assert!(inserted.is_ok());
         handle
     };
-    let (away, here) = (taker("anna@h/away", 5), taker("anna@h/here", 0));
+    let (away, here) = (
+        add_available("anna@h/away", 5),
+        add_available("anna@h/here", 0),
+    );
     let heir = || sessions.with("anna@h", |entry| entry?.heir().map(|heir| heir.key));
     assert_eq!(heir(), Some(away.key));
     away.about.waits_until.store(1, Ordering::Relaxed);
@@ -37,7 +40,7 @@ fn who_has_a_stream_reads_what_became_owed() {
 }
 
 #[test]
-fn who_is_away_the_longest_gives_way_and_nobody_who_is_there() {
+fn only_the_longest_disconnected_session_is_evicted() {
     let sessions = Sessions::default();
     let session = |full: &str| {
         let since = SystemTime::UNIX_EPOCH;
@@ -48,21 +51,21 @@ fn who_is_away_the_longest_gives_way_and_nobody_who_is_there() {
     for handle in &all {
         assert!(sessions.insert(handle, Acknowledged::default(), 3).is_ok());
     }
-    let gives_way = || match sessions.insert(&session("a@h/4"), Acknowledged::default(), 3) {
+    let evicted = || match sessions.insert(&session("a@h/4"), Acknowledged::default(), 3) {
         Err(NoPlace::Full(away)) => away.map(|away| away.key),
         _ => panic!("there is no place"),
     };
-    assert_eq!(gives_way(), None);
-    // The one that ends first need not be the one that has been away the longest.
+    assert_eq!(evicted(), None);
+    // The session that expires first need not be the one that has been disconnected longest.
     for (handle, since, until) in [(&all[1], 20, 80), (&all[2], 10, 600)] {
         handle.about.waits_since.store(since, Ordering::Relaxed);
         handle.about.waits_until.store(until, Ordering::Relaxed);
     }
-    assert_eq!(gives_way(), Some(all[2].key));
+    assert_eq!(evicted(), Some(all[2].key));
 }
 
 #[test]
-fn an_account_made_anew_owes_nothing_of_the_old_one() {
+fn a_recreated_account_does_not_inherit_acknowledgements() {
     let sessions = Sessions::default();
     let old = session(1);
     let paid = Acknowledged {
@@ -82,7 +85,7 @@ fn an_account_made_anew_owes_nothing_of_the_old_one() {
 }
 
 #[test]
-fn who_was_sent_presence_is_noted_once_and_within_a_bound() {
+fn directed_presence_recipients_are_unique_and_limited() {
     let session = session(1);
     let jid = |text: &str| text.parse::<Jid>().unwrap();
     for to in ["b@x/2", "a@x", "b@x/1"] {

@@ -1,4 +1,4 @@
-//! Finds the people that a stanza puts text in front of, directly or through a room.
+//! Finds the people who would see a stanza, directly or through a room, so that the spam limits can count them.
 
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::Jid;
@@ -15,7 +15,7 @@ use crate::spec::Component;
 pub struct Addressee {
     /// A bare JID, or the full JID of a room's occupant.
     pub jid: Jid,
-    /// False for chat states and directed presence, which count the person but not as a message.
+    /// Whether it counts towards the limit on messages. Chat states and directed presence count only towards the limit on people.
     pub is_message: bool,
     /// Whether the stanza is a contact request.
     pub is_request: bool,
@@ -50,8 +50,8 @@ impl Addressee {
     }
 }
 
-/// The people that a session's stanza reaches. Joining a room and talking to all of it reaches nobody in this sense: its
-/// occupants have chosen to be there, and its moderators decide.
+/// The people that a session's stanza reaches. Room joins and group chat messages are not counted, because the occupants have
+/// chosen to be there and the room has moderators.
 pub fn addressees(
     from: &SessionHandle,
     stanza: &Stanza,
@@ -65,9 +65,9 @@ pub fn addressees(
             all.push(Addressee::new(jid, is_message, stanza, destination));
         }
     };
-    let named = named(stanza);
-    let is_forwarded = !named.is_empty() && !is_account && to.is_bare();
-    for jid in named {
+    let invitees = invitees(stanza);
+    let is_forwarded = !invitees.is_empty() && !is_account && to.is_bare();
+    for jid in invitees {
         add(jid, true);
     }
     match stanza.kind() {
@@ -92,7 +92,8 @@ pub fn addressees(
             }
         }
         Kind::Presence if !is_room => {
-            // A remote address with a resource may be an occupant's. If it is a person's, the resource must be guessed.
+            // Presence to a remote full JID may be a room join. A spammer can hardly use it to reach a person, whose resource
+            // would have to be guessed.
             let is_join = || {
                 !is_account
                     && !to.is_bare()
@@ -127,15 +128,15 @@ fn is_silent(child: &Child<'_>) -> bool {
 }
 
 /// The bare JIDs that a stanza asks a room to write to: invitations (XEP-0045 §7.8.2) and new affiliations (§9.3).
-fn named(stanza: &Stanza) -> Vec<Jid> {
+fn invitees(stanza: &Stanza) -> Vec<Jid> {
     let address = |element: &Element, attribute: &str| {
         let jid = Jid::parse(element.attr(attribute)?).ok()?;
         Some(jid.bare().to_jid())
     };
     if stanza.kind() == Kind::Message {
         let x = stanza.child("x", ns::MUC_USER);
-        let letters = x.iter().flat_map(Element::children);
-        return letters.filter_map(|one| address(one, "to")).collect();
+        let invitations = x.iter().flat_map(Element::children);
+        return invitations.filter_map(|one| address(one, "to")).collect();
     }
     if stanza.kind() != Kind::Iq || stanza.iq_type() != Ok(IqType::Set) {
         return Vec::new();

@@ -17,29 +17,29 @@ const MINUTE_MICROS: i64 = 60 * 1_000_000;
 #[derive(Debug)]
 pub struct PerMinute<K> {
     minute: i64,
-    done: HashMap<K, u32, RandomState>,
+    counts: HashMap<K, u32, RandomState>,
 }
 
 impl<K> Default for PerMinute<K> {
     fn default() -> Self {
         PerMinute {
             minute: 0,
-            done: HashMap::default(),
+            counts: HashMap::default(),
         }
     }
 }
 
 impl<K: Hash + Eq> PerMinute<K> {
     /// Adds `times` to a key's count. Returns false if the count exceeds `max`.
-    pub fn count(&mut self, who: K, times: u32, max: u32, now: Timestamp) -> bool {
+    pub fn count(&mut self, key: K, times: u32, max: u32, now: Timestamp) -> bool {
         let minute = now.0 / MINUTE_MICROS;
         if minute != self.minute {
             self.minute = minute;
-            self.done = HashMap::default();
+            self.counts = HashMap::default();
         }
-        let done = self.done.entry(who).or_default();
-        *done = done.saturating_add(times);
-        *done <= max
+        let total = self.counts.entry(key).or_default();
+        *total = total.saturating_add(times);
+        *total <= max
     }
 }
 
@@ -62,20 +62,24 @@ impl Strangers {
         account: BareJid,
         now: Timestamp,
     ) -> Result<(), StanzaError> {
-        let most = limits.strangers_per_domain;
-        if !self.domains.lock().count(domain.to_owned(), 1, most, now) {
-            return Err(over("federation.strangers_per_domain"));
+        let max_count = limits.strangers_per_domain;
+        if !self
+            .domains
+            .lock()
+            .count(domain.to_owned(), 1, max_count, now)
+        {
+            return Err(limit_error("federation.strangers_per_domain"));
         }
-        let most = limits.strangers_per_account;
-        if self.accounts.lock().count(account, 1, most, now) {
+        let max_count = limits.strangers_per_account;
+        if self.accounts.lock().count(account, 1, max_count, now) {
             Ok(())
         } else {
-            Err(over("federation.strangers_per_account"))
+            Err(limit_error("federation.strangers_per_account"))
         }
     }
 }
 
-fn over(limit: &'static str) -> StanzaError {
+fn limit_error(limit: &'static str) -> StanzaError {
     StanzaError::over(limit)
         .kind(ErrorType::Wait)
         .text("too many stanzas from senders who are not in the recipient's roster; try again in a minute")

@@ -1,6 +1,6 @@
-//! Empties the messages of a spammer that still wait for local strangers.
+//! Removes the content of a spammer's undelivered messages to local users who are not its contacts (strangers).
 //!
-//! The rows stay, because ledgers in memory and the archive positions of clients refer to them.
+//! The archive rows stay, because the in-memory delivery state and the archive positions of clients refer to them.
 
 use eider_storage::{AccountId, Commit, CommitError, Error, Position, Storage, Tombstone};
 use eider_xmpp::element::Element;
@@ -13,7 +13,8 @@ const PAGE: u32 = 500;
 /// The bytes of messages that are read at once.
 const PAGE_BYTES: u64 = 1 << 20;
 
-/// Returns the number of messages. The sender must be disabled, so that no more follow.
+/// Replaces the sender's undelivered messages with empty ones, and returns their number. The sender must be disabled, so that no
+/// more follow.
 ///
 /// # Errors
 /// If storage fails. Running it again does no harm.
@@ -26,7 +27,7 @@ pub async fn withdraw(storage: &dyn Storage, id: AccountId, sender: &str) -> Res
                 && let Some(name) = jid.localpart()
                 && let Some(owner) = storage.account_id(jid.domain(), name).await?
             {
-                count += empty(storage, owner, sender, stranger).await?;
+                count += empty_messages(storage, owner, sender, stranger).await?;
             }
         }
         match strangers.into_iter().next_back() {
@@ -36,7 +37,7 @@ pub async fn withdraw(storage: &dyn Storage, id: AccountId, sender: &str) -> Res
     }
 }
 
-async fn empty(
+async fn empty_messages(
     storage: &dyn Storage,
     owner: AccountId,
     from: &str,

@@ -38,10 +38,10 @@ impl AccountChanges {
         Ok(reply.ok_or_else(no_answer)??)
     }
 
-    /// [`AccountChanges::redeem`] at the account's home.
+    /// Does the work of [`AccountChanges::redeem`] on the account's home, the cluster member that serves it.
     ///
     /// # Errors
-    /// The same.
+    /// As for [`AccountChanges::redeem`].
     pub async fn redeem_locally(
         &self,
         config: Arc<Config>,
@@ -51,7 +51,7 @@ impl AccountChanges {
     ) -> Result<usize, Error> {
         let (this, account) = (self.clone(), Account::of(account));
         to_its_end(async move {
-            let changed = this.changed(&config, &account, &change, None, Some(&invitation));
+            let changed = this.apply_change(&config, &account, &change, None, Some(&invitation));
             changed.await
         })
         .await

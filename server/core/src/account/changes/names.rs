@@ -13,10 +13,11 @@ use super::{Account, AccountChanges, Change};
 /// The database entry with the salt of all marks.
 const SALT_KEY: &str = "name_salt";
 
-/// The time of an event in the life of a name. It is stored under a salted hash, so that it can outlast an erasure.
+/// A stored timestamp that records when an account was removed or disabled, or a host erased. Its key contains only a salted hash
+/// of the name, so it can be kept after personal data is erased.
 #[derive(Clone, Copy)]
 pub enum Mark<'a> {
-    /// The account was removed, and its name has not been released. Other servers still trust the address.
+    /// The account was removed, and its name is still reserved, because other servers still trust the address.
     Held(&'a Account),
     /// The account was last disabled, which ends its console sessions.
     Disabled(&'a Account),
@@ -85,7 +86,7 @@ impl Account {
             .any(|named| *named == jid)
     }
 
-    /// Whether only somebody who manages accounts may give this name out.
+    /// Whether this name is closed to self-registration, because it is privileged or belonged to a removed account.
     ///
     /// # Errors
     /// If the database fails.
@@ -111,8 +112,8 @@ impl Account {
 }
 
 impl AccountChanges {
-    /// Ends the grants that refer to an account by name, if `change` disables or removes it. This runs before the change is
-    /// stored, so that no crash leaves a free name with rights.
+    /// Revokes the rights that refer to an account by name (console sessions, API tokens, hooks), if `change` disables or removes
+    /// it. This runs before the change is stored, so that a crash cannot leave rights to the name's next owner.
     pub(super) async fn end_grants(&self, account: &Account, change: &Change) -> Result<(), Error> {
         if change.ends() != Some(Kick::AccountGone) {
             return Ok(());

@@ -7,7 +7,7 @@ use super::{AccountChanges, Change};
 use crate::account::cache::{CachedAccount, Known};
 
 impl AccountChanges {
-    /// The account as it is now, if this change sets its contact policy.
+    /// Loads the account's state before the change, for later comparison. `None` unless the change sets its contact policy.
     pub(super) async fn before_new_policy(
         &self,
         account: &str,
@@ -21,22 +21,25 @@ impl AccountChanges {
         }
     }
 
-    /// Makes the sessions look at the account again. The cache must have been invalidated.
+    /// Makes the sessions check the account's restrictions again. The cache must have been invalidated.
     pub(super) async fn recheck_sessions(&self, account: &str, before: Known) {
         for session in self.sessions.of(account) {
             session.set_may_be_restricted(true);
             session.set_may_block(true);
         }
         if let Some(before) = before
-            && let Err(error) = self.follow_policy(&before).await
+            && let Err(error) = self.update_presence_for_policy(&before).await
         {
             tracing::warn!(account, %error, "cannot update the presence of an account whose contact policy has changed");
         }
     }
 
-    /// Withdraws the account's presence from those that its policy now excludes, which also leaves their rooms, and shows it to
-    /// those that it no longer excludes.
-    async fn follow_policy(&self, before: &CachedAccount) -> Result<(), eider_storage::Error> {
+    /// Sends unavailable presence to the contacts and rooms that the account's policy now excludes, and current presence to the
+    /// contacts that it no longer excludes.
+    async fn update_presence_for_policy(
+        &self,
+        before: &CachedAccount,
+    ) -> Result<(), eider_storage::Error> {
         let account: &BareJid = before.bare();
         let Some(now) = self.cache.load(account).await? else {
             return Ok(());

@@ -7,7 +7,7 @@ use super::{AccountChanges, ROOM_HELD_MICROS};
 use crate::presence::{RoomChange, RoomOrder};
 
 impl AccountChanges {
-    /// Ends a room, with or without a running server.
+    /// Destroys a room, with or without a running server.
     ///
     /// # Errors
     /// If the database fails.
@@ -26,7 +26,8 @@ impl AccountChanges {
         };
         let order = RoomOrder::End(gone.clone());
         self.presence.order_room(room, order).await;
-        // The room still exists if no server is running, or if it failed to store the change. This attempt reports why.
+        // The room still exists if no server is running, or if the running room failed to store the change. Destroy it in the
+        // database, so that any error reaches the caller.
         let name = room.localpart().unwrap_or_default();
         match self.storage.room_find(room.domain(), name, now).await? {
             Some(RoomFound::Room(found, ..)) => self
@@ -55,13 +56,13 @@ impl AccountChanges {
         let name = room.localpart().unwrap_or_default();
         let now = eider_base::clock::timestamp();
         let found = self.storage.room_find(room.domain(), name, now).await?;
-        let is_there = |known: &[RoomAffiliation], new: &RoomAffiliation| {
+        let is_applied = |known: &[RoomAffiliation], new: &RoomAffiliation| {
             let is_unlisted = known.iter().all(|one| one.jid != new.jid);
             known.contains(new) || (new.affiliation == "none" && is_unlisted)
         };
         if let Some(RoomFound::Room(found, known, _)) = found
             && found.settings.config == settings.config
-            && affiliations.iter().all(|new| is_there(&known, new))
+            && affiliations.iter().all(|new| is_applied(&known, new))
         {
             return Ok(());
         }

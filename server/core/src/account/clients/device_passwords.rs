@@ -12,7 +12,7 @@ use crate::sessions::SessionHandle;
 
 /// The most device passwords that an account can have.
 pub const DEVICE_PASSWORDS_MAX: usize = 20;
-/// How often a write is tried while others change the same list.
+/// The maximum number of attempts to write the list when concurrent changes conflict.
 const ATTEMPTS: usize = 8;
 
 fn client_id(password: &DevicePassword) -> String {
@@ -78,7 +78,7 @@ impl Clients {
         let (sessions, storage) = (&self.0.sessions, &self.0.storage);
         let without = |all: &mut Vec<DevicePassword>| all.retain(|one| one.id != id);
         let removed = change_passwords(&*self.0.storage, login.id, without).await;
-        // Also after a failure, because the password may be gone.
+        // Close the sessions even if the write returned an error, because it may still have deleted the password.
         sessions.revocations.note();
         let mut handles = sessions.of(account.as_str());
         handles.retain(|handle| uses(handle, id));
@@ -99,8 +99,8 @@ impl Clients {
     }
 }
 
-/// Deletes the device passwords of an account that its source has disabled, so that they do not return with the account. Those of
-/// a provider's accounts stay, because a provider refuses an expired refresh token in the same way.
+/// Deletes the device passwords of an account that its source has disabled, so that they do not work again when it is enabled.
+/// OpenID Connect accounts keep theirs, because an expired refresh token looks the same as a disabled user.
 pub async fn forget_device_passwords(
     storage: &dyn Storage,
     config: &Config,

@@ -1,4 +1,5 @@
-//! Binds an account to a person's permanent id in the source, so that the next holder of the name does not inherit it.
+//! Binds an account to a person's permanent id in the account source (such as LDAP), so that the next holder of the name does not
+//! inherit the account. The stored form of that id is called the account's subject.
 
 use eider_config::sources::SourceKind;
 use eider_sources::{Fault, Found, HostSource, Person, Steps};
@@ -7,7 +8,8 @@ use eider_xmpp::jid::BareJid;
 
 use super::SourcedAccounts;
 
-/// Begins all subjects except those of OpenID Connect. The kind of source follows, because a host can change to another.
+/// The prefix of all subjects except those of OpenID Connect. The kind of source follows it, because a host can change its
+/// source.
 const PREFIX: &str = "eider-source:";
 
 /// The stored form of a person's id.
@@ -37,7 +39,7 @@ pub enum Binding {
     Unchanged,
     /// The account is to be bound to this subject.
     New(String),
-    /// The account is somebody else's, or the source had lost its owner before it was bound.
+    /// The account belongs to somebody else, or its owner disappeared from the source before the account was bound.
     Mismatch,
 }
 
@@ -48,24 +50,25 @@ impl Binding {
     /// If the source has stopped showing the id, for example because its service account has lost a right.
     pub fn of(status: &AccountStatus, kind: SourceKind, person: &Person) -> Result<Binding, Fault> {
         // A provider's accounts are disabled until their first sign-in.
-        let is_free =
+        let may_bind =
             status.disabled_by.is_none() || (kind == SourceKind::Oidc && status.subject.is_none());
-        let is_lost = status.disabled_by == Some(DisabledBy::Source) || kind == SourceKind::Oidc;
+        let is_owner_gone =
+            status.disabled_by == Some(DisabledBy::Source) || kind == SourceKind::Oidc;
         match (own_subject(status, kind), subject(kind, person)) {
-            (Some(own), Some(shown)) if own == shown => Ok(Binding::Unchanged),
+            (Some(own), Some(reported)) if own == reported => Ok(Binding::Unchanged),
             (Some(_), Some(_)) => Ok(Binding::Mismatch),
             (Some(_), None) => Err(Fault::new(
                 "the source does not show the user's permanent id; make it readable, or run `eider user rebind`",
             )),
-            (None, Some(shown)) if is_free => Ok(Binding::New(shown)),
-            (None, Some(_)) if is_lost => Ok(Binding::Mismatch),
+            (None, Some(reported)) if may_bind => Ok(Binding::New(reported)),
+            (None, Some(_)) if is_owner_gone => Ok(Binding::Mismatch),
             (None, _) => Ok(Binding::Unchanged),
         }
     }
 }
 
 impl SourcedAccounts {
-    /// Whether an account is this person's. One that is not bound yet becomes so.
+    /// Whether an account belongs to this person. An unbound account is bound to the person.
     pub(super) async fn claim(
         &self,
         id: AccountId,

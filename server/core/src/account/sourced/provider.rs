@@ -12,14 +12,15 @@ use super::recheck::Answer;
 use crate::peers::messages;
 
 impl SourcedAccounts {
-    /// Takes the place of a lookup by name, which a provider does not offer.
+    /// Checks an account by using its refresh token, because a provider offers no lookup by name.
     pub(super) async fn ask_provider(
         &self,
         source: &HostSource,
         oidc: &Oidc,
         account: &AccountSummary,
     ) -> Result<Answer, Fault> {
-        // The host has changed to a provider. Its current users may claim their accounts, but those of former users stay bound.
+        // The account is bound to an id from the host's previous source. Unbind it, so that its user can claim it through the
+        // provider. Disabled accounts belong to former users, and stay bound.
         let status = &account.status;
         if !account.disabled
             && status.subject.is_some()
@@ -44,7 +45,8 @@ impl SourcedAccounts {
             }
             Standing::Lapsed | Standing::Unknown => {}
         }
-        // Without a refresh token, nothing would ever end a device password, or a session from before the host had the provider.
+        // There is no refresh token to check. Device passwords, and sessions from before the host used the provider, would
+        // otherwise stay valid forever.
         let login = self.changes.storage.account_by_id(account.id).await;
         if login.map_err(Fault::new)?.is_some_and(|login| {
             !login.device_passwords.is_empty() || login.status.source != AccountSource::Oidc
@@ -57,7 +59,8 @@ impl SourcedAccounts {
         Ok(Answer::CannotTell)
     }
 
-    /// Makes an account's clients log in again, with a new access token. If its home does not answer, the next round does.
+    /// Makes an account's clients log in again, with a new access token. If the account's home member does not answer, the next
+    /// periodic check tries again.
     async fn reset_sessions(&self, account: &AccountSummary) {
         let Ok(jid) = Jid::parse(&format!("{}@{}", account.localpart, account.host)) else {
             return;

@@ -1,7 +1,7 @@
-//! Asks each source about all accounts of its host, disables those that it no longer allows, and enables those that it allows
-//! again.
+//! Periodically checks all accounts against their host's account source, such as LDAP. It disables those that the source no
+//! longer allows, and enables those that it allows again.
 //!
-//! It keeps no state in the database, so a new keeper simply starts a new round.
+//! It runs on the keeper, the one cluster member that does maintenance. It stores no state, so a new keeper starts a new round.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,15 +15,15 @@ use futures_util::future::join_all;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::{MISMATCH, SourcedAccounts, stored_kind, welcome};
+use super::{MISMATCH, SourcedAccounts, activation_updates, stored_kind};
 use crate::account::changes::Change;
 
 /// The accounts that are read at once. A round ends after this many faults in a row.
-const PAGE: u32 = 50;
-/// A source that knows no account at all is believed only if it would disable fewer than this.
-const IMPLAUSIBLE: u32 = 5;
+const PAGE_SIZE: u32 = 50;
+/// If the source knows no account, and at least this many would be disabled, it is assumed to be misconfigured.
+const IMPLAUSIBLE_MISSING_ACCOUNTS: u32 = 5;
 /// The longest wait after a round that has failed.
-const RETRY: Duration = Duration::from_secs(30);
+const RETRY_DELAY: Duration = Duration::from_secs(30);
 
 const KNOWS_NOBODY: &str = "the source knows none of the accounts, so none is disabled; check its settings, \
                             or run `eider user rebind` for the host if the source was rebuilt";
@@ -51,9 +51,10 @@ pub(super) enum Answer {
 /// What a pass through a host's accounts has found so far.
 #[derive(Default)]
 struct Pass {
-    /// Whether answers that a broken source gives too disable accounts. That starts with the first person whom it recognises.
-    is_believed: bool,
-    /// Enabled accounts that got such an answer before that.
+    /// Whether the source is known to work, usually because it has recognised a person. Until then, an answer such as "absent"
+    /// disables no account, because a broken source would give it too.
+    source_works: bool,
+    /// The number of accounts that stayed enabled only because the source was not yet known to work.
     spared: u32,
 }
 
@@ -87,12 +88,12 @@ impl SourcedAccounts {
                         host,
                         "checking all accounts with their source takes more than half of source.recheck_seconds"
                     );
-                    sleep(interval.min(RETRY)).await;
+                    sleep(interval.min(RETRY_DELAY)).await;
                 }
                 Ok(()) => sleep_until(began + interval).await,
                 Err(fault) => {
                     tracing::warn!(host, %fault, "cannot check the accounts with their source; will retry");
-                    sleep(interval.min(RETRY)).await;
+                    sleep(interval.min(RETRY_DELAY)).await;
                 }
             }
         }
@@ -101,12 +102,14 @@ impl SourcedAccounts {
     async fn round(&self, source: &HostSource) -> Result<(), Fault> {
         let mut pass = Pass::default();
         self.pass(source, &mut pass).await?;
-        // A few accounts may all have left, but a wrong base or filter looks the same.
+        // If the source recognised nobody, all users of a small host may have left. But a wrong LDAP base or filter looks the
+        // same.
         let is_provider = source.oidc().is_some();
-        let is_doubted = !pass.is_believed
+        let seems_broken = !pass.source_works
             && pass.spared > 0
-            && (pass.spared >= IMPLAUSIBLE || !(is_provider || passes_test(source).await));
-        let doubt = is_doubted.then(|| {
+            && (pass.spared >= IMPLAUSIBLE_MISSING_ACCOUNTS
+                || !(is_provider || passes_test(source).await));
+        let doubt = seems_broken.then(|| {
             Fault::new(if is_provider {
                 REFUSES_ALL
             } else {
@@ -118,31 +121,31 @@ impl SourcedAccounts {
             return Err(doubt);
         }
         if pass.spared > 0 {
-            pass.is_believed = true;
+            pass.source_works = true;
             self.pass(source, &mut pass).await?;
         }
         Ok(())
     }
 
     async fn pass(&self, source: &HostSource, pass: &mut Pass) -> Result<(), Fault> {
-        // Logins keep most of the places.
-        let at_once = source.settings.concurrent_queries.div_ceil(4) as usize;
+        // Use only a quarter of the source's concurrent queries, and leave the rest for logins.
+        let concurrency = source.settings.concurrent_queries.div_ceil(4) as usize;
         let (storage, mut after) = (&self.changes.storage, None::<String>);
         let (mut faults, mut has_answer) = (Vec::new(), false);
         loop {
-            let page = storage.account_list(&source.host, after.as_deref(), None, PAGE);
+            let page = storage.account_list(&source.host, after.as_deref(), None, PAGE_SIZE);
             let page = page.await.map_err(Fault::new)?;
             let Some(last) = page.last() else {
                 return faults.pop().filter(|_| !has_answer).map_or(Ok(()), Err);
             };
             after = Some(last.localpart.clone());
             let mut answers = Vec::new();
-            for chunk in page.chunks(at_once) {
-                let asking: Vec<_> = chunk
+            for chunk in page.chunks(concurrency) {
+                let lookups: Vec<_> = chunk
                     .iter()
                     .map(|account| ask(self, source, account))
                     .collect();
-                answers.extend(join_all(asking).await);
+                answers.extend(join_all(lookups).await);
             }
             for (account, answer) in page.iter().zip(answers) {
                 match answer {
@@ -156,7 +159,7 @@ impl SourcedAccounts {
                     Some(Err(fault)) => faults.push(fault),
                 }
             }
-            if faults.len() >= PAGE as usize {
+            if faults.len() >= PAGE_SIZE as usize {
                 return Err(faults.swap_remove(0));
             }
         }
@@ -233,7 +236,7 @@ async fn ask(
 /// Gives an account back to this server if it has been added to `local_accounts`.
 fn local_updates(source: &HostSource, account: &AccountSummary) -> Vec<StatusUpdate> {
     if is_local(source, account) {
-        welcome(&account.status, AccountSource::Local)
+        activation_updates(&account.status, AccountSource::Local)
     } else {
         Vec::new()
     }
@@ -246,14 +249,14 @@ impl Pass {
         account: &AccountSummary,
         answer: Answer,
     ) -> Vec<StatusUpdate> {
-        self.is_believed |= matches!(answer, Answer::Allowed | Answer::Disabled);
+        self.source_works |= matches!(answer, Answer::Allowed | Answer::Disabled);
         match answer {
             Answer::Allowed | Answer::Unexpired => {
-                welcome(&account.status, stored_kind(source.kind))
+                activation_updates(&account.status, stored_kind(source.kind))
             }
             Answer::CannotTell => Vec::new(),
             _ if account.disabled => Vec::new(),
-            Answer::Absent | Answer::Mismatch | Answer::Refused if !self.is_believed => {
+            Answer::Absent | Answer::Mismatch | Answer::Refused if !self.source_works => {
                 self.spared += 1;
                 Vec::new()
             }

@@ -1,4 +1,4 @@
-//! Tests of which session gets an owed message.
+//! Tests of which session gets a stored message that no client has acknowledged yet.
 
 use std::time::SystemTime;
 
@@ -41,7 +41,7 @@ fn deliver(delivery: &LocalDelivery, position: i64) -> bool {
     })
 }
 
-fn bench() -> (Arc<Sessions>, LocalDelivery) {
+fn setup() -> (Arc<Sessions>, LocalDelivery) {
     let sessions = Arc::new(Sessions::default());
     let ids = Arc::new(StanzaIds::new(SealedIds::new(&[1; KEY_LEN_BYTES])));
     let (_, config) = tokio::sync::watch::channel(Arc::default());
@@ -53,8 +53,8 @@ fn bench() -> (Arc<Sessions>, LocalDelivery) {
 }
 
 #[test]
-fn what_a_catch_up_read_between_commit_and_delivery_comes_once() {
-    let (sessions, delivery) = bench();
+fn a_message_read_from_storage_before_its_delivery_arrives_once() {
+    let (sessions, delivery) = setup();
     let reading = online(&sessions, "a@h/reading");
     let other = online(&sessions, "a@h/other");
     let claim = |entry: Option<&mut Entry>| entry.is_some_and(|entry| entry.claim(1, reading.key));
@@ -66,8 +66,8 @@ fn what_a_catch_up_read_between_commit_and_delivery_comes_once() {
 }
 
 #[test]
-fn what_an_ending_session_could_not_take_goes_to_its_heir() {
-    let (sessions, delivery) = bench();
+fn a_message_refused_by_a_closing_session_goes_to_the_next_session() {
+    let (sessions, delivery) = setup();
     let ending = online(&sessions, "a@h/ending");
     sessions.with("a@h", |entry| {
         if let Some(entry) = entry {
@@ -76,19 +76,19 @@ fn what_an_ending_session_could_not_take_goes_to_its_heir() {
     });
     ending.mailbox.close();
     assert!(!deliver(&delivery, 1));
-    let heir = online(&sessions, "a@h/heir");
+    let successor = online(&sessions, "a@h/heir");
     sessions.remove(&ending, |_| {});
-    let controls = heir.mailbox.close().controls;
+    let controls = successor.mailbox.close().controls;
     assert!(matches!(controls.as_slice(), [Control::CatchUp]));
 }
 
 #[test]
-fn what_could_not_be_delivered_is_owed_and_read_by_the_best_resource() {
-    let (sessions, delivery) = bench();
-    let heir = online(&sessions, "a@h/heir");
-    let ledger = |look: &dyn Fn(&mut Ledger)| {
+fn an_undelivered_message_stays_unacknowledged_and_is_read_from_storage() {
+    let (sessions, delivery) = setup();
+    let successor = online(&sessions, "a@h/heir");
+    let ledger = |check: &dyn Fn(&mut Ledger)| {
         sessions.with("a@h", |entry| {
-            look(&mut entry.expect("it has sessions").ledger)
+            check(&mut entry.expect("it has sessions").ledger)
         });
     };
     ledger(&|ledger| assert!(ledger.caught_up(10, 0)));
@@ -99,19 +99,20 @@ fn what_could_not_be_delivered_is_owed_and_read_by_the_best_resource() {
         let acknowledged = ledger.take_dirty().map(|acknowledged| acknowledged.up_to);
         assert_eq!(acknowledged, Some(10));
     });
-    let controls = heir.mailbox.close().controls;
+    let controls = successor.mailbox.close().controls;
     assert!(matches!(controls.as_slice(), [Control::CatchUp]));
 }
 
 #[test]
-fn what_a_session_held_when_its_task_panicked_is_free() {
-    let (sessions, delivery) = bench();
+fn messages_of_a_panicked_session_can_go_to_another_session() {
+    let (sessions, delivery) = setup();
     let panicked = online(&sessions, "a@h/panicked");
     assert!(deliver(&delivery, 1));
     // The session's task had taken the message from its mailbox, and lost it in the panic.
     panicked.mailbox.close();
-    let heir = online(&sessions, "a@h/heir");
+    let successor = online(&sessions, "a@h/heir");
     sessions.remove(&panicked, |_| {});
-    let claim = |entry: Option<&mut Entry>| entry.is_some_and(|entry| entry.claim(1, heir.key));
+    let claim =
+        |entry: Option<&mut Entry>| entry.is_some_and(|entry| entry.claim(1, successor.key));
     assert!(sessions.with("a@h", claim));
 }

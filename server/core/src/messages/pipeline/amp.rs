@@ -38,7 +38,7 @@ impl Outcome {
             _ if takers.is_some() && !hides_all => Deliver::Direct,
             _ => Deliver::None,
         };
-        // §3.3.3: the offline storage stands for the bare JID.
+        // §3.3.3: for a bare JID, only offline storage counts as an exact match.
         let is_exact = if out.to.is_bare() {
             (deliver != Deliver::None).then_some(deliver == Deliver::Stored)
         } else {
@@ -50,8 +50,8 @@ impl Outcome {
         }
     }
 
-    /// Passing a message on counts as a direct delivery only for rules that ask for every hop. Otherwise the sender would take
-    /// the notification for one from the recipient's server.
+    /// The outcome for a remote recipient. Forwarding counts as direct delivery only for per-hop rules. Otherwise the sender
+    /// would mistake the notification for one from the recipient's server.
     fn of_remote(out: &Outgoing<'_>, rules: &Rules) -> Outcome {
         let deliver = match out.config.component(out.to.domain()) {
             Some(_) => Some(Deliver::Gateway),
@@ -65,7 +65,7 @@ impl Outcome {
 
     fn meets(&self, condition: Condition) -> bool {
         match condition {
-            Condition::Deliver(way) => self.deliver == Some(way),
+            Condition::Deliver(method) => self.deliver == Some(method),
             Condition::ExpireAt(end) => end <= eider_base::clock::timestamp().0,
             Condition::MatchResource(MatchResource::Any) => {
                 self.is_exact.is_some() && self.deliver == Some(Deliver::Direct)
@@ -77,8 +77,7 @@ impl Outcome {
 }
 
 impl Pipeline {
-    /// Replaces `next` with the action of the first rule whose condition it meets. The member that has the recipient's side does
-    /// this.
+    /// Replaces `next` with the action of the first rule whose condition is met. In a cluster, the recipient's member does this.
     pub(super) fn apply_rules(
         &self,
         out: &Outgoing<'_>,
@@ -138,7 +137,7 @@ impl Pipeline {
         if out.from.bare_str() == out.to.bare_str() {
             return Some(true);
         }
-        // Such a host never loads contacts.
+        // A host without rosters never loads contacts, so `None` would make the caller retry forever.
         let host = out.config.host(out.to.domain());
         if !host.is_some_and(|host| host.has(Feature::Roster)) {
             return Some(false);
@@ -151,18 +150,18 @@ impl Pipeline {
 /// Keeps only the sender's side of a message. Without it, the sender's archive and carbons would reveal whether a rule applied,
 /// and so whether the recipient is online.
 fn dropped(next: Next) -> Next {
-    let (Next::Deliver(mut all) | Next::Commit(mut all)) = next else {
+    let (Next::Deliver(mut message) | Next::Commit(mut message)) = next else {
         return Next::End(None);
     };
-    all.rows.retain(|row| row.outgoing);
+    message.rows.retain(|row| row.outgoing);
     let own = Message {
         carbons: Copies {
             received: false,
-            ..all.carbons
+            ..message.carbons
         },
-        text: all.text.filter(|_| !all.rows.is_empty()),
-        rows: all.rows,
-        ..Message::new(all.stanza, all.from, all.to)
+        text: message.text.filter(|_| !message.rows.is_empty()),
+        rows: message.rows,
+        ..Message::new(message.stanza, message.from, message.to)
     };
     if own.is_stored() {
         Next::Commit(own)

@@ -33,7 +33,7 @@ fn is_by_account(delay: &Child<'_>) -> bool {
 
 impl Outgoing<'_> {
     /// Applies the sender's block list, and then strips elements that the sender may not set.
-    pub(super) fn stages(&self, stanza: &Stanza) -> Result<Stanza, StanzaError> {
+    pub(super) fn apply_sender_rules(&self, stanza: &Stanza) -> Result<Stanza, StanzaError> {
         if stanza.bad_to() || stanza.bad_from() {
             return Err(StanzaError::new(StanzaCondition::JidMalformed).kind(ErrorType::Modify));
         }
@@ -47,7 +47,7 @@ impl Outgoing<'_> {
     /// Always sets `from` and `to`, and removes elements that the sender may not set (docs/develop/invariants.md, "Elements that
     /// only their owner may set").
     fn stamped(&self, stanza: &Stanza) -> Stanza {
-        let strip = |child: &Child<'_>| self.forged(child);
+        let strip = |child: &Child<'_>| self.is_forged(child);
         stanza
             .rewrite()
             .from(self.from.clone())
@@ -61,7 +61,7 @@ impl Outgoing<'_> {
     pub(super) fn resend_key(&self, rows: &[Row], stanza: &Stanza) -> Option<ResendKey> {
         let (first, now) = (rows.first()?, eider_base::clock::timestamp);
         match self.sender {
-            Some(cache) if !first.outgoing => resend_key(cache.id, stanza, now()),
+            Some(cached) if !first.outgoing => resend_key(cached.id, stanza, now()),
             None if !first.archived
                 && (self.sides == Sides::Recipient || self.is_from_remote_domain()) =>
             {
@@ -83,7 +83,7 @@ impl Outgoing<'_> {
     }
 
     /// Whether the sender may not set this element: a stanza-id by either local account, a carbon, or a delay by a local host.
-    fn forged(&self, child: &Child<'_>) -> bool {
+    fn is_forged(&self, child: &Child<'_>) -> bool {
         match (child.ns.as_ref(), child.name) {
             (ns::STANZA_ID, "stanza-id") => child.element().attr("by").is_none_or(|by| {
                 Jid::parse(by).is_ok_and(|by| {

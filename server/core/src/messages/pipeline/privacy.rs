@@ -1,4 +1,4 @@
-//! Applies privacy lists (XEP-0016) to messages, and keeps invisible sessions out of what a sender can learn.
+//! Applies privacy lists (XEP-0016) to messages, and prevents senders from detecting invisible sessions.
 
 use std::sync::Arc;
 
@@ -16,9 +16,9 @@ use super::outgoing::Outgoing;
 use crate::account::cache::CachedAccount;
 use crate::sessions::SessionHandle;
 
-/// The people whom the mediated invitations or declines (XEP-0045 §7.8.2) in a message name in this attribute. A remote room
-/// cannot apply the account's policy and lists to them.
-fn behind_room(account: &CachedAccount, stanza: &Stanza, attribute: &str) -> Vec<Jid> {
+/// The addresses in the `to` or `from` attribute of a message's mediated invitations and declines (XEP-0045 §7.8.2). They are
+/// checked here, because a remote room cannot apply the account's contact policy and lists.
+fn invitation_parties(account: &CachedAccount, stanza: &Stanza, attribute: &str) -> Vec<Jid> {
     let has_rules = account.blocks_anybody() || account.privacy.is_some();
     let Some(x) = has_rules.then(|| stanza.child("x", ns::MUC_USER)).flatten() else {
         return Vec::new();
@@ -39,7 +39,7 @@ impl Pipeline {
         let Some(account) = out.sender else {
             return Ok(());
         };
-        for invitee in behind_room(account, stanza, "to") {
+        for invitee in invitation_parties(account, stanza, "to") {
             if account.excludes(&invitee) || self.cache.barriers.separates(out.from, &invitee) {
                 return Err(separated());
             } else if account.blocks(&invitee) {
@@ -73,20 +73,25 @@ impl Pipeline {
                 || (host.has(Feature::Blocking) && account.blocks(sender))
                 || account.refuses(&self.sessions, out.to, sender, Traffic::Message)
         };
-        refuses(out.from) || behind_room(account, stanza, "from").iter().any(refuses)
+        refuses(out.from)
+            || invitation_parties(account, stanza, "from")
+                .iter()
+                .any(refuses)
     }
 
-    /// Whether sessions hide from the sender, so that the addressed resource seems offline, and so that the whole account does.
+    /// Returns whether the addressed resource appears offline to the sender, and whether the whole account does, only because
+    /// sessions hide their presence.
     pub(super) fn seems_offline(&self, out: &Outgoing<'_>) -> (bool, bool) {
         let is_shown = |one: &Arc<SessionHandle>| {
             one.shows_to(out.from) || one.has_directed(out.from.bare_str())
         };
         let sessions = self.sessions.of(out.to.bare_str()).into_iter();
         let (shown, hidden): (Vec<_>, Vec<_>) = sessions.partition(is_shown);
-        let gets_it = |one: &Arc<SessionHandle>| one.takes_messages() || one.full == *out.to;
+        let receives_message =
+            |one: &Arc<SessionHandle>| one.takes_messages() || one.full == *out.to;
         (
             hidden.iter().any(|one| one.full == *out.to),
-            hidden.iter().any(gets_it) && !shown.iter().any(gets_it),
+            hidden.iter().any(receives_message) && !shown.iter().any(receives_message),
         )
     }
 }

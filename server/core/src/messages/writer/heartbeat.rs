@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// The writer is stuck if its loop has not run for this long, because all of its waits are shorter.
-const STUCK: Duration = Duration::from_secs(10);
+const STUCK_AFTER: Duration = Duration::from_secs(10);
 
 /// How the last commit ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub enum Outcome {
 
 #[derive(Debug)]
 struct State {
-    turned: Instant,
+    last_iteration: Instant,
     last: (Outcome, Instant),
     ended: bool,
 }
@@ -33,16 +33,13 @@ pub struct Pulse(Mutex<State>);
 /// Why messages are not being stored.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Trouble {
-    /// Its task is gone.
     #[error("the archive writer has exited")]
     Ended,
     /// Its loop has not run for this long.
     #[error("the archive writer has been stuck for {} s", .0.as_secs())]
     Stuck(Duration),
-    /// The last commit failed.
     #[error("the last commit failed {} s ago", .0.as_secs())]
     Failed(Duration),
-    /// The outcome of the last commit is not known.
     #[error("the outcome of a commit has been unknown for {} s", .0.as_secs())]
     Unknown(Duration),
 }
@@ -50,21 +47,20 @@ pub enum Trouble {
 impl Pulse {
     pub(super) fn new(now: Instant) -> Pulse {
         Pulse(Mutex::new(State {
-            turned: now,
+            last_iteration: now,
             last: (Outcome::Written, now),
             ended: false,
         }))
     }
 
-    /// Records an iteration of the writer's loop.
-    pub(super) fn turn(&self, now: Instant) {
-        self.0.lock().turned = now;
+    pub(super) fn record_iteration(&self, now: Instant) {
+        self.0.lock().last_iteration = now;
     }
 
     /// Records a commit's outcome. Repeated failures keep the time of the first.
     pub(super) fn note(&self, outcome: Outcome, now: Instant) {
         let mut state = self.0.lock();
-        state.turned = now;
+        state.last_iteration = now;
         if state.last.0 != outcome || outcome == Outcome::Written {
             state.last = (outcome, now);
         }
@@ -85,7 +81,7 @@ impl Pulse {
     /// Whether the writer's loop has run recently.
     pub fn beats(&self, now: Instant) -> bool {
         let state = self.0.lock();
-        !state.ended && now.saturating_duration_since(state.turned) < STUCK
+        !state.ended && now.saturating_duration_since(state.last_iteration) < STUCK_AFTER
     }
 
     /// What keeps messages from being stored, if anything.
@@ -95,7 +91,9 @@ impl Pulse {
         let (outcome, at) = state.last;
         match outcome {
             _ if state.ended => Some(Trouble::Ended),
-            _ if since(state.turned) >= STUCK => Some(Trouble::Stuck(since(state.turned))),
+            _ if since(state.last_iteration) >= STUCK_AFTER => {
+                Some(Trouble::Stuck(since(state.last_iteration)))
+            }
             Outcome::Written => None,
             Outcome::Failed => Some(Trouble::Failed(since(at))),
             Outcome::Unknown => Some(Trouble::Unknown(since(at))),
@@ -108,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_writer_that_stands_still_or_fails_is_in_trouble() {
+    fn a_stuck_failing_or_exited_writer_is_reported() {
         let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         let pulse = Pulse::new(start);

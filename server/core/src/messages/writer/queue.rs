@@ -1,4 +1,5 @@
-//! The archive writer's queue. Heavier traffic classes are written first, and lighter ones are refused first.
+//! The archive writer's queue. Each message has the weight (priority) of its sender's traffic class. Heavier messages are written
+//! first, and lighter ones are refused first.
 //!
 //! Weights have no effect while the whole queue fits into one commit. Beyond that, lighter messages wait, so their sessions'
 //! inboxes fill up and their sockets are not read. A message is refused if it waits too long. If the queue is full, the newest
@@ -19,7 +20,7 @@ use tokio::time::Instant;
 use super::{BATCH_MESSAGES, Batch, Submission, WAIT_MAX};
 use crate::sessions::ledger::Acknowledged;
 
-/// So many senders' rows are worth a commit of their own.
+/// Once this many sender copies are queued, they no longer wait to share a commit. See [`Queue::may_linger`].
 const LINGERING_MAX: usize = 32;
 
 #[derive(Default)]
@@ -29,7 +30,7 @@ struct State {
     stanzas: usize,
     bytes: u64,
     paid: Vec<(AccountId, Acknowledged)>,
-    /// Callers that wait until all earlier messages are settled, in order of arrival.
+    /// Callers that wait until all earlier messages are stored or refused, in order of arrival.
     barriers: VecDeque<Barrier>,
     closed: bool,
 }
@@ -42,7 +43,7 @@ struct Barrier {
 /// The messages and acknowledgements that are waiting for a commit, limited by number of messages and by bytes.
 pub struct Queue {
     state: Mutex<State>,
-    news: Notify,
+    changed: Notify,
     stanzas_max: usize,
     bytes_max: u64,
     /// Messages whose senders were told that they are not stored.
@@ -78,7 +79,8 @@ impl State {
     /// Removes the newest message of the lightest class whose newest message may be refused.
     fn pop_lightest(&mut self) -> Option<Submission> {
         let mut lightest = self.by_weight.values_mut().rev();
-        let last = lightest.find_map(|waiting| waiting.pop_back_if(|last| !last.stays()))?;
+        let last =
+            lightest.find_map(|waiting| waiting.pop_back_if(|last| !last.must_stay_queued()))?;
         self.stanzas -= 1;
         self.bytes -= bytes(&last);
         Some(last)
@@ -92,9 +94,9 @@ impl State {
     fn take_barriers(&mut self) -> Vec<oneshot::Sender<()>> {
         let fronts = self.by_weight.values().filter_map(VecDeque::front);
         let oldest = fronts.map(|submission| submission.since).min();
-        let over = |barrier: &mut Barrier| oldest.is_none_or(|oldest| barrier.since < oldest);
+        let is_reached = |barrier: &mut Barrier| oldest.is_none_or(|oldest| barrier.since < oldest);
         let mut settled = Vec::new();
-        while let Some(barrier) = self.barriers.pop_front_if(over) {
+        while let Some(barrier) = self.barriers.pop_front_if(is_reached) {
             settled.push(barrier.settled);
         }
         settled
@@ -112,7 +114,7 @@ impl State {
                 late.extend(self.pop_front(weight));
             }
         }
-        let (staying, late) = late.into_iter().partition(Submission::stays);
+        let (staying, late) = late.into_iter().partition(Submission::must_stay_queued);
         self.put_back(staying);
         late
     }
@@ -123,7 +125,7 @@ impl Queue {
     pub fn new(stanzas_max: usize, bytes_max: u64) -> Arc<Queue> {
         Arc::new(Queue {
             state: Mutex::default(),
-            news: Notify::new(),
+            changed: Notify::new(),
             stanzas_max,
             bytes_max,
             refused: Counter::default(),
@@ -133,7 +135,7 @@ impl Queue {
     /// Adds a message. If the queue overflows, refuses the newest of the lightest messages and returns the name of the limit.
     pub fn push(&self, submission: Submission) -> Option<&'static str> {
         let mut shed = Vec::new();
-        let mut over = None;
+        let mut exceeded_limit = None;
         let mut state = self.state.lock();
         state.stanzas += 1;
         state.bytes += bytes(&submission);
@@ -149,12 +151,12 @@ impl Queue {
                 break;
             };
             shed.push(lightest);
-            over = Some(limit);
+            exceeded_limit = Some(limit);
         }
         drop(state);
         self.refuse(shed);
-        self.news.notify_one();
-        over
+        self.changed.notify_one();
+        exceeded_limit
     }
 
     /// Returns the messages of a failed commit to the front of the queue.
@@ -162,7 +164,6 @@ impl Queue {
         self.state.lock().put_back(submissions);
     }
 
-    /// Whether the queue is closed.
     pub fn is_closed(&self) -> bool {
         self.state.lock().closed
     }
@@ -170,7 +171,7 @@ impl Queue {
     /// Adds an account's acknowledgements.
     pub fn push_paid(&self, account: AccountId, acknowledged: Acknowledged) {
         self.state.lock().paid.push((account, acknowledged));
-        self.news.notify_one();
+        self.changed.notify_one();
     }
 
     /// Adds a barrier, which is notified when all earlier messages are stored and delivered, or refused.
@@ -185,16 +186,16 @@ impl Queue {
         let since = Instant::now();
         state.barriers.push_back(Barrier { since, settled });
         drop(state);
-        self.news.notify_one();
+        self.changed.notify_one();
     }
 
     /// Closes the queue. Nothing is added afterwards.
     pub fn close(&self) {
         self.state.lock().closed = true;
-        self.news.notify_one();
+        self.changed.notify_one();
     }
 
-    /// Whether the queue has only a few senders' rows, for which no recipient is waiting.
+    /// Whether the next commit can wait: the queue has only a few senders' archive copies of messages that are already delivered.
     pub fn may_linger(&self) -> bool {
         let state = self.state.lock();
         let mut waiting = state.by_weight.values().flatten();
@@ -225,15 +226,16 @@ impl Queue {
             _ => state.take_older(WAIT_MAX),
         };
         batch.barriers = state.take_barriers();
-        let is_over = state.closed && batch.is_empty();
+        let is_finished = state.closed && batch.is_empty();
         let has_classes = state.by_weight.len() > 1;
         drop(state);
-        // A sender's row often shares its commit with the reply, which must follow it even if its class is heavier.
+        // A sender's archive copy often shares its commit with the reply to that message. The reply must be archived after it,
+        // even if its class is heavier.
         if has_classes && batch.messages.iter().any(|one| one.is_retried) {
             batch.messages.sort_by_key(|one| one.since);
         }
         self.refuse(late);
-        (!is_over).then_some(batch)
+        (!is_finished).then_some(batch)
     }
 
     /// Refuses the messages that have waited for at least `age`. They are certainly not stored.
@@ -243,8 +245,8 @@ impl Queue {
     }
 
     /// Waits until something has been added since the last call, or the queue is closed.
-    pub async fn news(&self) {
-        self.news.notified().await;
+    pub async fn changed(&self) {
+        self.changed.notified().await;
     }
 
     fn refuse(&self, messages: Vec<Submission>) {
@@ -254,7 +256,6 @@ impl Queue {
         }
     }
 
-    /// Reports its size and its refusals.
     pub fn measure(&self, metrics: &Metrics) {
         let state = self.state.lock();
         metrics.archive_queue_stanzas.set(state.stanzas as i64);
@@ -279,12 +280,12 @@ mod tests {
     use crate::messages::message::Message;
     use crate::messages::writer::{NotStored, Stored};
 
-    type Told = oneshot::Receiver<Stored>;
+    type ResultReceiver = oneshot::Receiver<Stored>;
 
-    fn submission(id: &str, waited: Duration) -> (Submission, Told) {
+    fn submission(id: &str, waited: Duration) -> (Submission, ResultReceiver) {
         let from = Jid::parse("anna@localhost/a").unwrap();
         let stanza = Element::new("message", ns::CLIENT).with_attr("id", id);
-        let (done, told) = oneshot::channel();
+        let (done, results) = oneshot::channel();
         let message = Message::new(Stanza::from_element(&stanza), from.clone(), from);
         let since = Instant::now() - waited;
         let submission = Submission {
@@ -294,7 +295,7 @@ mod tests {
             weight: 10,
             is_retried: false,
         };
-        (submission, told)
+        (submission, results)
     }
 
     fn push(queue: &Queue, weight: u32, submission: Submission) -> Option<&'static str> {
@@ -307,10 +308,10 @@ mod tests {
     #[test]
     fn retried_messages_keep_their_order_through_an_outage() {
         let queue = Queue::new(2, 1024 * 1024);
-        let mut told = Vec::new();
+        let mut results = Vec::new();
         let mut submit = |id, is_retried| {
             let (submission, answer) = submission(id, Duration::ZERO);
-            told.push(answer);
+            results.push(answer);
             queue.push(Submission {
                 is_retried,
                 ..submission
@@ -330,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_few_rows_of_senders_may_linger() {
+    fn only_a_few_sender_copies_may_delay_a_commit() {
         let queue = Queue::new(1_000, 1024 * 1024);
         let submit = |is_retried| {
             queue.push(Submission {
@@ -371,15 +372,15 @@ mod tests {
     }
 
     #[test]
-    fn the_heavier_goes_first_and_the_lighter_is_shed_first() {
+    fn heavy_messages_are_written_first_and_light_ones_refused_first() {
         let queue = Queue::new(3, 1024 * 1024);
-        let mut told = Vec::new();
+        let mut results = Vec::new();
         for (weight, id) in [(10, "n1"), (10, "n2"), (50, "v1"), (50, "v2"), (10, "n3")] {
             let (submission, answer) = submission(id, Duration::ZERO);
             push(&queue, weight, submission);
-            told.push((id, answer));
+            results.push((id, answer));
         }
-        for (id, answer) in &mut told {
+        for (id, answer) in &mut results {
             let refused = answer.try_recv() == Ok(Err(NotStored::Unavailable));
             assert_eq!(refused, ["n2", "n3"].contains(id), "{id}");
         }
@@ -390,10 +391,10 @@ mod tests {
     }
 
     #[test]
-    fn while_commits_are_full_the_lighter_wait_but_not_for_ever() {
+    fn light_messages_wait_behind_full_commits_until_they_time_out() {
         let queue = Queue::new(4 * BATCH_MESSAGES, 1024 * 1024 * 1024);
-        let (late, mut late_told) = submission("late", WAIT_MAX);
-        let (light, mut light_told) = submission("light", Duration::ZERO);
+        let (late, mut late_result) = submission("late", WAIT_MAX);
+        let (light, mut light_result) = submission("light", Duration::ZERO);
         push(&queue, 1, late);
         push(&queue, 1, light);
         for number in 0..BATCH_MESSAGES {
@@ -407,8 +408,8 @@ mod tests {
                 .enumerate()
                 .all(|(at, id)| *id == at.to_string())
         );
-        assert_eq!(late_told.try_recv(), Ok(Err(NotStored::Unavailable)));
-        assert!(light_told.try_recv().is_err(), "it waits");
+        assert_eq!(late_result.try_recv(), Ok(Err(NotStored::Unavailable)));
+        assert!(light_result.try_recv().is_err(), "it waits");
         assert_eq!(ids(&queue.take().unwrap()), ["light"]);
     }
 

@@ -1,24 +1,26 @@
-//! Spaces out the commits of a busy member.
+//! Makes a busy cluster member pause between commits, so that each commit holds more messages.
 //!
-//! A commit costs the database as much as several messages do. Each member has only a share of the messages, so commits that
-//! follow each other at once would stay small.
+//! A commit costs the database as much as several messages do. Each member has only a share of the messages, so without pauses
+//! its commits would stay small.
 
 use std::ops::Range;
 use std::time::Duration;
 
-/// With fewer messages in a commit the member is not busy. With more, a larger commit saves little.
-const MESSAGES: Range<usize> = 3..32;
-/// The time from one commit's start to the next, in units of its duration.
-const DURATIONS: u32 = 3;
-/// The limit of that time, so that a distant database causes no pauses.
+/// The commit sizes that cause a pause. With fewer messages the member is not busy. With more, a larger commit saves little.
+const PAUSED_COMMIT_SIZES: Range<usize> = 3..32;
+/// The interval between the starts of two commits, as a multiple of the first one's duration.
+const INTERVAL_FACTOR: u32 = 3;
+/// The limit of that interval, so that a database with high latency causes no pauses.
 const INTERVAL_MAX: Duration = Duration::from_millis(8);
-/// The timer's resolution would multiply a shorter pause.
+/// Shorter pauses are skipped, because the timer would round them up.
 const PAUSE_MIN: Duration = Duration::from_millis(1);
 
-/// How long to pause after a commit that `took` so long, and had so many `messages` for which recipients were waiting.
+/// How long to pause after a commit. `took` is its duration, and `messages` counts those for which recipients were waiting.
 pub(super) fn pause_after(messages: usize, took: Duration) -> Option<Duration> {
-    let pause = (took * DURATIONS).min(INTERVAL_MAX).saturating_sub(took);
-    (MESSAGES.contains(&messages) && pause >= PAUSE_MIN).then_some(pause)
+    let pause = (took * INTERVAL_FACTOR)
+        .min(INTERVAL_MAX)
+        .saturating_sub(took);
+    (PAUSED_COMMIT_SIZES.contains(&messages) && pause >= PAUSE_MIN).then_some(pause)
 }
 
 #[cfg(test)]

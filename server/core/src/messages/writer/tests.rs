@@ -15,13 +15,13 @@ use crate::messages::message::Row;
 /// Messages after which the load ends in any case.
 const LOAD_MESSAGES: u32 = 200;
 
-/// Submits another message with each one delivered, until paid debts were asked for.
+/// Keeps the writer busy by submitting a new message for each one delivered, until the writer collects acknowledgements.
 #[derive(Default)]
 struct EndlessLoad {
     writer: OnceLock<Writer>,
     owner: OnceLock<AccountId>,
     delivered: AtomicU32,
-    asked: AtomicU32,
+    acknowledgement_reads: AtomicU32,
     failed: AtomicU32,
 }
 
@@ -30,7 +30,7 @@ impl EndlessLoad {
         let (Some(writer), Some(owner)) = (self.writer.get(), self.owner.get()) else {
             return;
         };
-        // Nobody waits for this one.
+        // The result is not needed.
         drop(writer.submit(message(*owner), 1));
     }
 }
@@ -38,7 +38,7 @@ impl EndlessLoad {
 impl Deliver for EndlessLoad {
     fn committed(&self, _: &Message, _: &[i64]) {
         let delivered = self.delivered.fetch_add(1, Ordering::Relaxed);
-        if delivered < LOAD_MESSAGES && self.asked.load(Ordering::Relaxed) == 0 {
+        if delivered < LOAD_MESSAGES && self.acknowledgement_reads.load(Ordering::Relaxed) == 0 {
             self.submit();
         }
         assert!(delivered > 0, "the first delivery panics");
@@ -50,7 +50,7 @@ impl Deliver for EndlessLoad {
     }
 
     fn paid(&self) -> Vec<(AccountId, Acknowledged)> {
-        self.asked.fetch_add(1, Ordering::Relaxed);
+        self.acknowledgement_reads.fetch_add(1, Ordering::Relaxed);
         Vec::new()
     }
 
@@ -80,24 +80,26 @@ fn message(owner: AccountId) -> Message {
 }
 
 #[tokio::test]
-async fn paid_debts_are_written_while_messages_never_stop() {
+async fn acknowledgements_are_written_under_continuous_load() {
     let directory = std::env::temp_dir().join(format!("eider-writer-{}", std::process::id()));
     std::fs::create_dir_all(&directory).expect("a directory for the test");
     let config = eider_storage::Config::Sqlite(SqliteConfig::new(directory.join("test.db")));
     let storage = eider_storage::open(&config).await.expect("a new database");
-    let nobody = eider_storage::Credentials::default();
-    let created = storage.account_create("h", "a", &nobody, eider_storage::Timestamp(0), &[]);
+    let no_keys = eider_storage::Credentials::default();
+    let created = storage.account_create("h", "a", &no_keys, eider_storage::Timestamp(0), &[]);
     let load = Arc::new(EndlessLoad::default());
     let owner = created.await.expect("a new account");
     assert!(load.owner.set(owner).is_ok());
     let metrics = Arc::new(Metrics::new());
     let (writer, mut task) = Writer::new(storage, load.clone(), metrics, 10, 1_000_000);
-    // Always due.
+    // Collect acknowledgements in every iteration.
     task.ledger_period = Duration::ZERO;
     assert!(load.writer.set(writer).is_ok());
     load.submit();
     let running = tokio::spawn(task.run());
-    while load.asked.load(Ordering::Relaxed) == 0 || load.failed.load(Ordering::Relaxed) == 0 {
+    while load.acknowledgement_reads.load(Ordering::Relaxed) == 0
+        || load.failed.load(Ordering::Relaxed) == 0
+    {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     assert!(load.delivered.load(Ordering::Relaxed) < LOAD_MESSAGES);

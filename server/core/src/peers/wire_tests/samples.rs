@@ -20,7 +20,7 @@ pub fn stanza() -> Stanza {
     Stanza::parse_stored(text.into()).expect("a stanza")
 }
 
-/// A stanza whose sender is neither an account nor a room, and so is no author.
+/// A stanza whose sender is neither an account nor a room, so its route has no `author`.
 pub fn from_domain() -> Stanza {
     let text = "<iq from='far' type='result' id='1'/>";
     Stanza::parse_stored(text.into()).expect("a stanza")

@@ -284,17 +284,17 @@ fn states_are_made_of_their_aspects() {
 }
 
 #[test]
-fn a_pre_approved_contact_is_let_in_unasked() {
+fn a_pre_approved_request_is_approved_automatically() {
     let cells = [
         (State::None, State::From),
         (State::NonePendingOut, State::FromPendingOut),
         (State::To, State::Both),
     ];
     for (before, after) in cells {
-        let noted = outbound(entry(before), Request::Subscribed);
-        assert!(noted.next.approved && noted.push && !noted.route);
-        assert_eq!(noted.next.state, before);
-        let got = inbound(noted.next, Request::Subscribe);
+        let pre_approved = outbound(entry(before), Request::Subscribed);
+        assert!(pre_approved.next.approved && pre_approved.push && !pre_approved.route);
+        assert_eq!(pre_approved.next.state, before);
+        let got = inbound(pre_approved.next, Request::Subscribe);
         assert_eq!(
             got.next,
             Entry {
@@ -306,32 +306,32 @@ fn a_pre_approved_contact_is_let_in_unasked() {
         assert_eq!(got.deliver, Deliver::No);
         assert_eq!(got.reply, Some(Request::Subscribed));
         assert_eq!(got.presence, Presence::Current);
-        assert_eq!(got.kept, PendingChange::Unchanged);
+        assert_eq!(got.pending, PendingChange::Unchanged);
         assert!(got.push);
     }
 }
 
 #[test]
 fn pre_approval_lists_the_contact_and_is_taken_back_silently() {
-    let noted = outbound(Entry::default(), Request::Subscribed);
+    let pre_approved = outbound(Entry::default(), Request::Subscribed);
     assert_eq!(
-        noted.next,
+        pre_approved.next,
         Entry {
             state: State::None,
             listed: true,
             approved: true
         }
     );
-    assert!(noted.push && !noted.route);
-    assert!(!outbound(noted.next, Request::Subscribed).push);
-    let back = outbound(noted.next, Request::Unsubscribed);
+    assert!(pre_approved.push && !pre_approved.route);
+    assert!(!outbound(pre_approved.next, Request::Subscribed).push);
+    let back = outbound(pre_approved.next, Request::Unsubscribed);
     assert_eq!(back.next, entry(State::None));
     assert!(back.push && !back.route);
     assert_eq!(back.presence, Presence::Nothing);
 }
 
 #[test]
-fn a_request_is_kept_once_and_lists_nobody() {
+fn a_request_is_stored_once_and_adds_no_roster_item() {
     let got = inbound(Entry::default(), Request::Subscribe);
     assert_eq!(
         got.next,
@@ -342,36 +342,39 @@ fn a_request_is_kept_once_and_lists_nobody() {
         }
     );
     assert_eq!(
-        (got.deliver, got.kept, got.push),
+        (got.deliver, got.pending, got.push),
         (Deliver::Available, PendingChange::Store, false)
     );
     assert_eq!(
-        inbound(got.next, Request::Subscribe).kept,
+        inbound(got.next, Request::Subscribe).pending,
         PendingChange::Unchanged
     );
 
     let denied = outbound(got.next, Request::Unsubscribed);
     assert_eq!(denied.next, Entry::default());
     assert_eq!(
-        (denied.kept, denied.push, denied.route),
+        (denied.pending, denied.push, denied.route),
         (PendingChange::Drop, false, true)
     );
 
     let withdrawn = inbound(got.next, Request::Unsubscribe);
     assert_eq!(withdrawn.next, Entry::default());
     assert_eq!(
-        (withdrawn.kept, withdrawn.push),
+        (withdrawn.pending, withdrawn.push),
         (PendingChange::Drop, false)
     );
 
     let approved = outbound(got.next, Request::Subscribed);
     assert_eq!(approved.next, entry(State::From));
-    assert_eq!((approved.kept, approved.push), (PendingChange::Drop, true));
+    assert_eq!(
+        (approved.pending, approved.push),
+        (PendingChange::Drop, true)
+    );
     assert_eq!(approved.presence, Presence::Current);
 }
 
 #[test]
-fn asking_lists_the_contact_and_giving_up_a_stranger_does_not() {
+fn subscribe_adds_a_roster_item_and_unsubscribe_does_not() {
     let asked = outbound(Entry::default(), Request::Subscribe);
     assert_eq!(asked.next, entry(State::NonePendingOut));
     assert!(asked.push);
@@ -408,17 +411,17 @@ fn presence_follows_the_loss_of_a_subscription() {
 }
 
 #[test]
-fn who_is_removed_is_told() {
-    let told = |state| removal(entry(state)).0;
-    assert_eq!(told(State::None), []);
-    assert_eq!(told(State::To), [Request::Unsubscribe]);
-    assert_eq!(told(State::From), [Request::Unsubscribed]);
+fn removing_a_contact_cancels_subscriptions_and_requests() {
+    let cancellations = |state| removal(entry(state)).0;
+    assert_eq!(cancellations(State::None), []);
+    assert_eq!(cancellations(State::To), [Request::Unsubscribe]);
+    assert_eq!(cancellations(State::From), [Request::Unsubscribed]);
     assert_eq!(
-        told(State::Both),
+        cancellations(State::Both),
         [Request::Unsubscribe, Request::Unsubscribed]
     );
     assert_eq!(
-        told(State::NonePendingOutIn),
+        cancellations(State::NonePendingOutIn),
         [Request::Unsubscribe, Request::Unsubscribed]
     );
 }

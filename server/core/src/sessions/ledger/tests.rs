@@ -1,9 +1,9 @@
-//! Tests of the ledger: debts that are owed, left in storage and paid.
+//! Tests of the ledger, which tracks an account's unacknowledged messages (debts). An acknowledgement pays a debt.
 
 use super::*;
 
 /// Every session has a stream.
-const ANY: fn(u64) -> bool = |_| true;
+const ALL_CONNECTED: fn(u64) -> bool = |_| true;
 
 fn held_by(session: u64) -> Holders {
     SmallVec::from([session])
@@ -46,26 +46,26 @@ fn the_watermark_stops_below_the_first_unpaid_debt() {
 #[test]
 fn a_debt_is_claimed_once_and_again_after_release() {
     let mut ledger = Ledger::new(Acknowledged::default());
-    assert!(ledger.claim(3, 1, ANY));
-    assert!(!ledger.claim(3, 2, ANY));
+    assert!(ledger.claim(3, 1, ALL_CONNECTED));
+    assert!(!ledger.claim(3, 2, ALL_CONNECTED));
     assert!(ledger.caught_up(3, 0));
     ledger.release(2);
-    assert!(!ledger.has_unserved(ANY));
+    assert!(!ledger.has_unserved(ALL_CONNECTED));
     ledger.release(1);
-    assert!(ledger.has_unserved(ANY));
-    assert!(ledger.claim(3, 2, ANY));
+    assert!(ledger.has_unserved(ALL_CONNECTED));
+    assert!(ledger.claim(3, 2, ALL_CONNECTED));
     ledger.pay(3);
-    assert!(!ledger.claim(3, 1, ANY));
+    assert!(!ledger.claim(3, 1, ALL_CONNECTED));
 }
 
 #[test]
-fn what_is_paid_before_the_archive_was_read_to_its_end_is_written_too() {
+fn debts_paid_during_a_catch_up_are_written() {
     let mut ledger = Ledger::new(Acknowledged {
         up_to: 4,
         above: vec![(9, 9)],
     });
     for position in [5, 7, 8, 12] {
-        assert!(ledger.claim(position, 1, ANY));
+        assert!(ledger.claim(position, 1, ALL_CONNECTED));
         ledger.pay(position);
     }
     let acknowledged = Acknowledged {
@@ -74,8 +74,8 @@ fn what_is_paid_before_the_archive_was_read_to_its_end_is_written_too() {
     };
     assert_eq!(ledger.take_dirty(), Some(acknowledged));
     assert_eq!(ledger.take_dirty(), None);
-    assert!(!ledger.claim(8, 1, ANY));
-    assert!(ledger.claim(6, 1, ANY));
+    assert!(!ledger.claim(8, 1, ALL_CONNECTED));
+    assert!(ledger.claim(6, 1, ALL_CONNECTED));
     assert!(ledger.caught_up(12, 0));
     let acknowledged = Acknowledged {
         up_to: 5,
@@ -87,14 +87,14 @@ fn what_is_paid_before_the_archive_was_read_to_its_end_is_written_too() {
 #[test]
 fn a_backlog_is_written_once_it_is_paid() {
     let mut ledger = Ledger::new(Acknowledged::default());
-    assert!(ledger.claim(1, 1, ANY) && ledger.claim(2, 1, ANY));
+    assert!(ledger.claim(1, 1, ALL_CONNECTED) && ledger.claim(2, 1, ALL_CONNECTED));
     assert!(ledger.caught_up(2, 0));
     ledger.pay(1);
     assert_eq!(ledger.take_paid_backlog(), None);
     ledger.pay(2);
     let up_to = |paid: Option<Acknowledged>| paid.map(|paid| paid.up_to);
     assert_eq!(up_to(ledger.take_paid_backlog()), Some(2));
-    // What comes live is told by what comes next.
+    // The acknowledgement of a live message is not written at once, because the next archive row records it.
     ledger.add(3, held_by(1));
     ledger.pay(3);
     assert_eq!(ledger.take_paid_backlog(), None);
@@ -108,10 +108,10 @@ fn a_reopened_ledger_remembers_what_is_paid_and_nothing_else() {
     assert!(ledger.caught_up(1, 0));
     ledger.pay(1);
     let mut ledger = ledger.reopened();
-    // 2 was committed while nobody was there; 3 comes live before 2 is read.
+    // Message 2 was stored while the account was offline. Message 3 is delivered live before 2 is read.
     ledger.add(3, held_by(1));
-    assert!(!ledger.claim(1, 2, ANY));
-    assert!(ledger.claim(2, 2, ANY));
+    assert!(!ledger.claim(1, 2, ALL_CONNECTED));
+    assert!(ledger.claim(2, 2, ALL_CONNECTED));
 }
 
 #[test]
@@ -130,19 +130,19 @@ fn the_watermark_stays_before_the_archive_was_read() {
 }
 
 #[test]
-fn a_debt_that_nobody_took_is_free() {
+fn a_debt_without_holders_can_be_claimed() {
     let mut ledger = Ledger::new(Acknowledged::default());
     assert!(ledger.caught_up(0, 0));
     ledger.add(1, Holders::new());
-    assert!(ledger.has_unserved(ANY));
-    assert!(ledger.claim(1, 8, ANY));
-    assert!(!ledger.has_unserved(ANY));
+    assert!(ledger.has_unserved(ALL_CONNECTED));
+    assert!(ledger.claim(1, 8, ALL_CONNECTED));
+    assert!(!ledger.has_unserved(ALL_CONNECTED));
 }
 
 #[test]
-fn what_a_catch_up_took_before_it_came_live_is_neither_given_nor_noted_again() {
+fn live_delivery_skips_a_debt_that_a_catch_up_claimed() {
     let mut ledger = Ledger::new(Acknowledged::default());
-    assert!(ledger.claim(1, 1, ANY));
+    assert!(ledger.claim(1, 1, ALL_CONNECTED));
     assert!(ledger.spares(1, 1));
     assert!(!ledger.spares(1, 2));
     assert!(!ledger.spares(2, 1));
@@ -154,23 +154,23 @@ fn what_a_catch_up_took_before_it_came_live_is_neither_given_nor_noted_again() {
 }
 
 #[test]
-fn who_reaches_its_client_takes_what_only_others_hold() {
+fn a_connected_session_claims_the_debts_of_a_disconnected_one() {
     let mut ledger = Ledger::new(Acknowledged::default());
     ledger.add(1, held_by(1));
     assert!(ledger.caught_up(1, 0));
-    let there = |session| session != 1;
-    assert!(ledger.has_unserved(there));
-    assert!(!ledger.claim(1, 1, there), "it has it");
-    assert!(ledger.claim(1, 2, there));
-    assert!(!ledger.claim(1, 3, there));
-    assert!(!ledger.has_unserved(there));
+    let is_connected = |session| session != 1;
+    assert!(ledger.has_unserved(is_connected));
+    assert!(!ledger.claim(1, 1, is_connected), "it has it");
+    assert!(ledger.claim(1, 2, is_connected));
+    assert!(!ledger.claim(1, 3, is_connected));
+    assert!(!ledger.has_unserved(is_connected));
     ledger.pay(1);
     ledger.release(1);
     assert!(ledger.is_settled());
 }
 
 #[test]
-fn what_a_session_left_is_owed_to_it_though_another_client_has_it() {
+fn a_debt_left_in_storage_survives_another_clients_acknowledgement() {
     let mut ledger = Ledger::new(Acknowledged::default());
     for position in 1..=3 {
         ledger.add(position, held_by(1));
@@ -178,10 +178,10 @@ fn what_a_session_left_is_owed_to_it_though_another_client_has_it() {
     }
     assert!(ledger.caught_up(3, 0));
     (1..=3).for_each(|position| ledger.pay(position));
-    assert!(!ledger.has_unserved(ANY));
-    assert!(!ledger.claim(1, 3, ANY));
-    assert!(ledger.claim(1, 2, ANY));
-    assert!(!ledger.claim(1, 2, ANY));
+    assert!(!ledger.has_unserved(ALL_CONNECTED));
+    assert!(!ledger.claim(1, 3, ALL_CONNECTED));
+    assert!(ledger.claim(1, 2, ALL_CONNECTED));
+    assert!(!ledger.claim(1, 2, ALL_CONNECTED));
     ledger.pay(1);
     let acknowledged = ledger.take_dirty();
     assert_eq!(acknowledged.as_ref().map(|all| all.up_to), Some(1));
@@ -190,20 +190,20 @@ fn what_a_session_left_is_owed_to_it_though_another_client_has_it() {
     // The same after a restart, where the sessions have other keys.
     let mut next = Ledger::new(acknowledged.unwrap_or_default());
     next.leave_again(&left, 5);
-    assert!(!next.claim(2, 4, ANY));
-    assert!(next.claim(2, 5, ANY));
-    assert!(ledger.claim(2, 2, ANY));
+    assert!(!next.claim(2, 4, ALL_CONNECTED));
+    assert!(next.claim(2, 5, ALL_CONNECTED));
+    assert!(ledger.claim(2, 2, ALL_CONNECTED));
     ledger.release(2);
     assert!(ledger.is_settled());
 }
 
 #[test]
-fn what_was_dropped_behind_a_catch_up_is_not_paid() {
+fn a_debt_dropped_during_a_catch_up_stays_unpaid() {
     let mut ledger = Ledger::new(Acknowledged::default());
     ledger.add(1, held_by(1));
     let drops = ledger.drops();
     assert!(
-        !ledger.claim(1, 2, ANY),
+        !ledger.claim(1, 2, ALL_CONNECTED),
         "read past, because another has it"
     );
     ledger.release(1);
@@ -212,12 +212,12 @@ fn what_was_dropped_behind_a_catch_up_is_not_paid() {
         ledger.add(position, held_by(2));
     }
     assert!(!ledger.caught_up(last, drops));
-    assert!(ledger.claim(1, 2, ANY), "it is owed");
+    assert!(ledger.claim(1, 2, ALL_CONNECTED), "it is owed");
     assert!(ledger.caught_up(last, ledger.drops()));
 }
 
 #[test]
-fn what_is_paid_stays_so_where_debts_are_dropped() {
+fn paid_debts_stay_paid_when_the_ledger_overflows() {
     let mut ledger = Ledger::new(Acknowledged::default());
     ledger.add(1, held_by(1));
     assert!(ledger.caught_up(1, 0));
@@ -227,12 +227,12 @@ fn what_is_paid_stays_so_where_debts_are_dropped() {
     }
     assert_eq!(ledger.drops(), 1);
     assert_eq!(ledger.up_to(), 1);
-    assert!(!ledger.claim(1, 1, ANY));
-    assert!(ledger.claim(2, 1, ANY));
+    assert!(!ledger.claim(1, 1, ALL_CONNECTED));
+    assert!(ledger.claim(2, 1, ALL_CONNECTED));
 }
 
 #[test]
-fn what_one_session_leaves_for_long_drops_nobodys_debts() {
+fn debts_left_in_storage_do_not_overflow_the_ledger() {
     let mut ledger = Ledger::new(Acknowledged::default());
     assert!(ledger.caught_up(0, 0));
     for position in 1..=OUTSTANDING_MAX as i64 + 1 {
@@ -241,5 +241,5 @@ fn what_one_session_leaves_for_long_drops_nobodys_debts() {
         ledger.pay(position);
     }
     assert_eq!(ledger.drops(), 0);
-    assert!(ledger.claim(1, 2, ANY));
+    assert!(ledger.claim(1, 2, ALL_CONNECTED));
 }

@@ -29,7 +29,7 @@ pub enum Origin {
 pub struct Delivery {
     /// The stanza as it will be written.
     pub stanza: Stanza,
-    /// Position of the account's delivery debt that this delivery serves.
+    /// The message's position in the account's archive, if it stays stored for delivery until a client acknowledges it.
     pub debt: Option<i64>,
     /// Decides what happens if the stanza cannot be delivered.
     pub origin: Origin,
@@ -40,7 +40,7 @@ pub struct Delivery {
 }
 
 impl Delivery {
-    /// A stanza someone sent, without a delivery debt.
+    /// A stanza that someone sent, and that is not stored for delivery.
     pub fn direct(stanza: Stanza) -> Delivery {
         Delivery {
             stanza,

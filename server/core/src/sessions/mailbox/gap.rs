@@ -34,7 +34,8 @@ impl Delivery {
         }
     }
 
-    /// Whether this is from a local room, which makes up for it if it is refused. It does not do so for private messages.
+    /// Whether this is from a local room that recovers by itself if the mailbox refuses it. Rooms do not do so for private
+    /// messages.
     pub fn is_repeated_by_room(&self) -> bool {
         self.origin == Origin::Room
             && (self.position > 0
@@ -43,7 +44,8 @@ impl Delivery {
     }
 }
 
-/// The availability of contacts is sent again, but that of a remote room's occupants is not.
+/// The gap that dropping a presence leaves. The availability of contacts is sent again, but that of a remote room's occupants is
+/// not.
 fn presence_gap(presence: &Stanza) -> Option<Gap> {
     if presence.presence_type() == Ok(PresenceType::Subscribe) {
         return Some(Gap::Messages);
@@ -97,8 +99,8 @@ impl Inner {
         }
     }
 
-    /// Whether a local room is not told that this stanza does not fit. A room without an archive would remove the occupant, and
-    /// thereby end its notifications.
+    /// Whether a local room's stanza that does not fit is dropped without an error. After an error, a room without an archive
+    /// would remove the occupant, whose device would then get no more push notifications.
     pub(super) fn drops_silently(&self, delivery: &Delivery) -> bool {
         self.is_asleep
             && delivery.origin == Origin::Room
@@ -108,10 +110,10 @@ impl Inner {
     /// Handles a stanza for a closed mailbox. `Ok` means that it is queued as usual, for [`Mailbox::close_for_restart`].
     pub(super) fn admit_late(&mut self, delivery: &Delivery) -> Result<(), Refused> {
         let is_message = delivery.stanza.kind() == Kind::Message && !delivery.is_repeated_by_room();
-        if !self.keeps_late || !(is_message || delivery.gap_if_dropped().is_some()) {
+        if !self.queues_after_close || !(is_message || delivery.gap_if_dropped().is_some()) {
             return Err(Refused::Closed);
         }
-        // Owed messages stay in storage, from where the restored session reads them in order.
+        // Stored messages are not queued. The restored session reads them from storage in order.
         self.behind = true;
         Ok(())
     }
@@ -138,7 +140,7 @@ impl Mailbox {
         }
     }
 
-    /// Called under the lock, so that the session learns of the gap before it can write a later stanza.
+    /// Notifies the session of a new gap. Call it under the lock, so that the session learns of it before writing a later stanza.
     pub(super) fn announce_gap(&self) {
         self.has_new_gap.store(true, Ordering::Release);
         self.waker.wake();

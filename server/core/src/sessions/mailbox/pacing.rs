@@ -1,7 +1,7 @@
-//! Slows a remote server or a component down to the pace of a client, so that a burst arrives whole
+//! Slows a remote server or a component down to the speed at which a client reads, so that no stanza of a burst is dropped.
 //!
-//! While a stanza waits here, others of its stream wait behind it. Therefore a client may cause only so much delay: after that
-//! its mailbox refuses what does not fit, as it does for local senders.
+//! While a stanza waits here, the rest of its stream waits too, so the delay that one client may cause is limited. After that,
+//! its mailbox refuses stanzas that do not fit, as it does for local senders.
 
 use std::time::Duration;
 

@@ -8,7 +8,7 @@ use super::*;
 
 const LIMIT_BYTES: usize = 4_096;
 
-fn of_bytes(body: usize) -> Stanza {
+fn message_of_size(body: usize) -> Stanza {
     let body = "x".repeat(body);
     let xml = format!("<message from='a@b/c' to='d@b/e'><body>{body}</body></message>");
     Stanza::parse_stored(Bytes::from(xml)).expect("well-formed")
@@ -17,7 +17,7 @@ fn of_bytes(body: usize) -> Stanza {
 fn owed(position: i64) -> Delivery {
     Delivery {
         debt: Some(position),
-        ..Delivery::direct(of_bytes(1_500))
+        ..Delivery::direct(message_of_size(1_500))
     }
 }
 
@@ -29,18 +29,18 @@ fn take(mailbox: &Mailbox, held_bytes: usize) -> Mail {
 }
 
 #[test]
-fn an_owed_message_without_room_is_left_and_so_are_those_behind_it() {
+fn after_an_overflow_stored_messages_stay_in_storage_until_read() {
     let mailbox = Mailbox::new(LIMIT_BYTES);
     assert_eq!(mailbox.push(owed(1)), Ok(()));
     assert_eq!(mailbox.push(owed(2)), Ok(()));
     assert_eq!(mailbox.push(owed(3)), Err(Refused::Owed));
     assert_eq!(mailbox.push(owed(4)), Err(Refused::Owed));
-    let large = Delivery::direct(of_bytes(1_500));
+    let large = Delivery::direct(message_of_size(1_500));
     assert_eq!(mailbox.push(large), Err(Refused::Full));
-    assert_eq!(mailbox.push(Delivery::direct(of_bytes(1))), Ok(()));
+    assert_eq!(mailbox.push(Delivery::direct(message_of_size(1))), Ok(()));
     let mail = take(&mailbox, 0);
     assert!(mail.controls.is_empty(), "nobody ends the session");
-    let places: Vec<Option<i64>> = mail
+    let positions: Vec<Option<i64>> = mail
         .stanzas
         .iter()
         .map(|queued| match queued {
@@ -48,8 +48,8 @@ fn an_owed_message_without_room_is_left_and_so_are_those_behind_it() {
             Queued::Stanza(_) => None,
         })
         .collect();
-    assert_eq!(places, [None, None, Some(3), None]);
-    // There is room, but what comes now is behind what was left.
+    assert_eq!(positions, [None, None, Some(3), None]);
+    // There is room again, but new messages must not overtake those that were left in storage.
     assert_eq!(take(&mailbox, 0).stanzas.len(), 0);
     assert_eq!(mailbox.push(owed(5)), Err(Refused::Owed));
     mailbox.reads_owed();
@@ -63,23 +63,29 @@ fn an_owed_message_without_room_is_left_and_so_are_those_behind_it() {
 }
 
 #[test]
-fn others_do_not_stand_in_the_way_of_answers_and_own_changes() {
+fn a_full_mailbox_still_accepts_answers_and_pushes() {
     let mailbox = Mailbox::new(LIMIT_BYTES);
-    assert_eq!(mailbox.push(Delivery::copy(of_bytes(10_000))), Ok(()));
+    assert_eq!(
+        mailbox.push(Delivery::copy(message_of_size(10_000))),
+        Ok(())
+    );
     let refused = Err(Refused::Full);
-    assert_eq!(mailbox.push(Delivery::copy(of_bytes(1))), refused);
+    assert_eq!(mailbox.push(Delivery::copy(message_of_size(1))), refused);
     take(&mailbox, 0);
     take(&mailbox, LIMIT_BYTES);
-    assert_eq!(mailbox.push(Delivery::direct(of_bytes(1))), refused);
-    assert_eq!(mailbox.push(Delivery::answer(of_bytes(10_000))), Ok(()));
-    assert_eq!(mailbox.push(Delivery::push(of_bytes(1_000))), Ok(()));
+    assert_eq!(mailbox.push(Delivery::direct(message_of_size(1))), refused);
+    assert_eq!(
+        mailbox.push(Delivery::answer(message_of_size(10_000))),
+        Ok(())
+    );
+    assert_eq!(mailbox.push(Delivery::push(message_of_size(1_000))), Ok(()));
     assert!(take(&mailbox, LIMIT_BYTES).controls.is_empty());
     take(&mailbox, 2 * LIMIT_BYTES);
-    assert_eq!(mailbox.push(Delivery::push(of_bytes(1))), refused);
+    assert_eq!(mailbox.push(Delivery::push(message_of_size(1))), refused);
     assert_eq!(take(&mailbox, 2 * LIMIT_BYTES).controls.len(), 1);
 }
 
-fn of(xml: &str) -> Delivery {
+fn copy_of(xml: &str) -> Delivery {
     Delivery::copy(Stanza::parse_stored(Bytes::from(xml.to_owned())).expect("well-formed"))
 }
 
@@ -89,7 +95,7 @@ fn a_pep_event_for_a_saved_session_is_kept() {
     mailbox.close_for_restart();
     let event =
         "<message from='a@b'><event xmlns='http://jabber.org/protocol/pubsub#event'/></message>";
-    assert_eq!(mailbox.push(of(event)), Ok(()));
+    assert_eq!(mailbox.push(copy_of(event)), Ok(()));
     assert_eq!(mailbox.close().stanzas.len(), 1);
 }
 
@@ -97,20 +103,23 @@ fn a_pep_event_for_a_saved_session_is_kept() {
 fn dropped_presence_and_events_are_known_when_there_is_room() {
     let mailbox = Mailbox::new(LIMIT_BYTES);
     let gone = |number: usize| {
-        of(&format!(
+        copy_of(&format!(
             "<presence from='a@b/{number}' type='unavailable'/>"
         ))
     };
-    assert_eq!(mailbox.push(Delivery::copy(of_bytes(10_000))), Ok(()));
+    assert_eq!(
+        mailbox.push(Delivery::copy(message_of_size(10_000))),
+        Ok(())
+    );
     assert_eq!(mailbox.push(gone(0)), Err(Refused::Full));
-    let carbon = mailbox.push(Delivery::copy(of_bytes(1)));
+    let carbon = mailbox.push(Delivery::copy(message_of_size(1)));
     assert_eq!(carbon, Err(Refused::Full));
     take(&mailbox, 0);
     let missed = |held_bytes| take(&mailbox, held_bytes).missed;
     assert_eq!(missed(LIMIT_BYTES), Missed::default(), "no room yet");
     let event =
         "<message from='a@b'><event xmlns='http://jabber.org/protocol/pubsub#event'/></message>";
-    assert_eq!(mailbox.push(of(event)), Err(Refused::Full));
+    assert_eq!(mailbox.push(copy_of(event)), Err(Refused::Full));
     let all = Missed {
         presence: true,
         events: true,
@@ -130,23 +139,23 @@ fn dropped_presence_and_events_are_known_when_there_is_room() {
         assert_eq!(mailbox.push(gone(number)), Err(Refused::Full));
     }
     take(&mailbox, 0);
-    assert_eq!(mailbox.push(of("<presence from='a@b/0'/>")), Ok(()));
+    assert_eq!(mailbox.push(copy_of("<presence from='a@b/0'/>")), Ok(()));
     let taken = mailbox.take_gone();
     assert_eq!((taken.from.len(), taken.more), (GONE_MAX - 1, 3));
     assert_eq!(mailbox.take_gone().more, 3, "until they are told");
-    mailbox.gone_are_told(3);
+    mailbox.clear_gone_count(3);
     assert_eq!(mailbox.take_gone(), Gone::default());
 }
 
 #[tokio::test]
-async fn what_must_not_be_lost_waits_for_room() {
+async fn push_when_room_waits_until_the_stanza_fits() {
     let mailbox = std::sync::Arc::new(Mailbox::new(LIMIT_BYTES));
     take(&mailbox, 1_000);
     let waiting = tokio::spawn({
         let mailbox = mailbox.clone();
         async move {
             mailbox
-                .push_when_room(Delivery::copy(of_bytes(10_000)))
+                .push_when_room(Delivery::copy(message_of_size(10_000)))
                 .await
         }
     });
@@ -161,9 +170,9 @@ async fn what_must_not_be_lost_waits_for_room() {
 }
 
 #[tokio::test]
-async fn who_waits_for_room_goes_on_when_the_client_has_taken_half() {
+async fn half_empty_completes_when_the_client_has_acknowledged_enough() {
     let mailbox = std::sync::Arc::new(Mailbox::new(LIMIT_BYTES));
-    assert_eq!(mailbox.push(Delivery::copy(of_bytes(3_000))), Ok(()));
+    assert_eq!(mailbox.push(Delivery::copy(message_of_size(3_000))), Ok(()));
     let waiting = tokio::spawn({
         let mailbox = mailbox.clone();
         async move { mailbox.half_empty().await }

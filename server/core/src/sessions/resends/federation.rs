@@ -1,8 +1,11 @@
 //! Duplicate detection for federation: a message that a remote server resends after a broken stream is not delivered twice.
 //!
 //! For some minutes after the start of a stream that may follow a broken one, its messages are compared with those that their
-//! recipients already have from the same sender. The comparison uses sender, recipient, id and payload. The earlier messages come
-//! from storage, so this also works after a crash. Memory is only a cache.
+//! recipients already have from the same sender. Such a period is a *doubt*, and the earlier messages are a *window*. The
+//! comparison uses sender, recipient, id and payload. Windows are read from storage, so this also works after a crash.
+//!
+//! In a cluster, another member's process (a *run*) can report a doubt with a message that it forwards to the recipient's *home*:
+//! the member that serves that account.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -17,7 +20,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::fingerprint::{Key, arrived, stored_arrival};
-use super::{PAGE_BYTES, REMEMBERED, WATCHED};
+use super::{CHECK_PERIOD, PAGE_BYTES, RESEND_MAX_AGE};
 use crate::peers::messages;
 use crate::sessions::federation::StreamNews;
 use crate::sessions::resumable::{Lineage, Resumable, jid_digest};
@@ -30,7 +33,7 @@ const WINDOWS_MAX: usize = 10_000;
 /// The most domains that are tracked. Beyond this, those without streams are forgotten, and may then send duplicates.
 const DOMAINS_MAX: usize = 100_000;
 
-/// Longer than any run.
+/// Longer than any process runs.
 const ALWAYS: Duration = Duration::from_secs(20 * 365 * 86_400);
 
 /// The values of [`messages::Doubt::by`] for a doubt that is caused by one stream, and by several.
@@ -47,20 +50,20 @@ struct Doubt {
     since: Timestamp,
     /// Whether there are several streams, so that a message may arrive on two of them. If a single stream carries a message
     /// twice, its sender has really sent it twice.
-    is_shared: bool,
+    has_several_streams: bool,
     /// Whether only messages in transit between two homes can be duplicates. Those are the latest from their sender.
-    is_of_homes: bool,
-    /// By sender and addressee, with the addressee's name.
+    is_between_members: bool,
+    /// The windows by sender and recipient account, each with the recipient's address.
     windows: HashMap<(BareJid, AccountId), (BareJid, Window), RandomState>,
 }
 
 impl Doubt {
     fn new(streams: u32, (now, time): (Instant, Timestamp)) -> Doubt {
         Doubt {
-            until: now + WATCHED,
-            since: time.minus_seconds(REMEMBERED.as_secs()),
-            is_shared: streams > 1,
-            is_of_homes: false,
+            until: now + CHECK_PERIOD,
+            since: time.minus_seconds(RESEND_MAX_AGE.as_secs()),
+            has_several_streams: streams > 1,
+            is_between_members: false,
             windows: HashMap::default(),
         }
     }
@@ -135,7 +138,7 @@ impl State {
         if self.domains.len() >= DOMAINS_MAX && !self.domains.contains_key(theirs) {
             self.domains
                 .retain(|_, pairs| pairs.iter().any(|pair| pair.streams > 0));
-            self.unknown_until = self.unknown_until.max(now + REMEMBERED);
+            self.unknown_until = self.unknown_until.max(now + RESEND_MAX_AGE);
         }
         let pairs = self.domains.entry(theirs.to_owned()).or_default();
         let at = pairs.iter().position(|pair| pair.ours == ours);
@@ -150,7 +153,7 @@ impl State {
         });
         let pair = &mut pairs[at];
         let is_in_doubt = match news {
-            // The previous stream has often broken without being noticed.
+            // A second stream may also carry duplicates, because the first has often broken without being noticed.
             StreamNews::Began => {
                 pair.streams += 1;
                 now < std::mem::replace(&mut pair.broken_until, now) || pair.streams > 1
@@ -158,7 +161,7 @@ impl State {
             StreamNews::Closed | StreamNews::Broke => {
                 pair.streams = pair.streams.saturating_sub(1);
                 if news == StreamNews::Broke {
-                    pair.broken_until = now + REMEMBERED;
+                    pair.broken_until = now + RESEND_MAX_AGE;
                 }
                 news == StreamNews::Broke
             }
@@ -195,7 +198,7 @@ pub enum Seen {
     New,
     /// The message is a duplicate.
     Again,
-    /// [`FederatedResends::load`] has to find out.
+    /// The earlier messages are not cached. Call [`FederatedResends::load`] and check again.
     Unknown,
 }
 
@@ -209,7 +212,7 @@ impl FederatedResends {
     /// Expects duplicates from every server for a while after the start, and permanently on a cluster member.
     pub fn new(storage: Arc<dyn Storage>, is_member: bool) -> FederatedResends {
         let state = State {
-            unknown_until: Instant::now() + if is_member { ALWAYS } else { REMEMBERED },
+            unknown_until: Instant::now() + if is_member { ALWAYS } else { RESEND_MAX_AGE },
             domains: HashMap::default(),
             reported: HashMap::default(),
         };
@@ -225,7 +228,7 @@ impl FederatedResends {
         self.state.lock().note(theirs, ours, news, now);
     }
 
-    /// A stream of that domain has begun at another member.
+    /// Records that the remote domain `theirs` has opened a stream to another member.
     pub fn stream_elsewhere(&self, theirs: &str) {
         let now = (Instant::now(), eider_base::clock::timestamp());
         self.state.lock().note_elsewhere(theirs, now);
@@ -249,7 +252,7 @@ impl FederatedResends {
             (Some(reported), Some(known))
                 if (known.by, known.doubt.since.0) == (reported.by, reported.since) =>
             {
-                known.doubt.until = now + WATCHED;
+                known.doubt.until = now + CHECK_PERIOD;
             }
             (Some(reported), _) => {
                 if all.len() >= WINDOWS_MAX && all.len().is_power_of_two() {
@@ -258,8 +261,8 @@ impl FederatedResends {
                 let (by, since) = (reported.by, Timestamp(reported.since));
                 let doubt = Doubt {
                     since,
-                    is_shared: by == BY_STREAMS,
-                    is_of_homes: by > BY_STREAMS || reported.is_repeated(),
+                    has_several_streams: by == BY_STREAMS,
+                    is_between_members: by > BY_STREAMS || reported.is_repeated(),
                     ..Doubt::new(1, (now, since))
                 };
                 all.insert(from.clone(), ReportedDoubt { run, by, doubt });
@@ -273,7 +276,7 @@ impl FederatedResends {
         let mut state = self.state.lock();
         let doubt = state.doubt_of_streams(from, to, Instant::now())?;
         Some(messages::Doubt {
-            by: if doubt.is_shared {
+            by: if doubt.has_several_streams {
                 BY_STREAMS
             } else {
                 BY_STREAM
@@ -309,18 +312,18 @@ impl FederatedResends {
         }
     }
 
-    /// Checks whether a message is a duplicate, and calls `then` before another stream can deliver the same one. `keeps` is
+    /// Checks whether a message is a duplicate, and calls `then` before another stream can deliver the same one. `will_store` is
     /// whether a new message will be stored.
     pub fn look<R>(
         &self,
         stanza: &Stanza,
-        (account, keeps): (AccountId, bool),
+        (account, will_store): (AccountId, bool),
         then: impl FnOnce(Seen) -> R,
     ) -> R {
         let mut state = self.state.lock();
-        let ends = stanza.from().zip(stanza.to());
+        let addresses = stanza.from().zip(stanza.to());
         let doubt =
-            ends.and_then(|(from, to)| Some((from, state.doubt(from, to, Instant::now())?)));
+            addresses.and_then(|(from, to)| Some((from, state.doubt(from, to, Instant::now())?)));
         let Some((from, doubt)) = doubt.filter(|_| stanza.id().is_some()) else {
             drop(state);
             return then(Seen::New);
@@ -328,16 +331,19 @@ impl FederatedResends {
         let Some((_, window)) = doubt.windows.get_mut(&(from.bare(), account)) else {
             return then(Seen::Unknown);
         };
-        let key = (doubt.is_shared || !window.is_empty()).then(|| arrived(stanza));
-        let is_again = key.flatten().is_some_and(|key| match doubt.is_shared {
-            false => window.remove(&key),
-            true if keeps && window.len() < 2 * WINDOW_MESSAGES => !window.insert(key),
-            true => window.contains(&key),
-        });
-        then(if is_again { Seen::Again } else { Seen::New })
+        let key = (doubt.has_several_streams || !window.is_empty()).then(|| arrived(stanza));
+        let is_duplicate = key
+            .flatten()
+            .is_some_and(|key| match doubt.has_several_streams {
+                false => window.remove(&key),
+                true if will_store && window.len() < 2 * WINDOW_MESSAGES => !window.insert(key),
+                true => window.contains(&key),
+            });
+        then(if is_duplicate { Seen::Again } else { Seen::New })
     }
 
-    /// The lineage with which a room checks a message for duplicates, as if its sender had failed to resume a session.
+    /// If a message to a room may be a duplicate, describes its sender as a session that could not be resumed. The room then
+    /// checks it like a local client's resend.
     pub fn suspects(&self, from: &Jid, to: &Jid) -> Option<Lineage> {
         let since = self.state.lock().doubt(from, to, Instant::now())?.since;
         let jid = jid_digest(from.as_str());
@@ -351,8 +357,8 @@ impl FederatedResends {
         }
     }
 
-    /// Loads the account's recent messages from `from`. Call it once pending messages are stored. `under_way` is the most stanzas
-    /// of one sender that can be in transit between two homes.
+    /// Loads the account's recent messages from `from`. Call it once pending messages are stored. `in_transit_max` is the most
+    /// stanzas of one sender that can be in transit between two homes.
     ///
     /// # Errors
     /// If the database fails.
@@ -361,23 +367,23 @@ impl FederatedResends {
         from: &Jid,
         to: &Jid,
         account: AccountId,
-        under_way: usize,
+        in_transit_max: usize,
     ) -> Result<(), eider_storage::Error> {
         let doubt = |state: &mut State| {
             let doubt = state.doubt(from, to, Instant::now())?;
-            Some((doubt.since, doubt.is_of_homes))
+            Some((doubt.since, doubt.is_between_members))
         };
-        let Some((since, is_of_homes)) = doubt(&mut self.state.lock()) else {
+        let Some((since, is_between_members)) = doubt(&mut self.state.lock()) else {
             return Ok(());
         };
-        let wanted = if is_of_homes {
-            under_way
+        let wanted = if is_between_members {
+            in_transit_max
         } else {
             WINDOW_MESSAGES
         };
-        let mut had = self.archived(from, account, since, wanted).await?;
+        let mut received = self.archived(from, account, since, wanted).await?;
         let keys = (self.storage).archive_resend_keys(account, WINDOW_MESSAGES as u32, since);
-        had.extend(keys.await?.iter().filter_map(stored_arrival));
+        received.extend(keys.await?.iter().filter_map(stored_arrival));
         let mut state = self.state.lock();
         // A result that was read for an earlier doubt lacks the newer messages.
         let doubt = state.doubt(from, to, Instant::now());
@@ -389,7 +395,7 @@ impl FederatedResends {
             window
                 .or_insert_with(|| (to.bare(), Window::default()))
                 .1
-                .extend(had);
+                .extend(received);
         }
         Ok(())
     }
@@ -401,7 +407,7 @@ impl FederatedResends {
         since: Timestamp,
         wanted: usize,
     ) -> Result<Window, eider_storage::Error> {
-        let theirs = ArchiveFilter {
+        let filter = ArchiveFilter {
             with: Some((from.bare_str().to_owned(), None)),
             start: Some(since),
             ..ArchiveFilter::default()
@@ -413,14 +419,14 @@ impl FederatedResends {
             bytes_max: PAGE_BYTES,
             count_max: 0,
         };
-        let (mut keys, mut looked_at) = (HashSet::default(), 0);
+        let (mut keys, mut scanned) = (HashSet::default(), 0);
         loop {
-            let found = self.storage.archive_query(account, &theirs, &page).await?;
-            looked_at += found.rows.len();
+            let found = self.storage.archive_query(account, &filter, &page).await?;
+            scanned += found.rows.len();
             page.anchor = found.rows.first().map(|oldest| oldest.pos);
-            let got = found.rows.into_iter().filter(|row| !row.flags.outgoing);
-            keys.extend(got.filter_map(|row| arrived(&Stanza::parse_stored(row.bytes).ok()?)));
-            let is_enough = keys.len() >= wanted || looked_at >= WINDOW_MESSAGES;
+            let incoming = found.rows.into_iter().filter(|row| !row.flags.outgoing);
+            keys.extend(incoming.filter_map(|row| arrived(&Stanza::parse_stored(row.bytes).ok()?)));
+            let is_enough = keys.len() >= wanted || scanned >= WINDOW_MESSAGES;
             if found.complete || page.anchor.is_none() || is_enough {
                 return Ok(keys);
             }
@@ -433,10 +439,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_may_follow_a_broken_stream_is_in_doubt() {
+    fn only_streams_that_may_follow_a_broken_one_are_checked() {
         let start = Instant::now();
         let mut state = State {
-            unknown_until: start + REMEMBERED,
+            unknown_until: start + RESEND_MAX_AGE,
             domains: HashMap::default(),
             reported: HashMap::default(),
         };
@@ -451,9 +457,9 @@ mod tests {
         assert!(after(&[began], start), "an earlier run may have had one");
         assert!(!after(&[closed, began], start));
         assert!(after(&[broke, began], start));
-        assert!(after(&[], start + WATCHED) && !after(&[], start + 2 * WATCHED));
+        assert!(after(&[], start + CHECK_PERIOD) && !after(&[], start + 2 * CHECK_PERIOD));
         assert!(after(&[began], start), "the other one may be dead");
-        assert!(after(&[], start + 2 * WATCHED), "or die later");
+        assert!(after(&[], start + 2 * CHECK_PERIOD), "or die later");
         assert!(!after(&[closed, closed, began], start));
         after(&[closed], start);
         state.note_elsewhere("far", (start, Timestamp(0)));

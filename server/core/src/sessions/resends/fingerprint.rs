@@ -21,20 +21,20 @@ pub type Key = NonZeroU64;
 
 /// The first byte of a stored key, which identifies its format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stored {
+enum KeyFormat {
     /// An origin-id with the whole payload. Only earlier versions write it.
     ExactOriginId = 1,
     /// An id with the payload. Earlier versions included chat states.
     Id = 2,
     /// An origin-id, and the readable body.
     OriginId = 3,
-    /// Not sent by the account, but to it from another server.
+    /// A message that the account received from another server.
     Arrived = 4,
 }
 
 /// The identity of a message that has an origin-id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Named {
+struct OriginIdentity {
     /// The digest of origin-id, addressee and type.
     key: Key,
     /// The digest of the body, or `None` if the message is encrypted.
@@ -45,51 +45,55 @@ struct Named {
 #[derive(Debug)]
 pub struct Sent {
     at: Timestamp,
-    named: Option<Named>,
+    identity: Option<OriginIdentity>,
     /// The digest of an identifier and the payload. A plain id counts only for sessions that could not be resumed.
     exact: Option<Key>,
 }
 
 impl Sent {
-    /// A message of the archive; `None` where it cannot be recognised.
+    /// Computes the digests of an archived message. `None` if it has no usable id or origin-id.
     pub fn stanza(stanza: &Stanza, at: Timestamp, failed: &[Resumable]) -> Option<Sent> {
         let jid = jid_digest(stanza.from()?.as_str());
         let sent_by = |failed: &Resumable| failed.jid == jid && at >= failed.since;
         let id = failed.iter().any(sent_by).then(|| id_digest(stanza, jid));
-        let exact = id.flatten().map(short);
-        Sent::of(at, named(stanza), exact)
+        let exact = id.flatten().map(short_key);
+        Sent::of(at, identity(stanza), exact)
     }
 
-    /// A message of an account without an archive.
+    /// Parses the stored key of a message that was not archived.
     pub fn key(stored: &ResendKey, failed: &[Resumable]) -> Option<Sent> {
         let (kind, key) = stored.key.split_first()?;
         let (key, readable) = key.split_at_checked(8)?;
         let key = Key::new(u64::from_be_bytes(key.try_into().ok()?))?;
-        let is = |wanted: Stored| *kind == wanted as u8;
+        let is = |wanted: KeyFormat| *kind == wanted as u8;
         let of_failed = || failed.iter().any(|failed| stored.at >= failed.since);
-        let named = is(Stored::OriginId).then(|| Named {
+        let identity = is(KeyFormat::OriginId).then(|| OriginIdentity {
             key,
             readable: (readable.try_into().ok())
                 .and_then(|readable| Key::new(u64::from_be_bytes(readable))),
         });
-        let exact = is(Stored::ExactOriginId) || (is(Stored::Id) && of_failed());
-        Sent::of(stored.at, named, exact.then_some(key))
+        let exact = is(KeyFormat::ExactOriginId) || (is(KeyFormat::Id) && of_failed());
+        Sent::of(stored.at, identity, exact.then_some(key))
     }
 
-    fn of(at: Timestamp, named: Option<Named>, exact: Option<Key>) -> Option<Sent> {
-        (named.is_some() || exact.is_some()).then_some(Sent { at, named, exact })
+    fn of(at: Timestamp, identity: Option<OriginIdentity>, exact: Option<Key>) -> Option<Sent> {
+        (identity.is_some() || exact.is_some()).then_some(Sent {
+            at,
+            identity,
+            exact,
+        })
     }
 
     /// The keys under which the message can be found.
     pub fn keys(&self) -> impl Iterator<Item = Key> {
-        let named = self.named.map(|named| named.key);
-        named.into_iter().chain(self.exact)
+        let identity = self.identity.map(|identity| identity.key);
+        identity.into_iter().chain(self.exact)
     }
 }
 
 /// A message that is to be compared with those sent before.
 pub struct Fingerprint {
-    named: Option<Named>,
+    identity: Option<OriginIdentity>,
     /// Digests of identifier and payload, each with the earliest time at which the original can have been sent.
     exact: SmallVec<[(Timestamp, Key); 2]>,
 }
@@ -100,7 +104,7 @@ impl Fingerprint {
         let mut exact = SmallVec::new();
         if let Some(name) = origin_id(stanza) {
             let digest = digest(stanza, &name, None, |_| true);
-            exact.extend(digest.map(|digest| (Timestamp(i64::MIN), short(digest))));
+            exact.extend(digest.map(|digest| (Timestamp(i64::MIN), short_key(digest))));
         }
         for one in failed {
             let digests = [
@@ -108,33 +112,33 @@ impl Fingerprint {
                 id_digest_with_states(stanza, one.jid),
             ];
             let keys = digests.into_iter().flatten();
-            exact.extend(keys.map(|digest| (one.since, short(digest))));
+            exact.extend(keys.map(|digest| (one.since, short_key(digest))));
         }
         Fingerprint {
-            named: named(stanza),
+            identity: identity(stanza),
             exact,
         }
     }
 
     /// The keys under which its original could be found.
     pub fn keys(&self) -> impl Iterator<Item = Key> {
-        let named = self.named.map(|named| named.key);
-        named
+        let identity = self.identity.map(|identity| identity.key);
+        identity
             .into_iter()
             .chain(self.exact.iter().map(|(_, key)| *key))
     }
 
     /// Whether this message is a duplicate of `sent`.
     pub fn is(&self, sent: &Sent) -> bool {
-        let is_named = match (self.named, sent.named) {
+        let same_origin_id = match (self.identity, sent.identity) {
             (Some(one), Some(other)) if one.key == other.key => {
                 one.readable.is_none() || other.readable.is_none() || one.readable == other.readable
             }
             _ => false,
         };
-        let is_exactly =
+        let matches_exactly =
             |(since, key): &(Timestamp, Key)| sent.at >= *since && sent.exact == Some(*key);
-        is_named || self.exact.iter().any(is_exactly)
+        same_origin_id || self.exact.iter().any(matches_exactly)
     }
 }
 
@@ -146,15 +150,15 @@ pub fn is_comparable(stanza: &Stanza, failed: &[Resumable]) -> bool {
 /// The key to store for a message that its account does not archive. `stanza` must have `from` and `to`.
 pub fn resend_key(account: AccountId, stanza: &Stanza, at: Timestamp) -> Option<ResendKey> {
     let mut key = Vec::with_capacity(17);
-    match named(stanza) {
-        Some(named) => {
-            key.push(Stored::OriginId as u8);
-            key.extend(named.key.get().to_be_bytes());
-            key.extend(named.readable.map_or(0, Key::get).to_be_bytes());
+    match identity(stanza) {
+        Some(identity) => {
+            key.push(KeyFormat::OriginId as u8);
+            key.extend(identity.key.get().to_be_bytes());
+            key.extend(identity.readable.map_or(0, Key::get).to_be_bytes());
         }
         None => {
             let jid = jid_digest(stanza.from()?.as_str());
-            key.push(Stored::Id as u8);
+            key.push(KeyFormat::Id as u8);
             key.extend(id_digest(stanza, jid)?);
         }
     }
@@ -163,19 +167,19 @@ pub fn resend_key(account: AccountId, stanza: &Stanza, at: Timestamp) -> Option<
 
 /// The key of a message from a remote server: a digest of sender, addressee, id and payload.
 pub fn arrived(stanza: &Stanza) -> Option<Key> {
-    id_digest(stanza, jid_digest(stanza.from()?.as_str())).map(short)
+    id_digest(stanza, jid_digest(stanza.from()?.as_str())).map(short_key)
 }
 
 /// The key to store for a message from a remote server, if the account does not archive it.
 pub fn arrival_key(account: AccountId, stanza: &Stanza, at: Timestamp) -> Option<ResendKey> {
-    let mut key = vec![Stored::Arrived as u8];
+    let mut key = vec![KeyFormat::Arrived as u8];
     key.extend(arrived(stanza)?.get().to_be_bytes());
     Some(ResendKey { account, key, at })
 }
 
 /// Parses the result of [`arrival_key`]. `None` for the key of a message that the account has sent.
 pub fn stored_arrival(stored: &ResendKey) -> Option<Key> {
-    let key = stored.key.strip_prefix(&[Stored::Arrived as u8])?;
+    let key = stored.key.strip_prefix(&[KeyFormat::Arrived as u8])?;
     Key::new(u64::from_be_bytes(key.try_into().ok()?))
 }
 
@@ -184,7 +188,7 @@ fn origin_id(stanza: &Stanza) -> Option<String> {
     stanza_id::origin_id(stanza).filter(|id| !id.is_empty())
 }
 
-fn named(stanza: &Stanza) -> Option<Named> {
+fn identity(stanza: &Stanza) -> Option<OriginIdentity> {
     let key = digest(stanza, &origin_id(stanza)?, None, |_| false)?;
     let bodies = || {
         let bodies = stanza
@@ -197,10 +201,10 @@ fn named(stanza: &Stanza) -> Option<Named> {
     let readable = (!is_encrypted).then(|| {
         let mut digest = Context::new(&SHA256);
         bodies().for_each(|body| field(&mut digest, body.as_bytes()));
-        short(first(digest))
+        short_key(truncated(digest))
     });
-    Some(Named {
-        key: short(key),
+    Some(OriginIdentity {
+        key: short_key(key),
         readable,
     })
 }
@@ -221,8 +225,8 @@ fn is_encryption(child: &Child<'_>) -> bool {
 
 /// Includes the sender's JID digest, because an id is unique only within its session.
 fn id_digest(stanza: &Stanza, jid: u64) -> Option<[u8; 16]> {
-    let counts = |child: &Child<'_>| child.ns != ns::CHAT_STATES;
-    digest(stanza, &stanza.id()?, Some(jid), counts)
+    let is_included = |child: &Child<'_>| child.ns != ns::CHAT_STATES;
+    digest(stanza, &stanza.id()?, Some(jid), is_included)
 }
 
 /// The digest that earlier versions stored, which includes chat states.
@@ -232,12 +236,12 @@ fn id_digest_with_states(stanza: &Stanza, jid: u64) -> Option<[u8; 16]> {
     digest(stanza, &id, Some(jid), |_| true)
 }
 
-/// Hashes `name`, the sender if given, `to`, `type`, and the children that `counts` selects. Delays are always left out.
+/// Hashes `name`, the sender if given, `to`, `type`, and the children that `is_included` selects. Delays are always left out.
 fn digest(
     stanza: &Stanza,
     name: &str,
     jid: Option<u64>,
-    counts: impl Fn(&Child<'_>) -> bool,
+    is_included: impl Fn(&Child<'_>) -> bool,
 ) -> Option<[u8; 16]> {
     let mut digest = Context::new(&SHA256);
     field(&mut digest, name.as_bytes());
@@ -248,10 +252,10 @@ fn digest(
     let kind = stanza.type_attr().unwrap_or_default();
     field(&mut digest, kind.as_bytes());
     let payload = stanza.children().filter(|child| child.ns != ns::DELAY);
-    for child in payload.filter(|child| counts(child)) {
+    for child in payload.filter(|child| is_included(child)) {
         field(&mut digest, child.bytes);
     }
-    Some(first(digest))
+    Some(truncated(digest))
 }
 
 fn field(digest: &mut Context, bytes: &[u8]) {
@@ -259,13 +263,13 @@ fn field(digest: &mut Context, bytes: &[u8]) {
     digest.update(bytes);
 }
 
-fn first(digest: Context) -> [u8; 16] {
+fn truncated(digest: Context) -> [u8; 16] {
     let digest = digest.finish();
     let (first, _) = digest.as_ref().split_at(16);
     first.try_into().expect("sixteen bytes")
 }
 
-fn short(digest: [u8; 16]) -> Key {
+fn short_key(digest: [u8; 16]) -> Key {
     let (first, _) = digest.split_at(8);
     let first = u64::from_be_bytes(first.try_into().expect("eight bytes"));
     Key::new(first).unwrap_or(Key::MIN)
@@ -304,21 +308,21 @@ mod tests {
         }
     }
 
-    /// Whether what was sent at 11 and the other message are one, with an archive and without.
-    fn is_one(sent: &Stanza, other: &Stanza, failed: &[Resumable]) -> bool {
+    /// Whether `other` is a duplicate of `sent`, which was sent at time 11. Asserts that the archive and the stored key agree.
+    fn is_duplicate(sent: &Stanza, other: &Stanza, failed: &[Resumable]) -> bool {
         let key = resend_key(AccountId(1), sent, Timestamp(11));
-        let looked = Fingerprint::new(other, failed);
-        let is = |sent: Option<Sent>| sent.is_some_and(|sent| looked.is(&sent));
+        let candidate = Fingerprint::new(other, failed);
+        let is = |sent: Option<Sent>| sent.is_some_and(|sent| candidate.is(&sent));
         let archived = is(Sent::stanza(sent, Timestamp(11), failed));
         assert_eq!(is(key.and_then(|key| Sent::key(&key, failed))), archived);
         archived
     }
 
     #[test]
-    fn an_origin_id_names_a_message_however_it_is_built_anew() {
+    fn an_origin_id_identifies_a_rebuilt_message() {
         let sent = chat(&format!("<body>x</body>{ACTIVE}{ORIGIN}"));
         let again = format!("<message {TO} id='2'>{ORIGIN}{DELAY}<body>x</body></message>");
-        assert!(is_one(&sent, &stanza(&again), &[]));
+        assert!(is_duplicate(&sent, &stanza(&again), &[]));
         for (changed, to) in [
             ("<body>x</body>", "<body>y</body>"),
             ("<body>x</body>", ""),
@@ -327,28 +331,28 @@ mod tests {
             ("id='o'", "id='p'"),
         ] {
             let other = again.replace(changed, to);
-            assert!(!is_one(&sent, &stanza(&other), &[]), "{other}");
+            assert!(!is_duplicate(&sent, &stanza(&other), &[]), "{other}");
         }
     }
 
     #[test]
-    fn what_is_encrypted_anew_is_the_same() {
+    fn a_message_that_is_encrypted_again_is_a_duplicate() {
         let sent = encrypted("AAAA", "You cannot read this.");
-        assert!(is_one(
+        assert!(is_duplicate(
             &sent,
             &encrypted("BBBB", "Das liest du nicht."),
             &[]
         ));
         let marked = format!("<encryption xmlns='urn:xmpp:eme:0'/>{ORIGIN}<body>z</body>");
-        assert!(is_one(&chat(&marked), &encrypted("BBBB", ""), &[]));
+        assert!(is_duplicate(&chat(&marked), &encrypted("BBBB", ""), &[]));
         let otr = |text| chat(&format!("<body>?OTR:{text}</body>{ORIGIN}"));
-        assert!(is_one(&otr("AAAA"), &otr("BBBB"), &[]));
+        assert!(is_duplicate(&otr("AAAA"), &otr("BBBB"), &[]));
     }
 
     #[test]
-    fn an_empty_origin_id_names_nothing() {
+    fn an_empty_origin_id_is_ignored() {
         let empty = chat("<body>x</body><origin-id xmlns='urn:xmpp:sid:0' id=''/>");
-        assert!(!is_one(&empty, &empty, &[]));
+        assert!(!is_duplicate(&empty, &empty, &[]));
         assert!(!is_comparable(&empty, &[]) && is_comparable(&empty, &[session(1)]));
     }
 
@@ -363,30 +367,30 @@ mod tests {
             let sent = Sent::stanza(&plain, Timestamp(11), failed);
             sent.is_some_and(|sent| Fingerprint::new(&plain, failed).is(&sent))
         };
-        assert!(is_one(&plain, &plain, &[session(10)]));
-        assert!(!is_one(&plain, &plain, &[]));
-        assert!(!is_one(&plain, &plain, &[session(12)]));
-        assert!(is_one(&plain, &plain, &[session(12), session(10)]));
+        assert!(is_duplicate(&plain, &plain, &[session(10)]));
+        assert!(!is_duplicate(&plain, &plain, &[]));
+        assert!(!is_duplicate(&plain, &plain, &[session(12)]));
+        assert!(is_duplicate(&plain, &plain, &[session(12), session(10)]));
         assert!(!archived(&[other]));
-        // Sent by a session that was closed: the time of another one's beginning says nothing of it.
-        assert!(!is_one(&plain, &plain, &[session(12), other]));
+        // The sending session was closed cleanly. That a lost session with another JID began earlier does not matter.
+        assert!(!is_duplicate(&plain, &plain, &[session(12), other]));
     }
 
     #[test]
-    fn with_an_id_all_counts_but_chat_states_and_delays() {
+    fn a_plain_id_compares_the_payload_except_chat_states_and_delays() {
         let sent = chat(&format!("<body>x</body>{ACTIVE}"));
         let failed = [session(10)];
-        assert!(is_one(
+        assert!(is_duplicate(
             &sent,
             &chat(&format!("{DELAY}<body>x</body>")),
             &failed
         ));
         for other in ["<body>y</body>", "<body>x</body><x xmlns='y'/>", ACTIVE] {
-            assert!(!is_one(&sent, &chat(other), &failed), "{other}");
+            assert!(!is_duplicate(&sent, &chat(other), &failed), "{other}");
         }
     }
 
-    /// Keys as the server stored them before it left chat states out, and what they are of.
+    /// The keys in this test were stored by a version that included chat states in the digest.
     #[test]
     fn keys_of_earlier_versions_go_on_working() {
         let sent = |id: &str, origin: &str| {
